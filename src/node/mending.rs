@@ -181,8 +181,7 @@ async fn take(
 /// Makes the store anew, out of a snapshot's file.
 fn put(config: &NodeConfig, disk: &Arc<dyn Disk>, file: &Path) -> anyhow::Result<Store> {
     let folder = |part: &str| -> PathBuf { config.data.join(shard_folder()).join(part) };
-    // A marker that is damaged too names no engine.
-    let kind = config.engine.or_else(|| engine::owner(&folder("engine")).ok().flatten());
+    let kind = config.engine.or_else(|| engine::whose_files(&folder("engine")));
     for part in ["engine", "state"] {
         remove_folder(&folder(part))
             .with_context(|| format!("{} can't be removed", folder(part).display()))?;

@@ -13,6 +13,7 @@
 
 mod keyspaces;
 mod merges;
+mod unchecked;
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -74,6 +75,7 @@ impl FjallEngine {
         keyspaces::remove_unfinished(path).map_err(|error| {
             Fault::io(format!("remove an unfinished database in {}", path.display()), error)
         })?;
+        unchecked::check(path).map_err(|error| failed(error.into()))?;
         let merges = Merges::of(path);
         let paced = merges.clone();
         let builder = Database::builder(path)
@@ -307,6 +309,7 @@ fn is_damage(error: &fjall::Error) -> bool {
         Error::Storage(_)
         | Error::JournalRecovery(_)
         | Error::Decompress(_)
+        | Error::InvalidVersion(_)
         | Error::InvalidTrailer
         | Error::InvalidTag(_)
         | Error::Unrecoverable => true,

@@ -24,7 +24,7 @@ pub mod memory;
 pub mod sled;
 pub mod fjall;
 
-pub use self::folder::{open, owner};
+pub use self::folder::{open, owner, whose_files};
 
 /// A key and its value.
 pub type Pair = (Vec<u8>, Vec<u8>);
@@ -323,7 +323,13 @@ fn cannot_open(path: &Path, why: Fault) -> Fault {
     }
 }
 
-/// Whether the system's error says that something is missing in a file, or that all of it is.
+/// Whether the system's error says that something is missing in a file, or all of it, or that it names a place that no file has.
 fn is_loss(error: &io::Error) -> bool {
-    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof | ErrorKind::InvalidData)
+    matches!(
+        error.kind(),
+        ErrorKind::NotFound
+            | ErrorKind::UnexpectedEof
+            | ErrorKind::InvalidData
+            | ErrorKind::InvalidInput
+    )
 }

@@ -204,9 +204,12 @@ fn is_locked(error: &sled::Error) -> bool {
 impl From<sled::Error> for Fault {
     fn from(error: sled::Error) -> Self {
         let what = format!("sled: {error}");
-        // What it calls a bug is what it finds after a power cut.
+        // What it calls a bug is what it finds after a power cut. Its settings are always the same, so those that it does
+        // not support are not the ones that it wrote down.
         let is_damage = match &error {
-            sled::Error::Corruption { .. } | sled::Error::ReportableBug(_) => true,
+            sled::Error::Corruption { .. }
+            | sled::Error::ReportableBug(_)
+            | sled::Error::Unsupported(_) => true,
             sled::Error::Io(error) => is_loss(error),
             _ => false,
         };

@@ -48,3 +48,5 @@ mod crash;
 mod tiers;
 #[cfg(test)]
 mod snapshots;
+#[cfg(test)]
+mod damage;

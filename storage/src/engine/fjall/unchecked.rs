@@ -1,0 +1,81 @@
+//! What fjall reads at its start without checking it, checked before.
+//!
+//! - Without its `version` file it takes the folder for a new one.
+//! - It writes a checksum of each keyspace's list of tables (the manifest), and never compares it. A flipped bit there can
+//!   put an old table before a newer one, so that replaced values come back.
+//! - It allocates for a file's table of contents before it has compared that checksum, and the process ends if there is not
+//!   so much memory.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+
+use bytes::Buf as _;
+use xxhash_rust::xxh3::xxh3_128;
+
+use super::keyspaces::{folders, unless_missing};
+
+/// Checks a database that is not open. What a crash left half-made passes: fjall removes it.
+///
+/// # Errors
+/// [`ErrorKind::InvalidData`] with the file's name; what can't be read.
+pub(super) fn check(database: &Path) -> io::Result<()> {
+    let mut keyspaces = unless_missing(folders(database))?.unwrap_or_default();
+    keyspaces.retain(|keyspace| keyspace.is_dir());
+    let version = database.join("version");
+    if !keyspaces.is_empty() && !version.try_exists()? {
+        return Err(damaged(&version, "is missing"));
+    }
+    for keyspace in keyspaces {
+        check_manifest(&keyspace)?;
+        for part in ["tables", "blobs"] {
+            for file in unless_missing(fs::read_dir(keyspace.join(part)))?.into_iter().flatten() {
+                check_contents(&file?.path())?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// `current` has the manifest's number, then its checksum. A keyspace that lacks either file may be one that was being
+/// removed; if it is needed, it is missed later.
+fn check_manifest(keyspace: &Path) -> io::Result<()> {
+    let current = unless_missing(fs::read(keyspace.join("current")))?.unwrap_or_default();
+    let mut current = current.as_slice();
+    let (Ok(number), Ok(checksum)) = (current.try_get_u64_le(), current.try_get_u128_le()) else {
+        return Ok(());
+    };
+    let path = keyspace.join(format!("v{number}"));
+    match unless_missing(fs::read(&path))? {
+        Some(manifest) if xxh3_128(&manifest) != checksum => {
+            Err(damaged(&path, "does not match its checksum"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// A file ends with the place and the length of its table of contents, which begins with a mark and a count.
+fn check_contents(path: &Path) -> io::Result<()> {
+    let Some(file) = unless_missing(File::open(path))? else { return Ok(()) };
+    let (mut end, mut head) = ([0; 16], [0; 8]);
+    let Some(before_end) = file.metadata()?.len().checked_sub(end.len() as u64) else {
+        return Ok(());
+    };
+    file.read_exact_at(&mut end, before_end)?;
+    let place = end.as_slice().get_u64_le();
+    if place >= before_end {
+        return Ok(());
+    }
+    file.read_exact_at(&mut head, place)?;
+    match head.strip_prefix(b"TOC!").map(|mut count| u64::from(count.get_u32_le())) {
+        Some(count) if count > before_end - place => {
+            Err(damaged(path, "counts more sections than it has room for"))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn damaged(file: &Path, how: &str) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, format!("{} {how}", file.display()))
+}

@@ -1,0 +1,138 @@
+//! Whichever of the engine's files is gone or has a flipped bit, a node can tell: the store is as it was, or as it was
+//! earlier, or says that it is damaged. Any other fault would leave the node waiting for a person.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::panic::catch_unwind;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use roost_storage::Fault;
+use roost_storage::engine::{self, EngineKind};
+use roost_storage::fs::sim::SimDisk;
+use roost_storage::store::{Store, StoreOptions};
+
+use crate::support::{DIR, Node, options, send_to};
+
+/// A closed store's files, by their paths in the engine's folder, and the digests that it has had.
+struct Written {
+    kind: EngineKind,
+    folders: Vec<PathBuf>,
+    files: BTreeMap<PathBuf, Vec<u8>>,
+    digests: Vec<String>,
+}
+
+fn digest(store: &Store) -> String {
+    format!("{:?}", store.digest())
+}
+
+impl Written {
+    fn on(kind: EngineKind) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let mut node = Node::with(engine::open(kind, folder.path()).unwrap(), options());
+        let mut digests = vec![digest(&node.store)];
+        for name in ["first", "second"] {
+            node.run(send_to("ann", "bob", name, &name.repeat(100))).unwrap();
+            node.store.checkpoint().unwrap();
+            digests.push(digest(&node.store));
+        }
+        drop(node);
+        let mut written = Self { kind, folders: Vec::new(), files: BTreeMap::new(), digests };
+        written.gather(folder.path(), Path::new(""));
+        written
+    }
+
+    fn gather(&mut self, root: &Path, folder: &Path) {
+        for entry in fs::read_dir(root.join(folder)).unwrap() {
+            let path = folder.join(entry.unwrap().file_name());
+            if root.join(&path).is_dir() {
+                self.folders.push(path.clone());
+                self.gather(root, &path);
+            } else if path.extension().is_some_and(|end| end == "jnl") {
+                // fjall's journal is 64 MiB of nothing.
+                self.files.insert(path, Vec::new());
+            } else {
+                self.files.insert(path.clone(), fs::read(root.join(&path)).unwrap());
+            }
+        }
+    }
+
+    /// Opens a copy in which one file has other bytes, or is gone, and reads all of it. Says what a node would not
+    /// understand.
+    fn misread(&self, file: &Path, instead: Option<&[u8]>) -> Option<String> {
+        let copy = tempfile::tempdir().unwrap();
+        let (kind, root) = (self.kind, copy.path());
+        self.folders.iter().for_each(|folder| fs::create_dir(root.join(folder)).unwrap());
+        for (path, bytes) in &self.files {
+            if let Some(bytes) = if path == file { instead } else { Some(bytes.as_slice()) } {
+                fs::write(root.join(path), bytes).unwrap();
+            }
+        }
+        let opened = catch_unwind(|| {
+            let options = StoreOptions { verify: true, ..options() };
+            let (disk, engine) = (Arc::new(SimDisk::new()), engine::open(kind, root)?);
+            Ok::<_, Fault>(digest(&Store::open(disk, Path::new(DIR), engine, options)?))
+        });
+        // A node takes a panic while it opens its store for damage.
+        match opened.ok()? {
+            Ok(digest) => (!self.digests.contains(&digest)).then(|| "another state".to_owned()),
+            Err(fault) => (!fault.is_damage()).then(|| fault.to_string()),
+        }
+    }
+
+    /// Flips one bit at each of these places of a file, one at a time.
+    fn flip(&self, file: &Path, places: impl Iterator<Item = usize>) -> Vec<String> {
+        let misread = |place: usize| {
+            let mut bytes = self.files[file].clone();
+            bytes[place] ^= 1 << (place % 8);
+            Some(format!("{} at {place}: {}", file.display(), self.misread(file, Some(&bytes))?))
+        };
+        places.filter_map(misread).collect()
+    }
+}
+
+/// Flips so many bits of each file at most, evenly spread.
+fn flip_in_each_file(kind: EngineKind, bits: usize) {
+    let written = Written::on(kind);
+    let misread = written.files.iter().flat_map(|(file, bytes)| {
+        let used = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+        written.flip(file, (0..used).step_by(used / bits + 1))
+    });
+    let misread: Vec<_> = misread.collect();
+    assert!(misread.is_empty(), "{}", misread.join("\n"));
+}
+
+/// Seed 3253339376 of `roost prove` took a file without which the node never came back.
+#[test]
+fn any_file_that_is_gone_is_known_for_damage() {
+    for kind in [EngineKind::Fjall, EngineKind::Sled] {
+        let written = Written::on(kind);
+        assert!(written.files.len() >= 3);
+        for file in written.files.keys() {
+            assert_eq!(written.misread(file, None), None, "{}", file.display());
+        }
+    }
+}
+
+#[test]
+fn a_flipped_bit_in_any_file_is_known_for_damage() {
+    flip_in_each_file(EngineKind::Fjall, 12);
+    flip_in_each_file(EngineKind::Sled, 12);
+}
+
+#[test]
+#[ignore = "takes minutes: the night runs it"]
+fn a_flipped_bit_in_any_byte_is_known_for_damage() {
+    flip_in_each_file(EngineKind::Fjall, usize::MAX);
+}
+
+#[test]
+fn a_table_that_counts_billions_of_sections_ends_no_process() {
+    let written = Written::on(EngineKind::Fjall);
+    let is_table = |path: &Path| path.parent().is_some_and(|folder| folder.ends_with("tables"));
+    let (file, bytes) = written.files.iter().rfind(|(path, _)| is_table(path)).unwrap();
+    let mut bytes = bytes.clone();
+    let contents = bytes.windows(4).rposition(|mark| mark == b"TOC!").unwrap();
+    bytes[contents + 7] ^= 0x80;
+    assert_eq!(written.misread(file, Some(&bytes)), None);
+}
