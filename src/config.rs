@@ -6,21 +6,20 @@
 //!
 //! Whether addresses can be bound and keys read is found out by those who use them.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
-use ipnet::IpNet;
-use roost_storage::engine::EngineKind;
 use roost_storage::limits;
 use serde::Deserialize;
 
 use crate::auth::Rights;
 use crate::joined::Joined;
+use crate::successor::Successor;
 
 mod log_filter;
+mod node;
 mod origins;
 mod paths;
 mod text;
@@ -28,15 +27,13 @@ mod values;
 pub mod variables;
 
 pub use log_filter::unknown_parts;
+pub use node::NodeConfig;
 pub use paths::{path, path_parser};
 pub(crate) use text::decode;
 pub use text::read_text;
 pub use values::{ByteSize, Engine, LogFormat, Peers, PlainHttp, TlsFiles, host_of};
 
 use values::{listen_address, plain, plainly};
-
-/// A smaller limit of the disk would leave no room for messages: the log alone keeps a quarter of this.
-const LEAST_DISK: u64 = 512 << 20;
 
 /// Who gives certificates unless the settings name another authority.
 const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
@@ -50,98 +47,6 @@ pub const DEFAULT_PEER_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr:
 pub const DEFAULT_LOG: &str = "info,openraft=error,fjall=warn,lsm_tree=warn";
 /// The name of the file with settings.
 pub const FILE_NAME: &str = "roost.toml";
-
-/// Everything that `roost serve` needs, with all sources merged.
-#[derive(Debug, Clone)]
-pub struct NodeConfig {
-    /// The data folder.
-    pub data: PathBuf,
-    /// This node's number in its cluster.
-    pub node_id: u64,
-    /// Where clients connect: HTTP and WebSocket on TCP, QUIC on UDP, the same port.
-    pub listen: SocketAddr,
-    /// Where peers connect (TCP, mutual TLS).
-    pub peer_listen: SocketAddr,
-    /// The client address that others are told, `host:port`; the listen address by default.
-    pub advertise: Option<String>,
-    /// The PEM file with the certificate for HTTPS; without it, clients see the one that the cluster's authority signed.
-    pub tls_certificate: Option<PathBuf>,
-    /// The PEM file with its key; by default, that is in the same file.
-    pub tls_key: Option<PathBuf>,
-    /// Names for which the cluster gets a certificate itself.
-    pub acme_domains: Vec<String>,
-    /// The directory of the authority that gives it.
-    pub acme_directory: String,
-    /// From where HTTP and WebSocket may come without TLS.
-    pub plain_http: PlainHttp,
-    /// The voters at the first start, id → peer address `host:port`, this node among them. Empty: a
-    /// cluster of this node alone.
-    pub peers: BTreeMap<u64, String>,
-    /// The folder with the cluster's shared keys (certificate authority, token key); inside the data
-    /// folder by default.
-    pub keys: Option<PathBuf>,
-    /// The cold tier's engine; unless said, the one that the folder has, fjall for a new one.
-    pub engine: Option<EngineKind>,
-    /// Whether the store is counted anew before it serves; unless said, where the engine may have lost
-    /// something since the last start.
-    pub verify_store: Option<bool>,
-    /// Dirty state that the hot tier may hold, in bytes.
-    pub dirty_bytes: usize,
-    /// Log entries kept behind the newest checkpoint, for followers that were away.
-    pub log_keep_entries: u64,
-    /// Bytes that the data folder may take.
-    pub max_disk: Option<u64>,
-    /// Bytes of its disk that stay free.
-    pub min_free: Option<u64>,
-    /// PEM files with further Ed25519 public keys whose tokens are accepted.
-    pub token_public_keys: Vec<PathBuf>,
-    /// Files with secrets whose HS256 tokens are accepted.
-    pub token_secrets: Vec<PathBuf>,
-    /// Files and addresses with sets of keys (JWKS) whose tokens are accepted.
-    pub token_jwks: Vec<String>,
-    /// What else than `roost` a token's `aud` may name.
-    pub token_audiences: Vec<String>,
-    /// The most that tokens of the application's own keys may do.
-    pub token_rights: Rights,
-    /// Origins that a browser may connect from, besides the node's own, as browsers send them; `*` for any.
-    pub allowed_origins: Vec<String>,
-    /// Networks that webhooks may be called in; empty for all but link-local ones.
-    pub webhook_networks: Vec<IpNet>,
-    /// PEM files with authorities for the certificates of webhooks' receivers, besides the system's.
-    pub webhook_authorities: Vec<PathBuf>,
-    /// Which log lines are written, as a `tracing` filter: `info`, `warn,roost=debug`.
-    pub log: String,
-    /// How they are written.
-    pub log_format: LogFormat,
-}
-
-impl NodeConfig {
-    /// Where the keys are.
-    pub fn keys_folder(&self) -> PathBuf {
-        self.keys.clone().unwrap_or_else(|| self.data.join("keys"))
-    }
-
-    /// The client address that others are told, `host:port`.
-    pub fn client_address(&self) -> String {
-        self.advertise.clone().unwrap_or_else(|| self.listen.to_string())
-    }
-
-    /// The certificate for HTTPS, if there is one.
-    pub fn tls(&self) -> Option<TlsFiles> {
-        let certificate = self.tls_certificate.clone()?;
-        let key = self.tls_key.clone().unwrap_or_else(|| certificate.clone());
-        Some(TlsFiles { certificate, key })
-    }
-
-    /// The hosts by which this node is reached, for its certificate.
-    pub fn hosts(&self) -> Vec<String> {
-        let advertised = self.advertise.as_deref().and_then(host_of);
-        let as_peer = self.peers.get(&self.node_id).and_then(|address| host_of(address));
-        let mut hosts = vec![self.listen.ip().to_string(), self.peer_listen.ip().to_string()];
-        hosts.extend(advertised.into_iter().chain(as_peer).map(str::to_owned));
-        hosts
-    }
-}
 
 /// Why settings cannot be used. The message names the setting.
 #[derive(Debug, thiserror::Error)]
@@ -289,16 +194,22 @@ impl Settings {
     ///
     /// The file is `config` if one is named, which must be there; else `./roost.toml`, else
     /// `roost.toml` in the data folder, where either may be missing. A node that [joined](crate::joined) a cluster
-    /// knows the rest from there.
+    /// knows the rest from there, and one that is its own [successor](crate::successor) its number.
     ///
     /// # Errors
     /// [`ConfigError`] naming the file or the setting.
     pub fn load(self, config: Option<&Path>) -> Result<NodeConfig, ConfigError> {
         let settings = self.merged(config)?;
         let data = settings.data.as_deref().unwrap_or(Path::new(DEFAULT_DATA));
-        let joined = Joined::read(data).map_err(|why| ConfigError::Invalid(format!("{why:#}")))?;
+        let unreadable = |why: anyhow::Error| ConfigError::Invalid(format!("{why:#}"));
+        let successor = Successor::read(data).map_err(unreadable)?;
+        let joined = Joined::read(data).map_err(unreadable)?;
         let joined = joined.map(|joined| joined.listening(settings.peer_listen));
-        settings.or(joined.map(Self::from).unwrap_or_default()).resolve()
+        let mut config = settings.or(joined.map(Self::from).unwrap_or_default()).resolve()?;
+        if let Some(successor) = successor {
+            successor.renumber(&mut config);
+        }
+        Ok(config)
     }
 
     /// These settings with the file's.
@@ -417,7 +328,7 @@ impl Settings {
             log: log_filter::filter(log.unwrap_or(DEFAULT_LOG)).map_err(invalid("log"))?,
             log_format: self.log_format.unwrap_or(LogFormat::Text),
         };
-        check(&config)?;
+        node::check(&config)?;
         Ok(config)
     }
 }
@@ -443,43 +354,6 @@ fn words(written: Option<Vec<String>>) -> Vec<String> {
         .filter(|word| !word.is_empty())
         .map(str::to_owned)
         .collect()
-}
-
-fn check(config: &NodeConfig) -> Result<(), ConfigError> {
-    let invalid = |message: String| Err(ConfigError::Invalid(message));
-    if config.node_id == 0 {
-        return invalid("node-id: numbers start at 1".into());
-    }
-    if !config.peers.is_empty() && !config.peers.contains_key(&config.node_id) {
-        return invalid(format!(
-            "peers: node {} itself (node-id) is not among them",
-            config.node_id
-        ));
-    }
-    if config.listen == config.peer_listen && config.listen.port() != 0 {
-        return invalid(format!("peer-listen: {} is the clients' address already", config.listen));
-    }
-    if let Some(address) = &config.advertise
-        && host_of(address).is_none()
-    {
-        return invalid(format!("advertise: {address:?} is not host:port"));
-    }
-    if config.tls_key.is_some() && config.tls_certificate.is_none() {
-        return invalid("tls-key: the tls-certificate that it belongs to is missing".into());
-    }
-    if config.tls_certificate.is_some() && !config.acme_domains.is_empty() {
-        return invalid("acme-domains: there is a tls-certificate already".into());
-    }
-    if config.dirty_bytes < 4 * limits::MAX_ENTRY_BYTES {
-        return invalid(format!(
-            "dirty-bytes: at least {} are needed",
-            4 * limits::MAX_ENTRY_BYTES
-        ));
-    }
-    if config.max_disk.is_some_and(|most| most < LEAST_DISK) {
-        return invalid(format!("max-disk: at least {LEAST_DISK} are needed"));
-    }
-    Ok(())
 }
 
 #[cfg(test)]

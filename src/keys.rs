@@ -36,11 +36,13 @@ use crate::config;
 mod error;
 mod invitations;
 mod newcomer;
+mod successor;
 mod tokens;
 
 pub use error::KeyError;
 pub use invitations::{Admission, Claimed, InvitationError};
 pub use newcomer::Newcomer;
+pub(crate) use successor::{KeyFolder, successor_public_pem};
 pub use tokens::{TokenKeys, is_retired, key_id, note_retired};
 
 /// The DNS name in every node's certificate: a client of the cluster that trusts its authority

@@ -6,6 +6,7 @@
 pub mod config;
 pub mod keys;
 pub mod joined;
+mod successor;
 pub mod auth;
 pub mod open_files;
 mod backups;

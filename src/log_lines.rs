@@ -5,6 +5,8 @@
 
 use std::collections::HashMap;
 use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -77,12 +79,12 @@ where
 #[derive(Debug)]
 pub(crate) struct Objects {
     format: Format<Json>,
-    node: u64,
+    node: Arc<AtomicU64>,
 }
 
 impl Objects {
-    /// For lines of this node.
-    pub(crate) fn of(node: u64) -> Self {
+    /// For lines of a node, which gets another number if it loses its log.
+    pub(crate) fn of(node: Arc<AtomicU64>) -> Self {
         Self { format: Format::default().json().flatten_event(true), node }
     }
 }
@@ -101,7 +103,7 @@ where
         let mut line = String::new();
         self.format.format_event(context, Writer::new(&mut line), event)?;
         let rest = line.strip_prefix('{').ok_or(fmt::Error)?;
-        write!(writer, "{{\"node\":{},{rest}", self.node)
+        write!(writer, "{{\"node\":{},{rest}", self.node.load(Ordering::Relaxed))
     }
 }
 
@@ -125,7 +127,7 @@ impl LeftOut for Journal {
 
 impl LeftOut for Objects {
     fn left_out(&self, writer: &mut Writer<'_>, target: &str, lines: u64) -> fmt::Result {
-        let node = self.node;
+        let node = self.node.load(Ordering::Relaxed);
         writeln!(writer, r#"{{"node":{node},"target":"{target}","more_like_the_last":{lines}}}"#)
     }
 }
@@ -209,7 +211,7 @@ mod tests {
         let writer = lines.clone();
         let log = tracing_subscriber::fmt()
             .fmt_fields(JsonFields::new())
-            .event_format(Counted { period, ..Counted::around(Objects::of(7)) })
+            .event_format(Counted { period, ..Counted::around(Objects::of(Arc::new(7.into()))) })
             .with_writer(move || writer.clone())
             .finish();
         tracing::subscriber::with_default(log, || {

@@ -3,11 +3,12 @@
 //! ```text
 //! DATA/
 //!   lock                 held while a node runs on the folder
-//!   identity.toml        which node this folder is, for ever
+//!   identity.toml        which node this folder is
 //!   boot                 on sled, when the store was last counted anew
 //!   lost.toml            after `roost recover`, where the nodes were that are lost
 //!   neighbours.toml      where the other nodes are
 //!   damaged              what is wrong with the store, until it was mended
+//!   successor.toml, .key its number and key since it lost a log
 //!   keys/                the cluster's keys, unless they are elsewhere
 //!   shards/0/log/        the Raft log
 //!   shards/0/state/      checkpoint journal and snapshot files
@@ -18,6 +19,7 @@ mod addresses;
 mod mending;
 mod restoring;
 mod stopped;
+mod succeeding;
 
 use std::fs::{File, TryLockError};
 use std::io;
@@ -42,11 +44,13 @@ use crate::auth::Auth;
 use crate::config::NodeConfig;
 use crate::disk::DiskLimits;
 use crate::edge::{Certificate, Edge, EdgeOptions, Hub, accept_key_files};
-use crate::keys::{NodeKeys, TokenKeys};
+use crate::keys::{ClusterKeys, KeyFolder, NodeKeys, TokenKeys};
+use crate::successor::Successor;
 
 pub(crate) use mending::is_due as is_mending_due;
 pub(crate) use restoring::{Saved, check_backup, check_part, restore};
 pub(crate) use stopped::StoppedNode;
+pub(crate) use succeeding::Renumbered;
 
 /// The only shard of this version.
 const SHARD: ShardId = ShardId(0);
@@ -82,6 +86,11 @@ struct Identity {
 }
 
 impl Identity {
+    fn store_id(&self) -> anyhow::Result<u64> {
+        u64::from_str_radix(&self.store_id, 16)
+            .with_context(|| format!("{IDENTITY_FILE}: store_id"))
+    }
+
     fn check(&self, node_id: u64) -> anyhow::Result<()> {
         if self.node_id != node_id {
             bail!(
@@ -114,6 +123,10 @@ impl Node {
         let data = config.data.as_path();
         let disk = open_disk(data)?;
         let lock = lock(data)?;
+        let successor = Successor::read(data)?;
+        if let Some(successor) = &successor {
+            succeeding::move_in(disk.as_ref(), data, successor)?;
+        }
         let store_id = identity(disk.as_ref(), data, config.node_id)?;
 
         let mut auth = Auth::load(&keys.token, &config.token_public_keys, &config.token_secrets)?;
@@ -126,7 +139,7 @@ impl Node {
             node_id: config.node_id,
             shard: SHARD,
             peer_listen: config.peer_listen,
-            peer_addr: peer_address(config),
+            peer_addr: config.peer_address(),
             client_addr: config.client_address(),
             peers: config.peers.clone(),
             store_id,
@@ -137,6 +150,7 @@ impl Node {
                 let limits = DiskLimits::from(config);
                 move || limits.room()
             })),
+            authority: Some(Arc::new(KeyFolder(config.keys_folder()))),
             tls: PeerTls::new(keys.ca.clone(), keys.chain.clone(), keys.key.clone_key())?,
         };
         let lost = stopped::lost_nodes(data)?;
@@ -145,6 +159,9 @@ impl Node {
         cluster.keep_out(lost);
         let mut tasks = JoinSet::new();
         tasks.spawn(mending::know_neighbours(cluster.clone(), data.to_owned(), disk.clone()));
+        if let Some(successor) = successor {
+            tasks.spawn(cluster.succeed(successor.formerly));
+        }
         let certificate = Certificate { chain: keys.chain, key: keys.key };
         match Edge::start(cluster.clone(), hub.clone(), auth, certificate, edge).await {
             Ok(edge) => Ok(Self { cluster, edge, hub, disk, tasks, _lock: lock }),
@@ -193,6 +210,17 @@ impl Node {
     }
 }
 
+/// What a node proves itself with; made at its first start.
+pub(crate) fn keys(config: &NodeConfig) -> anyhow::Result<NodeKeys> {
+    let keys = ClusterKeys::open_or_create(&config.keys_folder())?;
+    Ok(match Successor::read(&config.data)? {
+        Some(own) if !keys.can_sign() => {
+            keys.of_successor(&config.data, own.node_id, &own.certificate)?
+        }
+        _ => keys.issue_node(config.node_id, &config.hosts())?,
+    })
+}
+
 /// The data folder as the store sees it; made if it is not there.
 fn open_disk(data: &Path) -> anyhow::Result<Arc<dyn Disk>> {
     let disk = RealDisk::open(data.to_path_buf())
@@ -230,14 +258,15 @@ fn identity(disk: &dyn Disk, data: &Path, node_id: u64) -> anyhow::Result<u64> {
     }
     let identity = read_identity(&path)?;
     identity.check(node_id)?;
-    u64::from_str_radix(&identity.store_id, 16)
-        .with_context(|| format!("{}: store_id", path.display()))
+    identity.store_id()
 }
 
 /// Checks that a data folder is this node's, if it is any node's yet.
 pub(crate) fn check_identity(data: &Path, node_id: u64) -> anyhow::Result<()> {
     let path = data.join(IDENTITY_FILE);
-    if path.exists() { read_identity(&path)?.check(node_id) } else { Ok(()) }
+    // Its next start gives the folder that number, if the last one was broken off.
+    let succeeds = Successor::read(data)?.is_some_and(|successor| successor.node_id == node_id);
+    if path.exists() && !succeeds { read_identity(&path)?.check(node_id) } else { Ok(()) }
 }
 
 fn read_identity(path: &Path) -> anyhow::Result<Identity> {
@@ -347,9 +376,4 @@ async fn open_storage(
         }
         opened => Ok(opened.context("opening the store was interrupted")??),
     }
-}
-
-/// The peer address that others are told: as they were configured, else where it listens.
-pub(crate) fn peer_address(config: &NodeConfig) -> String {
-    config.peers.get(&config.node_id).cloned().unwrap_or_else(|| config.peer_listen.to_string())
 }

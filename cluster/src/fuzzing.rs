@@ -6,6 +6,7 @@ use roost_storage::model::{ConversationId, DeviceId, DeviceKind, ShardId, UserId
 use roost_storage::{Fault, codec};
 
 use crate::mending::StatePart;
+use crate::succession::{Granted, Wish};
 use crate::wire::{self, Answer, Call, Declined, Hello, Origin};
 use crate::{ClaimTime, NodeChange, OnlineDevice, OnlineUser, ReadPoint};
 
@@ -37,6 +38,7 @@ pub fn samples() -> Vec<Vec<u8>> {
         Call::ReadIndex { shard, ttl_ms: 1_500 },
         Call::ChangeNodes { shard, ttl_ms: 1_500, change: NodeChange::Remove { node: 3 } },
         Call::State { shard, least: 300, offset: 5 },
+        Call::Succeed { shard, wish: Wish::Number { peer_addr: "10.0.0.1:7071".to_owned() } },
     ];
     let mut online = Vec::new();
     if let (Ok(user), Ok(device)) = (UserId::new("bob"), DeviceId::new("web")) {
@@ -63,6 +65,7 @@ pub fn samples() -> Vec<Vec<u8>> {
         Answer::Refused("no".to_owned()),
         Answer::Online(online),
         Answer::Heard,
+        Answer::Granted(Granted::Number(4)),
         Answer::State(Ok(StatePart { bytes: Bytes::from_static(b"part"), elected: Some((4, 3)) })),
     ];
     calls.iter().map(codec::encode).chain(answers.iter().map(codec::encode)).collect()

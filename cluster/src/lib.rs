@@ -12,7 +12,7 @@
 //! | [`barrier`] | fresh reads (Raft's read index) |
 //! | [`member`], [`presence`] | answering peers; who is connected where |
 //! | [`agreement`], [`upkeep`] | whose clock and state are right, and what the leader does for all |
-//! | [`scrub`], [`mending`] | finding damage on the disk, and taking a neighbour's state |
+//! | [`scrub`], [`mending`], [`succession`] | finding damage on the disk; taking a neighbour's state, or a new number |
 //! | [`letting_go`], [`room`] | what leaves the disks; whether they are full |
 //! | [`nodes`], [`removal`] | who belongs to the cluster and leads it; who does no more |
 //! | [`news`] | what of all that the log says |
@@ -42,6 +42,7 @@ mod room;
 mod saving;
 mod scrub;
 mod start;
+mod succession;
 mod upkeep;
 
 pub use agreement::ClockTrust;
@@ -55,6 +56,7 @@ pub use roost_raft::{
     replay,
 };
 pub use start::{ClusterOptions, NodeOptions, StartError};
+pub use succession::{Authority, CertificateRequest, name_successor, successor_store};
 pub use transport::{Link, LinkConnection, PEER_FILES, PeerServer, PeerTls, TlsError};
 
 use std::collections::BTreeMap;

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use crate::forward::{Route, Senders};
 use crate::mending::{Lent, StatePart};
 use crate::presence::{MAX_USERS_PER_CALL, TELL_TIMEOUT, others};
+use crate::succession::{self, Authority};
 use crate::transport::{Answers, Own, check_store};
 use crate::wire::{Answer, Call, Declined, Hello};
 use crate::{ClaimTime, NodeChange, Observer, nodes, removal};
@@ -28,6 +29,7 @@ pub(crate) struct Member {
     pub(crate) observer: Arc<dyn Observer>,
     pub(crate) senders: Senders,
     pub(crate) lent: Lent,
+    pub(crate) authority: Option<Arc<dyn Authority>>,
 }
 
 #[async_trait]
@@ -55,6 +57,7 @@ impl Answers for Member {
             | Call::ChangeNodes { shard, .. }
             | Call::Standing { shard }
             | Call::State { shard, .. }
+            | Call::Succeed { shard, .. }
                 if shard != self.route.shard =>
             {
                 Answer::Refused(format!("shard {} is not here", shard.0))
@@ -84,6 +87,10 @@ impl Answers for Member {
                 let replica = &self.route.replica;
                 let part = self.lent.part(replica.store(), from, (least, offset)).await;
                 Answer::State(part.map(|bytes| StatePart { bytes, elected: replica.elected() }))
+            }
+            Call::Succeed { wish, .. } => {
+                let granted = succession::grant(&self.route, self.authority.clone(), from, wish);
+                Box::pin(granted).await.map_or_else(Answer::Refused, Answer::Granted)
             }
             Call::Claim { user, device, time } => {
                 self.observer.device_claimed(&user, &device, time);

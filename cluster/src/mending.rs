@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use roost_raft::history::Elected;
 use roost_raft::wire::SNAPSHOT_CHUNK_BYTES;
@@ -105,12 +106,35 @@ pub fn state_part(
 ///
 /// # Errors
 /// What each of them said.
-pub async fn fetch_state(
+pub fn fetch_state<'a>(
+    options: &'a ClusterOptions,
+    neighbours: &'a BTreeMap<NodeId, String>,
+    least: u64,
+    (disk, file): (&'a Arc<dyn Disk>, &'a Path),
+) -> BoxFuture<'a, Result<Option<Elected>, String>> {
+    Box::pin(async move {
+        let transport = caller(options, neighbours)?;
+        let (mut fetched, mut refusals) = (None, Vec::new());
+        for &neighbour in neighbours.keys() {
+            let call = |offset| Call::State { shard: options.shard, least, offset };
+            match fetch_from(&transport, neighbour, call, (disk, file)).await {
+                Ok(elected) => {
+                    fetched = Some(elected);
+                    break;
+                }
+                Err(why) => refusals.push(format!("node {neighbour}: {why}")),
+            }
+        }
+        transport.close().await;
+        fetched.ok_or_else(|| refusals.join("; "))
+    })
+}
+
+/// How a node that does not run calls its neighbours.
+pub(crate) fn caller(
     options: &ClusterOptions,
     neighbours: &BTreeMap<NodeId, String>,
-    least: u64,
-    (disk, file): (&Arc<dyn Disk>, &Path),
-) -> Result<Option<Elected>, String> {
+) -> Result<Transport, String> {
     let link = Arc::new(transport::calling(&options.tls).map_err(|error| error.to_string())?);
     let hello = Hello {
         node_id: options.node_id,
@@ -120,20 +144,7 @@ pub async fn fetch_state(
         initialized: true,
     };
     let own = Own { hello: Arc::new(move || hello.clone()) };
-    let transport = Transport::new(link, own, neighbours.clone());
-    let (mut fetched, mut refusals) = (None, Vec::new());
-    for &neighbour in neighbours.keys() {
-        let call = |offset| Call::State { shard: options.shard, least, offset };
-        match fetch_from(&transport, neighbour, call, (disk, file)).await {
-            Ok(elected) => {
-                fetched = Some(elected);
-                break;
-            }
-            Err(why) => refusals.push(format!("node {neighbour}: {why}")),
-        }
-    }
-    transport.close().await;
-    fetched.ok_or_else(|| refusals.join("; "))
+    Ok(Transport::new(link, own, neighbours.clone()))
 }
 
 async fn fetch_from(

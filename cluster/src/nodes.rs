@@ -254,7 +254,7 @@ pub(crate) async fn announce(route: &Route, others: impl IntoIterator<Item = Nod
 }
 
 /// Whether an address says where a node listens, and not where it is.
-fn is_anywhere(address: &str) -> bool {
+pub(crate) fn is_anywhere(address: &str) -> bool {
     let listens: Result<SocketAddr, _> = address.parse();
     listens.is_ok_and(|address| address.ip().is_unspecified())
 }
@@ -299,6 +299,20 @@ async fn led_by(route: &Route, node: NodeId, deadline: Instant) -> Result<(), No
     leader.map(drop).ok_or(NodeChangeError::DeadlineExceeded)
 }
 
+/// The highest number that a node ever had, if this node leads.
+pub(crate) async fn newest_number(
+    route: &Route,
+    deadline: Instant,
+) -> Result<NodeId, NodeChangeError> {
+    // A new leader may not have applied yet what the last one wrote of numbers.
+    let read = route.replica.read_index(deadline).await.map_err(MembershipError::from)?;
+    if !route.replica.wait_applied(read.index, deadline).await {
+        return Err(NodeChangeError::NotAvailable);
+    }
+    let retired = route.replica.store().retired_nodes();
+    Ok(route.replica.members().into_keys().chain(retired).max().unwrap_or(0))
+}
+
 /// Asks a node who it is. One that had a vote and forgot it must not get another, so numbers are not used again,
 /// and a folder that belongs to a cluster stays out of this one.
 async fn meet(
@@ -307,13 +321,8 @@ async fn meet(
     peer_addr: String,
     deadline: Instant,
 ) -> Result<MemberNode, NodeChangeError> {
-    // A new leader may not have applied yet what the last one wrote of numbers.
-    let read = route.replica.read_index(deadline).await.map_err(MembershipError::from)?;
-    if !route.replica.wait_applied(read.index, deadline).await {
-        return Err(NodeChangeError::NotAvailable);
-    }
+    let newest = newest_number(route, deadline).await?;
     let (members, retired) = (route.replica.members(), route.replica.store().retired_nodes());
-    let newest = members.keys().chain(&retired).max().copied().unwrap_or(0);
     let refused = |why: String| Err(NodeChangeError::Refused(why));
     if !members.contains_key(&node) && node <= newest {
         return refused(format!("a new node has a number above {newest}: none is used again"));

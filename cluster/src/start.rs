@@ -32,6 +32,7 @@ use crate::member::Member;
 use crate::mending::Lent;
 use crate::propose::Proposer;
 use crate::room::MeasureRoom;
+use crate::succession::Authority;
 use crate::transport::{self, Link, Own, PeerServer, PeerTls, TlsError, Transport};
 use crate::upkeep::{self, Upkeep};
 use crate::wire::{self, Answer, Hello};
@@ -70,6 +71,8 @@ pub struct ClusterOptions {
     pub expire_every: Duration,
     /// Measures how full its disk is; without it, no send is refused for that.
     pub measure_room: Option<MeasureRoom>,
+    /// Certifies the successors of nodes that lost their log.
+    pub authority: Option<Arc<dyn Authority>>,
     /// What this node proves itself with.
     pub tls: PeerTls,
 }
@@ -98,6 +101,8 @@ pub struct NodeOptions {
     pub expire_every: Duration,
     /// As in [`ClusterOptions`].
     pub measure_room: Option<MeasureRoom>,
+    /// As in [`ClusterOptions`].
+    pub authority: Option<Arc<dyn Authority>>,
 }
 
 impl From<&ClusterOptions> for NodeOptions {
@@ -116,6 +121,7 @@ impl From<&ClusterOptions> for NodeOptions {
             },
             expire_every: options.expire_every,
             measure_room: options.measure_room.clone(),
+            authority: options.authority.clone(),
         }
     }
 }
@@ -245,6 +251,7 @@ impl Cluster {
                 observer: observer.clone(),
                 senders: Senders::default(),
                 lent: Lent::default(),
+                authority: options.authority.clone(),
             };
             let fault = Arc::new(OnceLock::new());
             let inner = Arc::new(Inner {

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::agreement::Standing;
 use crate::mending::StatePart;
+use crate::succession::{Granted, Wish};
 use crate::{ClaimTime, NodeChange, NodeChangeError, NodeChanged, OnlineUser, ReadPoint};
 
 /// Largest call or answer, in bytes: a Raft message with its envelope.
@@ -70,6 +71,8 @@ pub(crate) enum Call {
     Removed { reason: String },
     /// The calling node's state is damaged: it asks for the called one's from `offset` on. That must go up to `least`.
     State { shard: ShardId, least: u64, offset: u64 },
+    /// The calling node lost its log, and wants to go on under another number.
+    Succeed { shard: ShardId, wish: Wish },
 }
 
 /// Why a leader's work was not done.
@@ -112,6 +115,8 @@ pub(crate) enum Answer {
     Removed(String),
     /// To [`Call::State`]: a part, or why there is none.
     State(Result<StatePart, String>),
+    /// To [`Call::Succeed`].
+    Granted(Granted),
 }
 
 /// Which kind of call [`Call::Raft`] is, as `serde` counts them.
@@ -155,8 +160,8 @@ mod tests {
     use roost_storage::model::DeviceKind;
 
     use super::*;
-    use crate::OnlineDevice;
     use crate::room::Room;
+    use crate::{CertificateRequest, OnlineDevice};
 
     fn hex<T: Serialize>(value: &T) -> String {
         codec::encode(value).iter().fold(String::new(), |mut text, byte| {
@@ -197,6 +202,8 @@ mod tests {
         let origin = Origin { incarnation: 3, batch: 300, attempt: 1 };
         let users = online(&user, &device);
         let conversation = ConversationId::new("g-0-1").unwrap();
+        let request =
+            CertificateRequest { public_key: "k".to_owned(), hosts: vec!["b".to_owned()] };
         let calls = [
             (Call::Hello(hello()), "010001020303613a3101"),
             (Call::Raft { shard, message: Bytes::from_static(b"raft") }, "0101000472616674"),
@@ -221,6 +228,15 @@ mod tests {
             (Call::Standing { shard }, "010900"),
             (Call::Removed { reason: "no".to_owned() }, "010a026e6f"),
             (Call::State { shard, least: 300, offset: 5 }, "010b00fb2c0105"),
+            (Call::Succeed { shard, wish: Wish::Authority }, "010c0000"),
+            (
+                Call::Succeed { shard, wish: Wish::Number { peer_addr: "b:1".to_owned() } },
+                "010c000103623a31",
+            ),
+            (
+                Call::Succeed { shard, wish: Wish::Certificate { node: 4, request } },
+                "010c000204016b010162",
+            ),
         ];
         for (call, _) in &calls {
             let bytes = codec::encode(call);
@@ -290,6 +306,9 @@ mod tests {
                 "010b000470617274010403",
             ),
             (Answer::State(Err("no".to_owned())), "010b01026e6f"),
+            (Answer::Granted(Granted::Authority), "010c00"),
+            (Answer::Granted(Granted::Number(4)), "010c0104"),
+            (Answer::Granted(Granted::Certificate("c".to_owned())), "010c020163"),
         ];
         pinned(answers.map(|(answer, golden)| (hex(&answer), golden)));
     }

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::anyhow;
@@ -24,9 +26,8 @@ use crate::config::{
 };
 use crate::disk::{DiskLimits, is_full_disk};
 use crate::edge::{EdgeOptions, Supervisor};
-use crate::keys::ClusterKeys;
 use crate::log_lines::{Counted, Journal, Objects};
-use crate::node::{Node, is_mending_due, peer_address};
+use crate::node::{self, Node, Renumbered, is_mending_due};
 use crate::open_files;
 
 mod check;
@@ -84,11 +85,12 @@ impl Serve {
 
     /// Runs the node until a signal stops it or it fails.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
-        let config = self.load()?;
+        let mut config = self.load()?;
         if self.check {
             return check::check(&config);
         }
-        start_logging(&config);
+        let number = Arc::new(AtomicU64::new(config.node_id));
+        start_logging(&config, Arc::clone(&number));
         report_ignored(&config.log);
         let files = open_files::raise_limit();
         if files < FEW_FILES {
@@ -105,6 +107,12 @@ impl Serve {
                 // At its next start it takes a neighbour's state.
                 Ok(Some(_)) if is_mending_due(&config.data) => continue,
                 Ok(Some(reason)) => anyhow!("the node stopped: {reason}"),
+                Err(renumbered) if renumbered.is::<Renumbered>() => {
+                    tracing::warn!("{renumbered}");
+                    config = self.load()?;
+                    number.store(config.node_id, Ordering::Relaxed);
+                    continue;
+                }
                 Err(failure) => failure,
             };
             if !is_full_disk(&failure) {
@@ -134,8 +142,7 @@ async fn run_node(
     mut stop: Pin<&mut impl Future<Output = ()>>,
 ) -> anyhow::Result<Option<String>> {
     join::refuse_unfinished(config)?;
-    let keys = ClusterKeys::open_or_create(&config.keys_folder())?
-        .issue_node(config.node_id, &config.hosts())?;
+    let keys = node::keys(config)?;
     let authority = keys.ca.clone();
     // Recovery may take a while, and may be broken off: it can always begin again.
     let mut edge = EdgeOptions::from(config);
@@ -164,7 +171,7 @@ async fn run_node(
             let nodes = node.cluster().status().nodes;
             nodes.get(&config.node_id).is_some_and(|own| own.voter)
         };
-        join::finish(&config.data, &peer_address(config), authority, votes).await;
+        join::finish(&config.data, &config.peer_address(), authority, votes).await;
         std::future::pending::<()>().await;
     };
     let failure = tokio::select! {
@@ -203,7 +210,7 @@ async fn is_ready(node: &Node) -> bool {
 }
 
 /// Sends log lines to stderr; the settings have checked the filter.
-fn start_logging(config: &NodeConfig) {
+fn start_logging(config: &NodeConfig, node: Arc<AtomicU64>) {
     let log = tracing_subscriber::fmt()
         .with_env_filter(EnvFilter::new(&config.log))
         .with_writer(std::io::stderr);
@@ -216,7 +223,7 @@ fn start_logging(config: &NodeConfig) {
             log.with_ansi(ansi).event_format(Counted::default()).init();
         }
         LogFormat::Json => {
-            let objects = Counted::around(Objects::of(config.node_id));
+            let objects = Counted::around(Objects::of(node));
             log.fmt_fields(JsonFields::new()).event_format(objects).init();
         }
     }

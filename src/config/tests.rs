@@ -1,6 +1,9 @@
 //! Settings from all their sources.
 
+use std::collections::BTreeMap;
+
 use clap::{CommandFactory as _, Parser};
+use roost_storage::engine::EngineKind;
 
 use super::*;
 

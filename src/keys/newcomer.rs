@@ -31,17 +31,7 @@ impl Newcomer {
         if folder.join("ca.crt").exists() && !folder.join(MAKING).exists() {
             return Err(KeyError::Taken { folder: folder.to_owned() });
         }
-        let path = folder.join(KEY);
-        let key = match path.exists() {
-            true => KeyPair::from_pem(&read_secret(&path)?)
-                .map_err(|_| malformed(&path, "a private key in PEM"))?,
-            false => {
-                let key = KeyPair::generate()?;
-                replace(&path, Zeroizing::new(key.serialize_pem()).as_bytes())?;
-                key
-            }
-        };
-        Ok(Self { folder: folder.to_owned(), key })
+        Ok(Self { folder: folder.to_owned(), key: own_key(&folder.join(KEY))? })
     }
 
     /// What is to be certified, in PEM.
@@ -74,6 +64,17 @@ impl Newcomer {
         }
         ClusterKeys::open(&folder)
     }
+}
+
+/// Makes a private key in this file, unless there is one.
+pub(super) fn own_key(path: &Path) -> Result<KeyPair, KeyError> {
+    if path.exists() {
+        return KeyPair::from_pem(&read_secret(path)?)
+            .map_err(|_| malformed(path, "a private key in PEM"));
+    }
+    let key = KeyPair::generate()?;
+    replace(path, Zeroizing::new(key.serialize_pem()).as_bytes())?;
+    Ok(key)
 }
 
 #[cfg(test)]

@@ -3,6 +3,8 @@
 //! Before its replica starts, it brings a neighbour's whole state into a file. Only then do its own store's files go, and
 //! that state takes their place. Its log and its vote stay, and with them all that it had promised. From the first sign of
 //! damage on a note in the data folder says so: wherever a crash breaks this off, the next start begins it again.
+//!
+//! Without a whole log it [goes on under a new number](super::succeeding).
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,7 +12,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, anyhow};
+use futures_util::future::BoxFuture;
 use roost_cluster::{Cluster, ClusterOptions, fetch_state, recovery};
 use roost_storage::Fault;
 use roost_storage::engine;
@@ -19,17 +22,19 @@ use roost_storage::log::{Log, LogOptions};
 use roost_storage::store::{Store, check_snapshot_file};
 use tokio::time::{Instant, sleep};
 
-use super::{SHARD, addresses, open_storage, open_store, replace, shard_folder};
+use super::{SHARD, addresses, open_storage, open_store, replace, shard_folder, succeeding};
 use crate::config::NodeConfig;
 use crate::disk::{is_full_disk, remove_folder};
 
 /// Says that the store is damaged, and how.
 const NOTE_FILE: &str = "damaged";
-/// Where the other nodes are: a store that does not open can't say it.
+/// Where the other nodes are: a store that does not open can't say it. It is there only once the log has a vote.
 const NEIGHBOURS_FILE: &str = "neighbours.toml";
-/// How often it is looked whether they are still there.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
-/// How long neighbours are asked until one has a whole state: they may be starting too.
+/// What is wrong with a log that has none.
+const LOG_GONE: &str = "the files of the log are gone";
+/// How often it is looked whether the neighbours are still the same.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How long neighbours are asked until one helps: they may be starting too.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Between two rounds of questions.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
@@ -61,8 +66,18 @@ pub(crate) fn is_due(data: &Path) -> bool {
 
 /// Takes the note back.
 pub(super) fn forget(disk: &dyn Disk) -> anyhow::Result<()> {
-    if disk.exists(Path::new(NOTE_FILE))? {
-        disk.remove(Path::new(NOTE_FILE))?;
+    remove(disk, NOTE_FILE)
+}
+
+/// Forgets that the folder ever had a log.
+pub(super) fn begin_anew(disk: &dyn Disk) -> anyhow::Result<()> {
+    forget(disk)?;
+    remove(disk, NEIGHBOURS_FILE)
+}
+
+fn remove(disk: &dyn Disk, name: &str) -> anyhow::Result<()> {
+    if disk.exists(Path::new(name))? {
+        disk.remove(Path::new(name))?;
         disk.sync_dir(Path::new(""))?;
     }
     Ok(())
@@ -82,7 +97,7 @@ pub(super) async fn know_neighbours(cluster: Cluster, data: PathBuf, disk: Arc<d
     loop {
         let nodes = cluster.status().nodes.into_iter().filter(|(id, _)| *id != cluster.node_id());
         let now: BTreeMap<_, _> = nodes.map(|(id, node)| (id, node.peer_addr)).collect();
-        if known != now {
+        if known != now && cluster.applied() > 0 {
             match addresses::write(disk.as_ref(), NEIGHBOURS_FILE, &now) {
                 Ok(()) => known = now,
                 // It is tried again.
@@ -99,22 +114,29 @@ pub(super) async fn open(
     disk: &Arc<dyn Disk>,
     options: &ClusterOptions,
 ) -> anyhow::Result<(Arc<Log>, Arc<Store>)> {
+    let met = self::neighbours(&config.data);
+    let had_log = !met.is_empty();
     let mut neighbours = config.peers.clone();
-    neighbours.extend(self::neighbours(&config.data));
+    neighbours.extend(met);
     neighbours.remove(&config.node_id);
     let noted = fs::read_to_string(config.data.join(NOTE_FILE)).ok();
     let damage = match noted.filter(|_| !neighbours.is_empty()) {
         Some(damage) => damage,
         None => match open_storage(config, disk).await {
             Err(failure) if is_damage(&failure) && !neighbours.is_empty() => format!("{failure:#}"),
+            Ok((log, _)) if had_log && log.state().vote.is_none() => LOG_GONE.to_owned(),
             opened => return opened,
         },
     };
+    let log = match open_log(disk).await {
+        Err(failure) if is_damage(&failure) => {
+            tracing::error!("this node's log is damaged, so it asks for a new number: {failure:#}");
+            return Err(succeeding::renumber(config, options, neighbours).await?.into());
+        }
+        opened => opened?,
+    };
     tracing::error!("this node's store is damaged, so it takes a neighbour's: {damage}");
     note(disk.as_ref(), &damage)?;
-    let log = open_log(disk).await.context(
-        "its log is damaged too, and with it what this node had promised: remove the node, and add a new one",
-    )?;
     let why = match take(config, disk, options, (&neighbours, &log)).await {
         Ok(store) => {
             forget(disk.as_ref())?;
@@ -145,9 +167,28 @@ async fn open_log(disk: &Arc<dyn Disk>) -> anyhow::Result<Arc<Log>> {
         tokio::task::spawn_blocking(move || Log::open(disk, &folder, LogOptions::default()));
     let log = opening.await??;
     if log.state().vote.is_none() {
-        bail!("it is empty");
+        return Err(Fault::corrupt(LOG_GONE).into());
     }
     Ok(Arc::new(log))
+}
+
+/// Asks the neighbours again and again, until they help or [`PATIENCE`] is over.
+pub(super) async fn patiently<'a, T>(
+    ask: impl Fn() -> BoxFuture<'a, Result<T, String>>,
+) -> anyhow::Result<T> {
+    let (until, mut told) = (Instant::now() + PATIENCE, None);
+    loop {
+        match ask().await {
+            Ok(answer) => return Ok(answer),
+            Err(why) if Instant::now() > until => return Err(anyhow!(why)),
+            Err(why) if told.as_ref() == Some(&why) => {}
+            Err(why) => {
+                tracing::info!("no neighbour helps yet: {why}");
+                told = Some(why);
+            }
+        }
+        sleep(ASK_AGAIN).await;
+    }
 }
 
 /// Puts the state of a neighbour in the place of this node's.
@@ -159,15 +200,7 @@ async fn take(
 ) -> anyhow::Result<Arc<Store>> {
     let file = shard_folder().join("neighbour.snap");
     let least = log.state().purged.map_or(0, |purged| purged.index);
-    let until = Instant::now() + PATIENCE;
-    let elected = loop {
-        match fetch_state(options, neighbours, least, (disk, &file)).await {
-            Ok(elected) => break elected,
-            Err(why) if Instant::now() > until => return Err(anyhow!(why)),
-            Err(why) => tracing::debug!("no neighbour gives its state yet: {why}"),
-        }
-        sleep(ASK_AGAIN).await;
-    };
+    let elected = patiently(|| fetch_state(options, neighbours, least, (disk, &file))).await?;
     let (config, disk, log) = (config.clone(), disk.clone(), log.clone());
     let taken = tokio::task::spawn_blocking(move || {
         let state = check_snapshot_file(disk.as_ref(), &file, SHARD)?;

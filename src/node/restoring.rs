@@ -13,9 +13,7 @@ use roost_storage::fs::real::RealDisk;
 use roost_storage::log::{Log, LogOptions, PartEnds, read_part};
 use roost_storage::store::{AppliedState, Counts, Store, check_snapshot_file};
 
-use super::{
-    IDENTITY_FILE, SHARD, lock, open_disk, open_store, peer_address, shard_folder, write_identity,
-};
+use super::{IDENTITY_FILE, SHARD, lock, open_disk, open_store, shard_folder, write_identity};
 use crate::backups::Schedule;
 use crate::config::NodeConfig;
 
@@ -98,7 +96,7 @@ pub(crate) fn restore(config: &NodeConfig, saved: &Saved<'_>) -> anyhow::Result<
 
     let store_id = rand::random();
     let own = MemberNode {
-        peer_addr: peer_address(config),
+        peer_addr: config.peer_address(),
         client_addr: config.client_address(),
         store_id,
     };

@@ -127,7 +127,7 @@ impl Cluster {
         self.restart(node);
     }
 
-    /// Starts a node that is down, on what its disk holds.
+    /// Starts a node that is down, on what its disk holds; with the keys of all, unless it has its own.
     pub(crate) fn restart(&mut self, node: usize) {
         let number = node + 1;
         let peers: Vec<String> = self
@@ -137,14 +137,15 @@ impl Cluster {
             .map(|(n, node)| format!("{}={}", n + 1, node.peer))
             .collect();
         let log = File::options().create(true).append(true).open(self.log(node)).unwrap();
-        let program = self.nodes[node].program.as_deref();
+        let (program, own_keys) =
+            (self.nodes[node].program.as_deref(), self.data(node).join("keys"));
         let process = program
             .map_or_else(roost, command)
             .arg("serve")
             .arg("--data")
             .arg(self.data(node))
             .arg("--keys")
-            .arg(self.keys())
+            .arg(if own_keys.exists() { own_keys } else { self.keys() })
             .args(["--node-id", &number.to_string()])
             .args(["--listen", &self.nodes[node].client.to_string()])
             .args(["--peer-listen", &self.nodes[node].peer.to_string()])
@@ -224,10 +225,8 @@ impl Cluster {
     /// Waits for a leader that a running node knows; gives its place.
     pub(crate) fn leader(&self) -> usize {
         eventually("a leader", || {
-            let up = (0..self.len()).filter(|&node| self.nodes[node].process.is_some());
-            let statuses: Vec<Value> = up.filter_map(|node| self.status(node)).collect();
-            let leader = statuses.iter().find(|status| status["role"] == "leader")?;
-            leader["node"].as_u64().map(|number| number as usize - 1)
+            let mut up = (0..self.len()).filter(|&node| self.nodes[node].process.is_some());
+            up.find(|&node| self.status(node).is_some_and(|status| status["role"] == "leader"))
         })
     }
 
@@ -289,7 +288,8 @@ impl Cluster {
         command
     }
 
-    fn keys(&self) -> PathBuf {
+    /// The key folder that all nodes share.
+    pub(crate) fn keys(&self) -> PathBuf {
         self.folder().join("keys")
     }
 

@@ -1,4 +1,5 @@
-//! A node whose store is damaged takes a neighbour's state, and goes on by itself.
+//! A node whose store is damaged takes a neighbour's state, one whose log is damaged a new number, and both go on by
+//! themselves.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -42,6 +43,10 @@ fn lose_a_file(engine: &Path) {
     fs::remove_file(&files(engine)[0]).unwrap();
 }
 
+fn lose_the_marker(engine: &Path) {
+    fs::remove_file(engine.join("ENGINE")).unwrap();
+}
+
 fn lose_all(engine: &Path) {
     fs::remove_dir_all(engine).unwrap();
 }
@@ -70,7 +75,7 @@ fn a_damaged_store_is_replaced_by_a_neighbours() {
     });
     let hurt = (cluster.leader() + 1) % 3;
     let engine = cluster.data(hurt).join("shards/0/engine");
-    let damages: [fn(&Path); 3] = [lose_a_file, lose_all, flip_a_bit];
+    let damages: [fn(&Path); 4] = [lose_a_file, lose_the_marker, lose_all, flip_a_bit];
     for (before, damage) in damages.into_iter().enumerate() {
         cluster.kill(hurt);
         damage(&engine);
@@ -83,4 +88,82 @@ fn a_damaged_store_is_replaced_by_a_neighbours() {
         assert_eq!(mendings(&cluster, hurt), before + 1);
         cluster.await_equal_states();
     }
+}
+
+/// Kills a node that has noted whom it belongs to; gives the folder of its log.
+fn log_of_killed(cluster: &mut Cluster, node: usize) -> PathBuf {
+    let data = cluster.data(node);
+    eventually("it knows its neighbours", || data.join("neighbours.toml").exists().then_some(()));
+    cluster.kill(node);
+    data.join("shards/0/log")
+}
+
+/// Waits until a node knows these members and no others, all with a vote.
+fn await_voters(cluster: &Cluster, node: usize, voters: [&str; 3]) {
+    eventually("the voters", || {
+        let status = cluster.status(node)?;
+        let members = status["nodes"].as_object()?;
+        (members.keys().eq(voters) && members.values().all(|one| one["voter"] == true))
+            .then_some(())
+    });
+}
+
+fn await_words(cluster: &Cluster, node: usize, words: &str) {
+    eventually(words, || cluster.printed(node).contains(words).then_some(()));
+}
+
+#[test]
+fn a_node_without_a_whole_log_goes_on_under_a_new_number() {
+    let mut cluster = Cluster::start(3, &[]);
+    let mut alice = Sender::new(&cluster, "alice");
+    alice.send(&cluster, "bob", "before");
+
+    // The first node, which would form a cluster of its own if it took itself for new.
+    let segment = log_of_killed(&mut cluster, 0).join("0000000001.log");
+    let mut bytes = fs::read(&segment).unwrap();
+    bytes[4096 + 8] ^= 1;
+    fs::write(segment, bytes).unwrap();
+    cluster.restart(0);
+    await_words(&cluster, 0, "this node goes on as node 4");
+    cluster.kill(0);
+    alice.send(&cluster, "bob", "in the middle");
+    cluster.restart(0);
+    await_voters(&cluster, 0, ["2", "3", "4"]);
+
+    // Once more, and now a neighbour has to certify it.
+    fs::remove_dir_all(log_of_killed(&mut cluster, 0)).unwrap();
+    let own_keys = cluster.data(0).join("keys");
+    fs::create_dir(&own_keys).unwrap();
+    for name in ["ca.crt", "token.key", "token.pub"] {
+        fs::copy(cluster.keys().join(name), own_keys.join(name)).unwrap();
+    }
+    cluster.restart(0);
+    await_voters(&cluster, 0, ["2", "3", "5"]);
+    cluster.await_equal_states();
+
+    cluster.kill(1);
+    alice.send(&cluster, "bob", "with its vote");
+    cluster.restart(1);
+    assert_eq!(cluster.await_equal_states()["counts"]["messages"], 3);
+}
+
+#[test]
+fn without_the_authority_or_a_majority_of_the_others_nothing_is_given_up() {
+    let mut cluster = Cluster::start(3, &[]);
+    Sender::new(&cluster, "alice").send(&cluster, "bob", "before");
+    fs::remove_dir_all(log_of_killed(&mut cluster, 2)).unwrap();
+    let (authority, in_the_safe) = (cluster.keys().join("ca.key"), cluster.folder().join("safe"));
+    fs::rename(&authority, &in_the_safe).unwrap();
+    cluster.restart(2);
+    await_words(&cluster, 2, "node 1: it has no ca.key; node 2: it has no ca.key");
+    await_voters(&cluster, 0, ["1", "2", "3"]);
+
+    cluster.kill(1);
+    fs::rename(&in_the_safe, &authority).unwrap();
+    await_words(&cluster, 2, "node 1: no leader now");
+    assert!(!cluster.data(2).join("successor.toml").exists());
+
+    cluster.restart(1);
+    await_voters(&cluster, 2, ["1", "2", "4"]);
+    assert_eq!(cluster.await_equal_states()["counts"]["messages"], 1);
 }

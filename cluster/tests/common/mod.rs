@@ -119,6 +119,7 @@ impl Town {
             incarnation: rand_u64(),
             log_keep_entries: 1_000,
             expire_every: Duration::from_millis(100),
+            authority: None,
             measure_room: Some(Arc::new({
                 let used = place.used.clone();
                 move || Room { used: used.load(Ordering::Relaxed), most: 100 }

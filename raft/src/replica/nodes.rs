@@ -40,6 +40,14 @@ impl Replica {
         metrics.borrow_watched().membership_config.membership().get_node(&id).is_some()
     }
 
+    /// Whether a node votes in every majority that is needed. A leader that dies in the middle of a change leaves the old
+    /// voters beside the new ones, until the change is asked for again.
+    pub fn has_vote(&self, id: NodeId) -> bool {
+        let newest = self.raft.server_metrics().borrow_watched().membership_config.clone();
+        let sets = newest.membership().get_joint_config();
+        !sets.is_empty() && sets.iter().all(|voters| voters.contains(&id))
+    }
+
     /// Whether a node left for good, as committed entries say. They are never taken back, so this is true on every
     /// node that says so.
     ///
@@ -63,6 +71,19 @@ impl Replica {
         })
     }
 
+    /// Makes a node a member without a vote; one that is a member stays as it is.
+    ///
+    /// # Errors
+    /// [`MembershipError`] if that is not committed, or nobody knows.
+    pub fn add_learner(
+        &self,
+        id: NodeId,
+        node: MemberNode,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<(), MembershipError>> {
+        Box::pin(written(self.raft.add_learner(id, node, false), deadline))
+    }
+
     /// Makes a node a member, and gives it a vote once it has caught up: `false` if it has not by the deadline.
     /// Then, and after an unknown outcome, the same call goes on.
     ///
@@ -75,12 +96,11 @@ impl Replica {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<bool, MembershipError>> {
         Box::pin(async move {
-            let known = self.status();
-            if known.voters.contains(&id) {
+            if self.has_vote(id) {
                 return Ok(true);
             }
-            if !known.members.contains_key(&id) {
-                written(self.raft.add_learner(id, node, false), deadline).await?;
+            if !self.is_member(id) {
+                self.add_learner(id, node, deadline).await?;
             }
             while !self.is_close_behind(id) {
                 if Instant::now() + LOOK_EVERY >= deadline {

@@ -184,6 +184,11 @@ impl Cluster {
         self.folder.join(format!("node-{node}.log"))
     }
 
+    fn last_words(&self, node: u64) -> String {
+        let text = fs::read_to_string(self.log(node)).unwrap_or_default();
+        text.lines().last().unwrap_or_default().to_owned()
+    }
+
     /// Where a node's peers find it.
     fn peer_address(&self, node: u64) -> String {
         let port = PEER_PORT + u16::from(self.node(node).lock().moved);
@@ -375,8 +380,7 @@ impl Cluster {
                 if state.may_end {
                     continue;
                 }
-                let text = fs::read_to_string(self.log(node)).unwrap_or_default();
-                let last = text.lines().last().unwrap_or_default().to_owned();
+                let last = self.last_words(node);
                 self.ended.lock().push(format!("node {node} ended by itself ({status}): {last}"));
             }
         }

@@ -306,6 +306,7 @@ impl Node {
                 ..ReplicaOptions::new(self.id)
             },
             expire_every: EXPIRE_EVERY,
+            authority: None,
             measure_room: Some(Arc::new(move || {
                 let used = if is_full.load(Ordering::Relaxed) { 100 } else { 10 };
                 Room { used, most: 100 }

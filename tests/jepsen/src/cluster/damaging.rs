@@ -1,6 +1,8 @@
-//! A node's store is damaged on its disk. The node must find out, and take a neighbour's state by itself.
+//! A node's store or log is damaged on its disk. The node must find out, and take a neighbour's state or a new number by
+//! itself.
 
-use std::fs;
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
@@ -10,49 +12,73 @@ use rand::seq::IndexedRandom as _;
 
 use super::{Cluster, PATIENCE};
 
-/// What happens to the engine's files.
+/// A byte in the first frame of a segment of the log. Damage to the newest frame can't be told from a torn write.
+const IN_FIRST_FRAME: u64 = 4096 + 8;
+
+/// What happens to a node's files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Damage {
-    /// One bit of one file is another one.
+    /// One bit of one of the engine's files is another one.
     Bit,
     /// A file is gone.
     File,
     /// All of them are.
     All,
+    /// One bit of the log is another one.
+    LogBit,
+    /// The log is gone.
+    Log,
 }
 
 impl Damage {
-    pub(crate) const ALL: [Self; 3] = [Self::Bit, Self::File, Self::All];
+    pub(crate) const ALL: [Self; 5] = [Self::Bit, Self::File, Self::All, Self::LogBit, Self::Log];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Bit => "a flipped bit",
             Self::File => "a file gone",
             Self::All => "a store gone",
+            Self::LogBit => "a flipped bit in the log",
+            Self::Log => "a log gone",
         }
     }
 
-    fn happen(self, engine: &Path, rng: &mut StdRng) -> anyhow::Result<()> {
-        if self == Self::All {
-            return Ok(fs::remove_dir_all(engine)?);
+    /// Returns what it happened to.
+    fn happen(self, shard: &Path, rng: &mut StdRng) -> anyhow::Result<PathBuf> {
+        let (engine, log) = (shard.join("engine"), shard.join("log"));
+        let is_segment = |file: &PathBuf| file.extension().is_some_and(|end| end == "log");
+        let victim = match self {
+            Self::Bit | Self::File => files(&engine)?.choose(rng).cloned(),
+            Self::All => Some(engine),
+            Self::LogBit => files(&log)?.into_iter().find(is_segment),
+            Self::Log => Some(log),
+        };
+        let victim = victim.context("a node has files")?;
+        match self {
+            Self::Bit => {
+                flip(&victim, rng.random_range(0..fs::metadata(&victim)?.len().max(1)), rng)?
+            }
+            Self::LogBit => flip(&victim, IN_FIRST_FRAME, rng)?,
+            Self::File => fs::remove_file(&victim)?,
+            Self::All | Self::Log => fs::remove_dir_all(&victim)?,
         }
-        let files = files(engine)?;
-        let Some(file) = files.choose(rng) else { return Ok(()) };
-        if self == Self::File {
-            return Ok(fs::remove_file(file)?);
-        }
-        let mut bytes = fs::read(file)?;
-        if !bytes.is_empty() {
-            let place = rng.random_range(0..bytes.len());
-            bytes[place] ^= 1 << rng.random_range(0..8);
-        }
-        Ok(fs::write(file, bytes)?)
+        Ok(victim)
     }
 }
 
-/// The engine's files but its journal, of which it uses nothing, and its lock.
-fn files(engine: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let (mut files, mut folders) = (Vec::new(), vec![engine.to_owned()]);
+/// Flips a bit of a file's byte, if it has that byte.
+fn flip(file: &Path, place: u64, rng: &mut StdRng) -> anyhow::Result<()> {
+    let file = File::options().read(true).write(true).open(file)?;
+    let mut byte = [0];
+    if file.read_at(&mut byte, place)? == 1 {
+        file.write_all_at(&[byte[0] ^ 1 << rng.random_range(0..8)], place)?;
+    }
+    Ok(())
+}
+
+/// A folder's files in order, but the engine's journal, of which it uses nothing, and its lock.
+fn files(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let (mut files, mut folders) = (Vec::new(), vec![folder.to_owned()]);
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder)? {
             let path = entry?.path();
@@ -63,11 +89,12 @@ fn files(engine: &Path) -> anyhow::Result<Vec<PathBuf>> {
             }
         }
     }
+    files.sort();
     Ok(files)
 }
 
 impl Cluster {
-    /// Damages a node's store while the node is down, and waits until it is whole again.
+    /// Damages a node's files while it is down, and waits until it is whole again. It may be killed on the way.
     pub(crate) async fn damage(
         &self,
         node: u64,
@@ -78,15 +105,23 @@ impl Cluster {
         // It gives up if no neighbour answers for a while, as one does that other faults keep away.
         self.may_end(node, true);
         self.hold_down(node).await?;
-        damage.happen(&self.data(node).join("shards/0/engine"), &mut rng)?;
+        let victim = damage.happen(&self.data(node).join("shards/0"), &mut rng)?;
         self.release(node)?;
+        self.perhaps_kill(node, &mut rng).await?;
         let is_whole = self.start_until(node, 2 * PATIENCE, move || self.is_whole(node));
-        let after = || format!("node {node} does not mend its store after {}", damage.name());
-        is_whole.await.with_context(after)
+        is_whole.await.with_context(|| {
+            let (victim, said) = (victim.display(), self.last_words(node));
+            format!("node {node} does not mend {victim}, and says {said:?}")
+        })
     }
 
-    /// Whether a node finds its store whole. What it does not need at its start, it finds when it reads everything.
+    /// Whether a node votes, and finds its store whole. What it does not need at its start, it finds when it reads
+    /// everything.
     async fn is_whole(&self, node: u64) -> bool {
+        let Some(status) = self.status(node).await else { return false };
+        if status["nodes"][status["node"].to_string()]["voter"] != true {
+            return false;
+        }
         let found = self.get(node, "/v1/check").await;
         found.is_ok_and(|found| found["done"] == true && found["wrong"].is_null())
     }

@@ -29,7 +29,9 @@ impl Cluster {
         mut rng: StdRng,
     ) -> anyhow::Result<()> {
         let url = format!("http://{}:{CLIENT_PORT}/v1/cluster/leader", network::address(successor));
-        let wish = json!({ "node": successor });
+        // One that was replaced has another number than its place.
+        let Some(status) = self.status(successor).await else { return Ok(()) };
+        let wish = json!({ "node": status["node"] });
         let asked = self.http.post(url).bearer_auth(&self.admin).json(&wish).send();
         let victim = [None, Some(leader), Some(successor)].choose(&mut rng).copied().flatten();
         let killed = async {

@@ -46,7 +46,7 @@ pub(crate) enum Kind {
     FailedSync,
     /// A node that is dead, leaves or lost its disk: a new one takes its place
     Replace,
-    /// A node's store is damaged: a flipped bit, a file gone, all gone
+    /// A node's store or log is damaged: a flipped bit, a file gone, all gone
     Damage,
     /// Another node is made to lead, and one of the two killed meanwhile
     HandOver,

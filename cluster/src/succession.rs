@@ -1,0 +1,244 @@
+//! A node that lost its log goes on under a new number, as its own successor.
+//!
+//! The log had its votes and the entries that it had acknowledged, so it must never count under its number again. But its
+//! certificate still proves that it is a member. With that, and without a replica, it
+//!
+//! 1. has the leader add a learner under the next number, which takes a majority of the others: they have all that was
+//!    committed, so its own data may go;
+//! 2. has that number certified where the cluster's authority is;
+//! 3. starts empty as that learner, has its old number removed, and only then asks for a vote.
+//!
+//! Each step may be repeated: the successor's store id follows from the old one, and the leader knows it by that. A
+//! successor that has voted can't be claimed a second time, since its predecessor is refused by then.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use roost_raft::{MemberNode, NodeId, host};
+use roost_storage::model::ShardId;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use crate::forward::Route;
+use crate::mending::caller;
+use crate::nodes::{is_anywhere, newest_number};
+use crate::transport::Transport;
+use crate::wire::{Answer, Call};
+use crate::{Cluster, ClusterOptions, NodeChange, NodeChangeError, NodeChanged};
+
+/// Time for the leader to change the members.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time for a neighbour's answer, with such a change.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(6);
+/// Between two attempts to take the place.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// The cluster's certificate authority, as a node has it. Both calls may wait for the disk.
+pub trait Authority: Send + Sync + 'static {
+    /// Whether its key is on this machine.
+    fn is_here(&self) -> bool;
+
+    /// Certifies that a key is this node's, in PEM.
+    ///
+    /// # Errors
+    /// Why not, in words.
+    fn certify(&self, node: NodeId, request: &CertificateRequest) -> Result<String, String>;
+}
+
+/// What a successor wants certified.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CertificateRequest {
+    /// Its public key, in PEM.
+    pub public_key: String,
+    /// The names and addresses by which it is reached.
+    pub hosts: Vec<String>,
+}
+
+/// What a node without a log asks of a neighbour.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Wish {
+    /// Can you certify?
+    Authority,
+    /// If you lead, add my successor as a learner, at this address.
+    Number { peer_addr: String },
+    /// Certify my successor.
+    Certificate { node: NodeId, request: CertificateRequest },
+}
+
+/// The answer to each [`Wish`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Granted {
+    Authority,
+    Number(NodeId),
+    Certificate(String),
+}
+
+/// The store id of the successor of a node with this one.
+pub fn successor_store(store_id: u64) -> u64 {
+    store_id.wrapping_add(1)
+}
+
+/// Gets a number and a certificate for the successor of a node that does not run.
+///
+/// # Errors
+/// What each neighbour said. The same call may be repeated, and gives the same number.
+pub fn name_successor<'a>(
+    options: &'a ClusterOptions,
+    neighbours: &'a BTreeMap<NodeId, String>,
+    request: CertificateRequest,
+) -> BoxFuture<'a, Result<(NodeId, String), String>> {
+    Box::pin(async move {
+        let asking =
+            Asking { transport: caller(options, neighbours)?, shard: options.shard, neighbours };
+        let named = asking.successor(options, request).await;
+        asking.transport.close().await;
+        named
+    })
+}
+
+struct Asking<'a> {
+    transport: Transport,
+    shard: ShardId,
+    neighbours: &'a BTreeMap<NodeId, String>,
+}
+
+impl Asking<'_> {
+    async fn successor(
+        &self,
+        options: &ClusterOptions,
+        request: CertificateRequest,
+    ) -> Result<(NodeId, String), String> {
+        let own = at_hand(options.authority.clone()).await.ok();
+        if own.is_none() {
+            // First, or a learner would be left that can never start.
+            self.any(Wish::Authority).await?;
+        }
+        let peer_addr = options.peer_addr.clone();
+        let Granted::Number(node) = self.any(Wish::Number { peer_addr }).await? else {
+            return Err("unexpected answer".to_owned());
+        };
+        let certified = match own {
+            Some(authority) => certify(authority, node, request).await,
+            None => self.any(Wish::Certificate { node, request }).await,
+        };
+        match certified? {
+            Granted::Certificate(certificate) => Ok((node, certificate)),
+            _ => Err("unexpected answer".to_owned()),
+        }
+    }
+
+    /// Asks one neighbour after the other, until one grants it.
+    async fn any(&self, wish: Wish) -> Result<Granted, String> {
+        let call = Call::Succeed { shard: self.shard, wish };
+        let mut refusals = Vec::new();
+        for &neighbour in self.neighbours.keys() {
+            let deadline = Instant::now() + ANSWER_TIMEOUT;
+            let why = match self.transport.call(neighbour, None, &call, deadline).await {
+                Ok(Answer::Granted(granted)) => return Ok(granted),
+                Ok(Answer::Refused(why)) => why,
+                Ok(_) => "unexpected answer".to_owned(),
+                Err(why) => why.to_string(),
+            };
+            refusals.push(format!("node {neighbour}: {why}"));
+        }
+        Err(refusals.join("; "))
+    }
+}
+
+/// Answers a member that lost its log.
+pub(crate) async fn grant(
+    route: &Route,
+    authority: Option<Arc<dyn Authority>>,
+    from: NodeId,
+    wish: Wish,
+) -> Result<Granted, String> {
+    match wish {
+        Wish::Authority => at_hand(authority).await.map(|_| Granted::Authority),
+        Wish::Number { peer_addr } => reserve(route, from, peer_addr)
+            .await
+            .map(Granted::Number)
+            .map_err(|why| why.to_string()),
+        Wish::Certificate { node, request } if successor_of(route, from) == Some(node) => {
+            certify(at_hand(authority).await?, node, request).await
+        }
+        Wish::Certificate { node, .. } => Err(format!("it knows no successor with number {node}")),
+    }
+}
+
+async fn at_hand(authority: Option<Arc<dyn Authority>>) -> Result<Arc<dyn Authority>, String> {
+    let looked = host::blocking(move || std::io::Result::Ok(authority.filter(|it| it.is_here())));
+    looked.await.ok().flatten().ok_or_else(|| "it has no ca.key".to_owned())
+}
+
+async fn certify(
+    authority: Arc<dyn Authority>,
+    node: NodeId,
+    request: CertificateRequest,
+) -> Result<Granted, String> {
+    let made =
+        host::blocking(move || authority.certify(node, &request).map_err(std::io::Error::other));
+    made.await.map(Granted::Certificate).map_err(|why| why.to_string())
+}
+
+fn successor_of(route: &Route, node: NodeId) -> Option<NodeId> {
+    let members = route.replica.members();
+    let store_id = successor_store(members.get(&node)?.store_id);
+    members.range(node..).find(|(_, member)| member.store_id == store_id).map(|(id, _)| *id)
+}
+
+/// Makes a member's successor a learner, if this node leads.
+async fn reserve(route: &Route, old: NodeId, peer_addr: String) -> Result<NodeId, NodeChangeError> {
+    let deadline = Instant::now() + CHANGE_TIMEOUT;
+    let next = newest_number(route, deadline).await? + 1;
+    let stays = !route.replica.store().retired_nodes().contains(&old);
+    let known = route.replica.members().remove(&old).filter(|_| stays);
+    let known = known.ok_or(NodeChangeError::NotFound(old))?;
+    let member = MemberNode {
+        peer_addr: if is_anywhere(&peer_addr) { known.peer_addr } else { peer_addr },
+        client_addr: known.client_addr,
+        store_id: successor_store(known.store_id),
+    };
+    // Also where it is known already: only this shows that it is committed.
+    let node = successor_of(route, old).unwrap_or(next);
+    route.replica.add_learner(node, member, deadline).await?;
+    // Another newcomer may have come first.
+    if successor_of(route, old) != Some(node) {
+        return Err(NodeChangeError::NotAvailable);
+    }
+    tracing::warn!("node {old} has lost its log, and goes on as node {node}");
+    Ok(node)
+}
+
+impl Cluster {
+    /// Has the numbers removed that this node had before, and then gets its vote. Returns once both are done, by this
+    /// call or earlier.
+    pub fn succeed(&self, formerly: Vec<NodeId>) -> BoxFuture<'static, ()> {
+        let cluster = self.clone();
+        Box::pin(async move {
+            loop {
+                match cluster.take_place(&formerly).await {
+                    Ok(NodeChanged::Done) => return,
+                    not_yet => tracing::debug!(?not_yet, "this node does not vote yet"),
+                }
+                sleep(PAUSE).await;
+            }
+        })
+    }
+
+    async fn take_place(&self, formerly: &[NodeId]) -> Result<NodeChanged, NodeChangeError> {
+        let deadline = || Instant::now() + CHANGE_TIMEOUT;
+        self.read_barrier(deadline()).await.map_err(|_| NodeChangeError::NotAvailable)?;
+        let mut members = self.inner.route.replica.members();
+        for &node in formerly.iter().filter(|node| members.contains_key(node)) {
+            self.change_nodes(NodeChange::Remove { node }, deadline()).await?;
+        }
+        let node = self.node_id();
+        if self.inner.route.replica.has_vote(node) {
+            return Ok(NodeChanged::Done);
+        }
+        let peer_addr = members.remove(&node).ok_or(NodeChangeError::NotFound(node))?.peer_addr;
+        self.change_nodes(NodeChange::Add { node, peer_addr }, deadline()).await
+    }
+}
