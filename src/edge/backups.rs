@@ -3,26 +3,25 @@
 //! What there is already, the names at their place say; so a new leader goes on where the last one was. In [`parts`]: the
 //! log between two of them.
 
+mod draft;
 mod parts;
 
-use std::fs;
 use std::io::Write as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
-use roost_cluster::{host, state_part};
+use anyhow::Context as _;
+use roost_cluster::state_part;
 use roost_storage::model::LogPosition;
 use roost_storage::store::{AppliedState, Store};
 use tokio::time::Instant;
 
+use self::draft::Draft;
 use self::parts::Since;
 use super::Context;
 use super::settings::{keep, next_look, read};
-use crate::backups::{
-    Key, Outcome, Place, Schedule, Scratch, create, made_ms, name, part_ms, seal,
-};
+use crate::backups::{Outcome, Place, Schedule, create, made_ms, name, part_ms};
 use crate::node::check_backup;
 
 /// Between two looks at whether one is due.
@@ -123,18 +122,9 @@ async fn make_at(
     if !is_wanted && context.cluster.unix_ms() < next_ms {
         return Ok(None);
     }
-    let (key, scratch) = (key_of(context, schedule)?, scratch(context)?);
-    let is_sealed = key.is_some();
-    let (store, own) = (Arc::clone(context.cluster.store()), Arc::clone(&scratch));
-    // Here first: nothing in the store waits for the network.
-    let written = host::background(move || {
-        let write = || anyhow::Ok((write(&store, &own.file("plain"))?, sealed(&own, key)?));
-        Ok::<_, std::io::Error>(write())
-    });
-    let (state, file) = written.await??;
-    // Named once it is written: it has nothing from later.
-    let name = place.free_name(|| name(context.cluster.unix_ms(), is_sealed)).await?;
-    place.put(&scratch.file(file), &name).await?;
+    let store = Arc::clone(context.cluster.store());
+    let (draft, state) = Draft::write(context, schedule, move |to| write(&store, to)).await?;
+    let name = draft.put(context, &place, name).await?;
     remove_old(&place, &names, schedule).await?;
     Ok(Some((name, state.applied)))
 }
@@ -150,29 +140,6 @@ async fn remove_old(place: &Place, names: &[String], schedule: &Schedule) -> any
         place.remove(old).await.with_context(|| format!("{old} can't be removed"))?;
     }
     Ok(())
-}
-
-/// The key that files are sealed with, if they are.
-fn key_of(context: &Context, schedule: &Schedule) -> anyhow::Result<Option<Key>> {
-    match (schedule.encrypt, &context.options.keys) {
-        (false, _) => Ok(None),
-        (true, Some(keys)) => Key::read(&keys.join(crate::backups::KEY_FILE)).map(Some),
-        (true, None) => bail!("this node has no key folder"),
-    }
-}
-
-/// Where files are on their way.
-fn scratch(context: &Context) -> anyhow::Result<Arc<Scratch>> {
-    let data = context.options.data.as_ref().context("this node has no data folder")?;
-    Ok(Arc::new(Scratch::new(data.join(SCRATCH))?))
-}
-
-/// Seals the file `plain` if there is a key; which file is to be kept.
-fn sealed(scratch: &Scratch, key: Option<Key>) -> anyhow::Result<&'static str> {
-    let Some(key) = key else { return Ok("plain") };
-    seal(&key, &scratch.file("plain"), &scratch.file("sealed"))?;
-    fs::remove_file(scratch.file("plain"))?;
-    Ok("sealed")
 }
 
 /// Writes all that the store has, and reads it back. It leaves half of the time to others.

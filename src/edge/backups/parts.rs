@@ -7,10 +7,9 @@ use std::io::Write as _;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use roost_cluster::host;
 use roost_storage::model::LogPosition;
 
-use super::{Context, key_of, scratch, sealed};
+use super::{Context, Draft};
 use crate::backups::{Outcome, Place, Schedule, create, name_of_part};
 use crate::edge::settings::{keep, read};
 
@@ -79,29 +78,21 @@ async fn save_at(
     since: LogPosition,
 ) -> anyhow::Result<Option<(Option<String>, LogPosition)>> {
     let place = Place::parse(to)?;
-    let key = key_of(context, schedule)?;
-    let is_sealed = key.is_some();
-    let scratch = scratch(context)?;
-    let (own, cluster) = (Arc::clone(&scratch), Arc::clone(context));
-    let written = host::background(move || {
-        let write = || {
-            let mut file = create(&own.file("plain"))?;
-            let last = cluster.cluster.write_log_part(since, &mut file)?;
-            file.flush()?;
-            file.sync_all()?;
-            anyhow::Ok((last, sealed(&own, key)?))
-        };
-        Ok::<_, std::io::Error>(write())
+    let own = Arc::clone(context);
+    let written = Draft::write(context, schedule, move |to| {
+        let mut file = create(to)?;
+        let last = own.cluster.write_log_part(since, &mut file)?;
+        file.flush()?;
+        file.sync_all()?;
+        Ok(last)
     });
-    let (last, file) = written.await??;
+    let (draft, last) = written.await?;
     let Some(last) = last else { return Ok(None) };
     if last == since {
         return Ok(Some((None, last)));
     }
-    // Named once it is written: it has nothing from later.
-    let now = || name_of_part(context.cluster.unix_ms(), is_sealed);
-    let name = place.free_name(now).await?;
-    place.put(&scratch.file(file), &name).await.with_context(|| format!("{to} takes no file"))?;
+    let put = draft.put(context, &place, name_of_part).await;
+    let name = put.with_context(|| format!("{to} takes no file"))?;
     Ok(Some((Some(name), last)))
 }
 
