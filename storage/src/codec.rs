@@ -11,12 +11,14 @@
 //! that decode need not be those that encode: compare values, or the bytes that were written.) A hostile length inside the input never allocates more than a small multiple of
 //! the input's own length. Left to others: checksums, which belong to the files and the transport.
 
+mod front;
 mod pieces;
 
-use bincode::config::{Configuration, Limit, LittleEndian, Varint};
+use bincode::config::{Configuration, LittleEndian, Varint};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use self::front::decode_front;
 use crate::Fault;
 use crate::command::{Batch, Command};
 use crate::limits::{MAX_BATCH_COMMANDS, MAX_DECODE_BYTES, MAX_ENTRY_BYTES};
@@ -143,29 +145,4 @@ fn decode_body<'a, T: Deserialize<'a>>(what: &str, body: &'a [u8]) -> Result<T, 
     let (value, used) = decode_front(what, body)?;
     check_all_used(what, body.len() - used)?;
     Ok(value)
-}
-
-/// Decodes the value that `body` begins with; returns how long it is too.
-///
-/// bincode takes its memory bound as a constant, and counts up to eight bytes for one of input; so
-/// the bound is picked by the input's length from a short ladder.
-fn decode_front<'a, T: Deserialize<'a>>(what: &str, body: &'a [u8]) -> Result<(T, usize), Fault> {
-    const SMALL: usize = 64 * 1024;
-    const MEDIUM: usize = 1024 * 1024;
-    if body.len() <= SMALL {
-        decode_within::<{ 16 * SMALL }, T>(what, body)
-    } else if body.len() <= MEDIUM {
-        decode_within::<{ 16 * MEDIUM }, T>(what, body)
-    } else {
-        decode_within::<{ 16 * MAX_DECODE_BYTES }, T>(what, body)
-    }
-}
-
-fn decode_within<'a, const MEMORY: usize, T: Deserialize<'a>>(
-    what: &str,
-    body: &'a [u8],
-) -> Result<(T, usize), Fault> {
-    let config: Configuration<LittleEndian, Varint, Limit<MEMORY>> = CONFIG.with_limit::<MEMORY>();
-    bincode::serde::borrow_decode_from_slice(body, config)
-        .map_err(|_| Fault::corrupt(format!("{what} does not decode")))
 }
