@@ -56,7 +56,7 @@ impl Damage {
         let victim = victim.context("a node has files")?;
         match self {
             Self::Bit => {
-                flip(&victim, rng.random_range(0..fs::metadata(&victim)?.len().max(1)), rng)?
+                flip(&victim, rng.random_range(0..fs::metadata(&victim)?.len().max(1)), rng)?;
             }
             Self::LogBit => flip(&victim, IN_FIRST_FRAME, rng)?,
             Self::File => fs::remove_file(&victim)?,
