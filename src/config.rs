@@ -21,6 +21,7 @@ use crate::successor::Successor;
 mod log_filter;
 mod node;
 mod origins;
+mod otlp;
 mod paths;
 mod text;
 mod values;
@@ -28,6 +29,7 @@ pub mod variables;
 
 pub use log_filter::unknown_parts;
 pub use node::NodeConfig;
+pub use otlp::Otlp;
 pub use paths::{path, path_parser};
 pub(crate) use text::decode;
 pub use text::read_text;
@@ -187,6 +189,12 @@ pub struct Settings {
     /// How log lines are written: text, or json with one object a line [default: text]
     #[arg(long, env = "ROOST_LOG_FORMAT", value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,
+    /// An OpenTelemetry collector that gets traces, by OTLP over HTTP: `http://localhost:4318` [default: no traces]
+    #[arg(long, env = "ROOST_OTLP_ENDPOINT", value_name = "URL")]
+    pub otlp_endpoint: Option<String>,
+    /// Requests that this node traces in a minute at most, besides those of back ends' own traces [default: 1200]
+    #[arg(long, env = "ROOST_OTLP_RATE", value_name = "N", value_parser = plainly::<u32>)]
+    pub otlp_rate: Option<u32>,
 }
 
 impl Settings {
@@ -285,6 +293,8 @@ impl Settings {
             webhook_authorities: self.webhook_authorities.or(other.webhook_authorities),
             log: self.log.or(other.log),
             log_format: self.log_format.or(other.log_format),
+            otlp_endpoint: self.otlp_endpoint.or(other.otlp_endpoint),
+            otlp_rate: self.otlp_rate.or(other.otlp_rate),
         }
     }
 
@@ -298,6 +308,8 @@ impl Settings {
         let networks = words(self.webhook_networks);
         let networks = networks.iter().map(|text| values::network(text)).collect::<Result<_, _>>();
         let log = self.log.as_deref().filter(|filter| !plain(filter).is_empty());
+        let collector = self.otlp_endpoint.as_deref().map(plain).filter(|url| !url.is_empty());
+        let otlp = collector.map(|url| Otlp::new(url, self.otlp_rate)).transpose();
         let config = NodeConfig {
             data: self.data.unwrap_or_else(|| DEFAULT_DATA.into()),
             node_id: self.node_id.unwrap_or(1),
@@ -327,6 +339,7 @@ impl Settings {
             webhook_authorities: self.webhook_authorities.unwrap_or_default(),
             log: log_filter::filter(log.unwrap_or(DEFAULT_LOG)).map_err(invalid("log"))?,
             log_format: self.log_format.unwrap_or(LogFormat::Text),
+            otlp: otlp.map_err(invalid("otlp-endpoint"))?,
         };
         node::check(&config)?;
         Ok(config)

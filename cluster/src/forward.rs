@@ -27,6 +27,7 @@ use tokio::time::Instant;
 
 use crate::batch::{Batches, Queued, Size};
 use crate::propose::Proposer;
+use crate::traces::Traces;
 use crate::transport::Transport;
 use crate::upkeep::Upkeep;
 use crate::wire::{Answer, Call, Declined, Origin, millis};
@@ -66,6 +67,7 @@ pub(crate) struct Route {
     /// Counts the read barriers that this node confirmed as the leader.
     pub(crate) read_points: AtomicU64,
     pub(crate) upkeep: Arc<Upkeep>,
+    pub(crate) traces: Traces,
 }
 
 impl Route {

@@ -8,7 +8,7 @@ use roost_storage::{Fault, codec};
 use crate::mending::StatePart;
 use crate::succession::{Granted, Wish};
 use crate::wire::{self, Answer, Call, Declined, Hello, Origin};
-use crate::{ClaimTime, NodeChange, OnlineDevice, OnlineUser, ReadPoint};
+use crate::{ClaimTime, NodeChange, OnlineDevice, OnlineUser, ReadPoint, Traced};
 
 /// Decodes a call as a node does; gives its encoding.
 ///
@@ -38,6 +38,7 @@ pub fn samples() -> Vec<Vec<u8>> {
         Call::ReadIndex { shard, ttl_ms: 1_500 },
         Call::ChangeNodes { shard, ttl_ms: 1_500, change: NodeChange::Remove { node: 3 } },
         Call::State { shard, least: 300, offset: 5 },
+        Call::Traced { shard, requests: vec![Traced { trace: [1; 16], span: [2; 8], index: 7 }] },
         Call::Succeed { shard, wish: Wish::Number { peer_addr: "10.0.0.1:7071".to_owned() } },
     ];
     let mut online = Vec::new();

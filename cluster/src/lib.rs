@@ -16,6 +16,7 @@
 //! | [`letting_go`], [`room`] | what leaves the disks; whether they are full |
 //! | [`nodes`], [`removal`] | who belongs to the cluster and leads it; who does no more |
 //! | [`news`] | what of all that the log says |
+//! | [`traces`] | what each node did for a request |
 //! | [`start`] | bringing a node up, and all that it does by itself |
 //! | [`fuzzing`] | what peers say, for tests that feed the decoders |
 
@@ -43,6 +44,7 @@ mod saving;
 mod scrub;
 mod start;
 mod succession;
+mod traces;
 mod upkeep;
 
 pub use agreement::ClockTrust;
@@ -51,12 +53,14 @@ pub use mending::{fetch_state, state_part};
 pub use nodes::{NodeChange, NodeChangeError, NodeChanged};
 pub use presence::{MAX_USERS_PER_CALL, OnlineDevice, OnlineUser, Silent};
 pub use room::{MeasureRoom, Room};
+pub use roost_raft::timeline::Step;
 pub use roost_raft::{
     LOG_KEEP_ENTRIES, MemberNode, ReplicaOptions, TransportError, checkpoints, host, recovery,
     replay,
 };
 pub use start::{ClusterOptions, NodeOptions, StartError};
 pub use succession::{Authority, CertificateRequest, name_successor, successor_store};
+pub use traces::{Traced, TracedStep};
 pub use transport::{Link, LinkConnection, PEER_FILES, PeerServer, PeerTls, TlsError};
 
 use std::collections::BTreeMap;

@@ -15,7 +15,7 @@ use crate::presence::{MAX_USERS_PER_CALL, TELL_TIMEOUT, others};
 use crate::succession::{self, Authority};
 use crate::transport::{Answers, Own, check_store};
 use crate::wire::{Answer, Call, Declined, Hello};
-use crate::{ClaimTime, NodeChange, Observer, nodes, removal};
+use crate::{ClaimTime, NodeChange, Observer, nodes, removal, traces};
 
 /// Longest deadline that a peer may ask for.
 const MAX_TTL: Duration = Duration::from_secs(60);
@@ -57,6 +57,7 @@ impl Answers for Member {
             | Call::ChangeNodes { shard, .. }
             | Call::Standing { shard }
             | Call::State { shard, .. }
+            | Call::Traced { shard, .. }
             | Call::Succeed { shard, .. }
                 if shard != self.route.shard =>
             {
@@ -91,6 +92,10 @@ impl Answers for Member {
             Call::Succeed { wish, .. } => {
                 let granted = succession::grant(&self.route, self.authority.clone(), from, wish);
                 Box::pin(granted).await.map_or_else(Answer::Refused, Answer::Granted)
+            }
+            Call::Traced { requests, .. } => {
+                traces::told(&self.route, &requests);
+                Answer::Heard
             }
             Call::Claim { user, device, time } => {
                 self.observer.device_claimed(&user, &device, time);

@@ -33,6 +33,7 @@ use crate::mending::Lent;
 use crate::propose::Proposer;
 use crate::room::MeasureRoom;
 use crate::succession::Authority;
+use crate::traces::Traces;
 use crate::transport::{self, Link, Own, PeerServer, PeerTls, TlsError, Transport};
 use crate::upkeep::{self, Upkeep};
 use crate::wire::{self, Answer, Hello};
@@ -244,6 +245,7 @@ impl Cluster {
                 proposer: Proposer::start(replica.clone(), life(&options)),
                 read_points: AtomicU64::new(0),
                 upkeep,
+                traces: Traces::default(),
             });
             let member = Member {
                 route: route.clone(),

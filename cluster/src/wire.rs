@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::agreement::Standing;
 use crate::mending::StatePart;
 use crate::succession::{Granted, Wish};
-use crate::{ClaimTime, NodeChange, NodeChangeError, NodeChanged, OnlineUser, ReadPoint};
+use crate::{ClaimTime, NodeChange, NodeChangeError, NodeChanged, OnlineUser, ReadPoint, Traced};
 
 /// Largest call or answer, in bytes: a Raft message with its envelope.
 pub(crate) const MAX_FRAME_BYTES: usize = roost_raft::wire::MAX_MESSAGE_BYTES + 64 * 1024;
@@ -73,6 +73,8 @@ pub(crate) enum Call {
     State { shard: ShardId, least: u64, offset: u64 },
     /// The calling node lost its log, and wants to go on under another number.
     Succeed { shard: ShardId, wish: Wish },
+    /// These requests of the calling node are traced: report what you did for them.
+    Traced { shard: ShardId, requests: Vec<Traced> },
 }
 
 /// Why a leader's work was not done.
@@ -105,7 +107,7 @@ pub(crate) enum Answer {
     Refused(String),
     /// To [`Call::AskOnline`]: those users who have any device there.
     Online(Vec<OnlineUser>),
-    /// To [`Call::Online`] and [`Call::Typing`].
+    /// To [`Call::Online`], [`Call::Typing`] and [`Call::Traced`].
     Heard,
     /// To [`Call::ChangeNodes`].
     NodesChanged(Result<NodeChanged, NodeChangeError>),
@@ -204,6 +206,7 @@ mod tests {
         let conversation = ConversationId::new("g-0-1").unwrap();
         let request =
             CertificateRequest { public_key: "k".to_owned(), hosts: vec!["b".to_owned()] };
+        let traced = Traced { trace: [0x11; 16], span: [0x22; 8], index: 7 };
         let calls = [
             (Call::Hello(hello()), "010001020303613a3101"),
             (Call::Raft { shard, message: Bytes::from_static(b"raft") }, "0101000472616674"),
@@ -236,6 +239,10 @@ mod tests {
             (
                 Call::Succeed { shard, wish: Wish::Certificate { node: 4, request } },
                 "010c000204016b010162",
+            ),
+            (
+                Call::Traced { shard, requests: vec![traced] },
+                "010d000111111111111111111111111111111111222222222222222207",
             ),
         ];
         for (call, _) in &calls {

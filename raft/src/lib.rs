@@ -16,7 +16,7 @@
 //! (peer messages as bytes), `patience` (when to wait for more), [`network`] (sending them), [`snapshot`] (moving a whole state),
 //! [`checkpoints`] (when the store writes itself down and the log is purged), `stopper` (faults that
 //! openraft does not meet), [`replica`] (the handle), [`recovery`] (going on with the one node that is left),
-//! `replay` (what came after a backup).
+//! `replay` (what came after a backup), [`timeline`] (when entries were written and applied).
 //!
 //! Futures in which openraft runs leave this crate boxed: an async function is compiled anew in every crate that
 //! awaits it, with all that it awaits.
@@ -27,6 +27,7 @@ pub mod history;
 pub mod log_store;
 pub mod state_machine;
 pub mod host;
+pub mod timeline;
 
 pub mod wire;
 

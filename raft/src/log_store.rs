@@ -23,6 +23,7 @@ use roost_storage::{Fault, codec};
 use tokio::sync::oneshot;
 
 use crate::history;
+use crate::timeline::{Step, Timeline};
 use crate::types::{Entry, LogId, Membership, Proposal, TypeConfig, Vote, log_id, position};
 use crate::wire;
 
@@ -38,12 +39,18 @@ const KIND_MEMBERSHIP: u8 = 2;
 pub struct LogStore {
     log: Arc<Log>,
     store: Arc<Store>,
+    timeline: Timeline,
 }
 
 impl LogStore {
     /// Wraps an open log, whose entries this store applies.
     pub fn new(log: Arc<Log>, store: Arc<Store>) -> Self {
-        Self { log, store }
+        Self { log, store, timeline: Timeline::default() }
+    }
+
+    /// The same, which notes its writes there.
+    pub(crate) fn timed(self, timeline: Timeline) -> Self {
+        Self { timeline, ..self }
     }
 
     /// Runs a write that reports through a [`Done`], and waits until it is durable.
@@ -161,9 +168,16 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let entries = entries.into_iter().map(|entry| encode_entry(&entry)).collect();
-        let done: Done =
-            Box::new(move |result| callback.io_completed(result.map_err(io::Error::from)));
+        let entries: Vec<_> = entries.into_iter().map(|entry| encode_entry(&entry)).collect();
+        let written = entries.first().zip(entries.last()).map(|(first, last)| {
+            self.timeline.begin(Step::Write, first.position.index..=last.position.index)
+        });
+        let done: Done = Box::new(move |result| {
+            if let (Some(written), Ok(())) = (written, &result) {
+                written();
+            }
+            callback.io_completed(result.map_err(io::Error::from));
+        });
         let done = if planted::is(Bug::AckBeforeFsync) { early(done) } else { done };
         Ok(self.log.append(entries, done)?)
     }

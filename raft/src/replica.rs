@@ -4,6 +4,7 @@
 mod answer;
 mod election;
 mod nodes;
+mod options;
 mod saving;
 
 use std::collections::BTreeMap;
@@ -35,10 +36,12 @@ use crate::purge::{LogStart, Purge, Unsaved};
 use crate::snapshot::{SnapshotReceiver, SnapshotSource};
 use crate::state_machine::{ApplyObserver, StateMachine};
 use crate::stopper::Stopper;
+use crate::timeline::Timeline;
 use crate::types::{MemberNode, NodeId, Proposal, TypeConfig, position};
 use crate::wire::MAX_APPEND_ENTRIES;
 
 pub use nodes::MembershipError;
+pub use options::{LOG_KEEP_ENTRIES, ReplicaOptions};
 
 /// Time between two heartbeats, in milliseconds.
 const HEARTBEAT_MS: u64 = 80;
@@ -55,44 +58,6 @@ const APPEND_ENTRIES: u64 = 256;
 
 const _: () = assert!(APPEND_ENTRIES <= MAX_APPEND_ENTRIES);
 const _: () = assert!(HEARTBEAT_MS * 3 <= ELECTION_MIN_MS);
-
-/// Entries that are kept in the log behind the newest checkpoint, unless somebody says how many.
-pub const LOG_KEEP_ENTRIES: u64 = 20_000;
-
-/// How a replica is set up.
-#[derive(Clone)]
-pub struct ReplicaOptions {
-    /// This node's number.
-    pub node_id: NodeId,
-    /// Entries kept in the log behind the newest checkpoint, for followers that were away.
-    pub log_keep_entries: u64,
-    /// Bytes of log files that these may take, at most, once a checkpoint covers them.
-    pub log_keep_bytes: u64,
-    /// Bytes of log files that are kept, at most, for a follower that needs them; while it gets a
-    /// snapshot and goes through what came meanwhile, as many more as the [state](crate::purge) takes.
-    pub log_hold_bytes: u64,
-    /// Bytes of log files that are kept for a follower in any case, at most: room that the disk must have.
-    pub log_limit_bytes: u64,
-    /// Entries applied since the newest checkpoint that make the next one due.
-    pub checkpoint_entries: u64,
-    /// The wall clock that stamps proposals, in milliseconds since the Unix epoch.
-    pub clock: fn() -> u64,
-}
-
-impl ReplicaOptions {
-    /// The defaults, on the system's clock.
-    pub fn new(node_id: NodeId) -> Self {
-        Self {
-            node_id,
-            log_keep_entries: LOG_KEEP_ENTRIES,
-            log_keep_bytes: 128 * 1024 * 1024,
-            log_hold_bytes: 1024 * 1024 * 1024,
-            log_limit_bytes: 16 * 1024 * 1024 * 1024,
-            checkpoint_entries: checkpoints::due_entries(node_id),
-            clock: host::unix_ms,
-        }
-    }
-}
 
 /// An applied proposal.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -198,6 +163,7 @@ pub struct Replica {
     stopper: Stopper,
     standing: Arc<Mutex<election::Standing>>,
     unsaved: Unsaved,
+    timeline: Timeline,
 }
 
 impl Replica {
@@ -219,11 +185,13 @@ impl Replica {
             let config = Arc::new(config().validate().map_err(|error| error.to_string())?);
             let (applied, applied_seen) = watch::channel(None);
             let source = SnapshotSource::new(store.clone(), disk.clone());
-            let machine = StateMachine::new(source.clone(), observer, Arc::new(applied));
+            let timeline = Timeline::default();
+            let machine = StateMachine::new(source.clone(), observer, Arc::new(applied))
+                .timed(timeline.clone());
             let log_start = LogStart::default();
             let network =
                 Network { own_id: options.node_id, transport, log_start: log_start.clone() };
-            let logs = LogStore::new(log.clone(), store.clone());
+            let logs = LogStore::new(log.clone(), store.clone()).timed(timeline.clone());
             let raft = Raft::new(options.node_id, config, network, logs, machine)
                 .await
                 .map_err(|error| error.to_string())?;
@@ -252,8 +220,14 @@ impl Replica {
                 stopper,
                 standing,
                 unsaved,
+                timeline,
             })
         })
+    }
+
+    /// When its newest entries were written and applied.
+    pub fn timeline(&self) -> &Timeline {
+        &self.timeline
     }
 
     /// The store that the replica applies to.

@@ -21,6 +21,7 @@ use tokio::sync::watch;
 
 use crate::host;
 use crate::snapshot::{SnapshotData, SnapshotSource, membership_of};
+use crate::timeline::{Step, Timeline};
 use crate::types::{Entry, LogId, Response, StoredMembership, TypeConfig, log_id, position};
 
 /// Entries applied between two visits of the async runtime.
@@ -48,6 +49,7 @@ pub struct StateMachine {
     applied: Arc<watch::Sender<Option<u64>>>,
     /// The index after the newest snapshot that openraft was given.
     given: Arc<AtomicU64>,
+    timeline: Timeline,
 }
 
 impl StateMachine {
@@ -60,7 +62,12 @@ impl StateMachine {
         let index = source.store().applied_state().applied.map(|position| position.index);
         applied.send_replace(index);
         let given = AtomicU64::new(next_index(&source.store().checkpoint_state()));
-        Self { source, observer, applied, given: Arc::new(given) }
+        Self { source, observer, applied, given: Arc::new(given), timeline: Timeline::default() }
+    }
+
+    /// The same, which notes there when it applies entries.
+    pub(crate) fn timed(self, timeline: Timeline) -> Self {
+        Self { timeline, ..self }
     }
 
     fn store(&self) -> &Arc<Store> {
@@ -68,8 +75,10 @@ impl StateMachine {
     }
 
     fn apply_one(&self, entry: &Entry) -> Result<Response, Fault> {
-        let applied = apply(self.store(), entry)?;
         let index = entry.log_id.index();
+        let ended = self.timeline.begin(Step::Apply, index..=index);
+        let applied = apply(self.store(), entry)?;
+        ended();
         self.applied.send_replace(Some(index));
         self.observer.applied(index, &applied.effects);
         Ok(Response { outcomes: applied.outcomes })

@@ -8,7 +8,7 @@ use ipnet::IpNet;
 use roost_storage::engine::EngineKind;
 use roost_storage::limits;
 
-use super::{ConfigError, LogFormat, PlainHttp, TlsFiles, host_of};
+use super::{ConfigError, LogFormat, Otlp, PlainHttp, TlsFiles, host_of};
 use crate::auth::Rights;
 
 /// A smaller limit of the disk would leave no room for messages: the log alone keeps a quarter of this.
@@ -76,6 +76,8 @@ pub struct NodeConfig {
     pub log: String,
     /// How they are written.
     pub log_format: LogFormat,
+    /// Where traces go, if anywhere.
+    pub otlp: Option<Otlp>,
 }
 
 impl NodeConfig {

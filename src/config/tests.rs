@@ -1,7 +1,5 @@
 //! Settings from all their sources.
 
-use std::collections::BTreeMap;
-
 use clap::{CommandFactory as _, Parser};
 use roost_storage::engine::EngineKind;
 
@@ -22,7 +20,7 @@ fn file(text: &str) -> Result<Settings, String> {
 }
 
 /// Every setting: its name, a value as a flag and the same as TOML.
-const ALL: [(&str, &str, &str); 28] = [
+const ALL: [(&str, &str, &str); 30] = [
     ("data", "/d", "'/d'"),
     ("node_id", "2", "2"),
     ("listen", "0.0.0.0:1", "'0.0.0.0:1'"),
@@ -51,6 +49,8 @@ const ALL: [(&str, &str, &str); 28] = [
     ("webhook_authorities", "/a,/b", "['/a', '/b']"),
     ("log", "warn", "'warn'"),
     ("log_format", "json", "'json'"),
+    ("otlp_endpoint", "http://localhost:4318", "'http://localhost:4318'"),
+    ("otlp_rate", "60", "60"),
 ];
 
 #[test]
@@ -65,7 +65,8 @@ fn flags_variables_and_file_set_the_same_things() {
         let argument = arguments.iter().find(|argument| argument.get_id() == name).unwrap();
         let variable = argument.get_env().unwrap().to_str().unwrap();
         assert_eq!(variable, format!("ROOST_{}", name.to_uppercase()));
-        assert!(fields_of_config.contains(&format!("{name}: ")), "{name}");
+        let field = if name.starts_with("otlp_") { "otlp" } else { name };
+        assert!(fields_of_config.contains(&format!("{field}: ")), "{name}");
 
         let from_flag = flags(&[&flag, flag_value]);
         let from_file = file(&format!("{name} = {toml_value}")).unwrap();

@@ -20,6 +20,7 @@
 //! | [`settings`] | what administrators set for all nodes at once |
 //! | [`signers`] | whose tokens nodes accept of each other |
 //! | [`providers`] | which keys identity providers sign tokens with |
+//! | [`traces`] | where a request's time went, for OpenTelemetry |
 //! | [`pages`] | what a browser sees: chat, console, the API's reference |
 
 mod options;
@@ -44,6 +45,7 @@ mod filter;
 mod policies;
 mod process;
 mod metrics;
+mod traces;
 
 use std::io;
 use std::net::SocketAddr;
@@ -69,6 +71,7 @@ use pages::links::Links;
 use reads::Reads;
 use signals::presence;
 use signals::typing::Typists;
+use traces::Traces;
 
 pub use listeners::local::LocalEdge;
 pub(crate) use listeners::tls::check as check_certificate;
@@ -86,6 +89,7 @@ pub(crate) struct Context {
     options: EdgeOptions,
     reads: Reads,
     metrics: Metrics,
+    traces: Option<Traces>,
     gate: Gate,
     budget: Arc<Budget>,
     unsent: Unsent,
@@ -102,7 +106,13 @@ pub(crate) struct Context {
 
 impl Context {
     /// What the connections of a node share; `hub` is the one that observes the cluster.
-    fn new(cluster: Cluster, hub: Arc<Hub>, auth: Auth, options: EdgeOptions) -> Arc<Self> {
+    fn new(
+        cluster: Cluster,
+        hub: Arc<Hub>,
+        auth: Auth,
+        options: EdgeOptions,
+        traces: Option<Traces>,
+    ) -> Arc<Self> {
         Arc::new(Self {
             reads: Reads::new(cluster.clone()),
             gate: Gate::new(&options),
@@ -120,6 +130,7 @@ impl Context {
             hub,
             auth,
             options,
+            traces,
             shutdown: watch::Sender::new(false),
         })
     }
@@ -175,6 +186,9 @@ pub enum EdgeError {
     /// What `webhook_authorities` names is no certificate.
     #[error("an authority for webhooks: {0}")]
     Authority(String),
+    /// Traces can't be sent as the `OTEL_` variables say.
+    #[error("otlp-endpoint: {0}")]
+    Traces(String),
 }
 
 /// The running edge.
@@ -208,7 +222,9 @@ impl Edge {
         let networks = Networks::new(&options.webhook_networks);
         let caller =
             Caller::new(networks, &options.webhook_authorities).map_err(EdgeError::Authority)?;
-        let context = Context::new(cluster, hub, auth, options);
+        let traces = options.otlp.as_ref().map(|otlp| Traces::start(otlp, &cluster));
+        let traces = traces.transpose().map_err(EdgeError::Traces)?;
+        let context = Context::new(cluster, hub, auth, options, traces);
         // A key that was retired before this start counts for nobody.
         signers::take_up(&context).await;
         tokio::spawn(settings::follow(Arc::clone(&context), caller.clone()));
@@ -232,5 +248,8 @@ impl Edge {
     pub async fn shutdown(&self, grace: Duration) {
         self.context.stop(grace).await;
         self.quic.close(roost_protocol::CloseCode::ShuttingDown.number().into(), b"shutting_down");
+        if let Some(traces) = &self.context.traces {
+            traces.stop().await;
+        }
     }
 }

@@ -8,7 +8,7 @@ use ipnet::IpNet;
 use roost_protocol::limits::{CONNECT_TIMEOUT_MS, IDLE_TIMEOUT_MS, KEEP_ALIVE_MS};
 
 use super::Supervisor;
-use crate::config::{NodeConfig, PlainHttp, TlsFiles};
+use crate::config::{NodeConfig, Otlp, PlainHttp, TlsFiles};
 use crate::open_files;
 
 /// Connections of each kind that are possible however few files may be open.
@@ -39,6 +39,8 @@ pub struct EdgeOptions {
     pub webhook_networks: Vec<IpNet>,
     /// PEM files with authorities for the certificates of webhooks' receivers, besides the system's.
     pub webhook_authorities: Vec<PathBuf>,
+    /// Where traces go.
+    pub otlp: Option<Otlp>,
     /// On `roost dev`, who kills the nodes that the chat page names.
     pub supervisor: Option<Supervisor>,
     /// Most sessions at a time; a client beyond is told `overloaded`.
@@ -96,6 +98,7 @@ impl EdgeOptions {
             allowed_origins: Vec::new(),
             webhook_networks: Vec::new(),
             webhook_authorities: Vec::new(),
+            otlp: None,
             supervisor: None,
             max_sessions: 50_000,
             max_websockets: 50_000,
@@ -138,6 +141,7 @@ impl From<&NodeConfig> for EdgeOptions {
             allowed_origins: config.allowed_origins.clone(),
             webhook_networks: config.webhook_networks.clone(),
             webhook_authorities: config.webhook_authorities.clone(),
+            otlp: config.otlp.clone(),
             max_arrivals: arrivals,
             max_http_connections: http,
             max_websockets: websockets.min(defaults.max_sessions),

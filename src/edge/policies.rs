@@ -95,7 +95,7 @@ pub(crate) struct Pace(Option<Instant>);
 
 impl Pace {
     /// Takes one request in; else how long until there is room for it.
-    fn take(&mut self, rate: u32, now: Instant) -> Result<(), Duration> {
+    pub(super) fn take(&mut self, rate: u32, now: Instant) -> Result<(), Duration> {
         let each = Duration::from_secs(60) / rate;
         let latest = now + each * (rate / BURST).max(MIN_BURST);
         let next = self.0.map_or(now, |next| next.max(now)) + each;

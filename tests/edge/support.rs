@@ -62,6 +62,7 @@ impl TestNode {
         change: impl FnOnce(&mut EdgeOptions),
     ) -> Self {
         let mut config = NodeConfig {
+            otlp: None,
             data: data.path().to_owned(),
             node_id: keys.node_id,
             listen: free_address().await,

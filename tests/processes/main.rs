@@ -21,6 +21,7 @@ mod catch_up;
 mod mending;
 mod lost_nodes;
 mod hooks;
+mod otlp;
 mod told;
 mod manual;
 mod nginx;

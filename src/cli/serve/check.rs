@@ -44,6 +44,7 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
     let authorities = config.webhook_authorities.iter().map(|file| path(file));
     settings.extend(authorities.map(|file| ("webhook_authorities", file)));
     settings.push(("log", config.log.clone()));
+    settings.extend(config.otlp.iter().map(|otlp| ("otlp_endpoint", otlp.url.to_string())));
     say!("These settings can be used:");
     for (setting, value) in settings {
         say!("  {setting:<20} {value}");

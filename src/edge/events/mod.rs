@@ -121,7 +121,7 @@ fn answer(Page { batch: Batch { events, more, .. }, place }: Page) -> Value {
 /// Hands in a command whose answer says nothing.
 pub(crate) async fn submit(context: &Context, command: Command) -> Result<(), ErrorBody> {
     let deadline = Instant::now() + context.options.request_timeout;
-    context.cluster.submit(command, deadline).await.map(drop).map_err(|why| submit_error(&why))
+    context.submit(command, deadline).await.map(drop).map_err(|why| submit_error(&why))
 }
 
 /// Waits until this node shows all that was acknowledged to anybody.

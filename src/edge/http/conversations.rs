@@ -257,7 +257,7 @@ pub(super) async fn set_notifications(
 /// Hands a command in; 201 for what is new, 200 for the rest.
 async fn carry_out(context: &Context, command: Command) -> Answer {
     let deadline = Instant::now() + context.options.request_timeout;
-    let ok = commands::answer(context.cluster.submit(command, deadline).await)?;
+    let ok = commands::answer(context.submit(command, deadline).await)?;
     let status = match &ok {
         OkBody::Sent(sent) if !sent.duplicate => StatusCode::CREATED,
         OkBody::Created(created) if !created.duplicate => StatusCode::CREATED,
@@ -286,7 +286,7 @@ pub(super) async fn carry_out_deletion(
     command: Command,
 ) -> Result<Json<Value>, ApiError> {
     let deadline = Instant::now() + context.options.request_timeout;
-    match context.cluster.submit(command, deadline).await? {
+    match context.submit(command, deadline).await? {
         Committed { reply: Reply::Deleted, index } => {
             Ok(Json(json!({ "deleted": true, "applied": index })))
         }
@@ -395,7 +395,7 @@ pub(super) async fn recall(
     let revision = Revision::Recall;
     let command = Command::Revise { user, conversation, seq, client_id, attempt, revision };
     let deadline = Instant::now() + context.options.request_timeout;
-    let Committed { index, .. } = context.cluster.submit(command, deadline).await?;
+    let Committed { index, .. } = context.submit(command, deadline).await?;
     tracing::info!(by = by.user.as_str(), conversation = id.as_str(), seq, "took a message back");
     Ok(Json(json!({ "deleted": true, "applied": index })))
 }

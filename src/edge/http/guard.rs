@@ -17,10 +17,10 @@ use tracing::Instrument as _;
 
 use super::{ApiError, EVENTS_PATH};
 use crate::auth::{Identity, Rights};
-use crate::edge::Context;
 use crate::edge::errors::user_deleted;
 use crate::edge::events::MAX_WAIT;
 use crate::edge::listeners::origin;
+use crate::edge::{Context, traces};
 
 /// How long a browser may remember that a page of another node may ask.
 const PREFLIGHT: Duration = Duration::from_secs(600);
@@ -41,8 +41,9 @@ pub(super) async fn require(
             let change = (needed == Rights::Admin && request.method() != Method::GET).then(|| {
                 (request.method().clone(), request.uri().path().to_owned(), by.user.clone())
             });
+            let rights = by.rights;
             request.extensions_mut().insert(by);
-            let response = next.run(request).await;
+            let response = traces::http::answer(&context, rights, request, next).await;
             if let Some((method, path, by)) = change {
                 let status = response.status().as_u16();
                 tracing::info!(target: "roost::audit", %by, %method, path, status, "an administrator's change");

@@ -33,7 +33,7 @@ pub(super) async fn carry_out(
             if filter::concerns(&context, &command, By::BackEnd) {
                 command = filter::ask(&context, command).await?;
             }
-            Ok(Json(commands::answer(context.cluster.submit(command, deadline).await)?))
+            Ok(Json(commands::answer(context.submit(command, deadline).await)?))
         }
         Work::Look(query) => {
             context.refreshed(false).await?;

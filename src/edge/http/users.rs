@@ -154,6 +154,6 @@ async fn note_push(
 /// Hands in a command that notes something.
 pub(super) async fn note(context: &Context, command: Command) -> Result<Json<Value>, ApiError> {
     let deadline = Instant::now() + context.options.request_timeout;
-    let ok = commands::answer(context.cluster.submit(command, deadline).await)?;
+    let ok = commands::answer(context.submit(command, deadline).await)?;
     Ok(Json(json!(ok)))
 }

@@ -31,7 +31,7 @@ pub struct LocalEdge {
 impl LocalEdge {
     /// Sessions over a cluster; `hub` is the one that observes it.
     pub fn new(cluster: Cluster, hub: Arc<Hub>, auth: Auth, options: EdgeOptions) -> Self {
-        let context = Context::new(cluster, hub, auth, options);
+        let context = Context::new(cluster, hub, auth, options, None);
         tokio::spawn(presence::run(Arc::clone(&context)));
         Self { context }
     }

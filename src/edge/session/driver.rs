@@ -38,6 +38,7 @@ use crate::edge::policies::{self, Pace};
 use crate::edge::reads::answer::{Asker, answer};
 use crate::edge::signals::hub::Registration;
 use crate::edge::signals::signal::{Marks, Signal};
+use crate::edge::traces::session::Spans;
 
 /// Events that are taken in before what came of them is written.
 const MAX_EVENTS: usize = 64;
@@ -74,6 +75,7 @@ struct Driver<L> {
     stopping: bool,
     expires_at_ms: u64,
     pace: Pace,
+    spans: Spans,
 }
 
 /// Carries a session until its connection has ended. `refused` ends it at once, with a word.
@@ -124,6 +126,7 @@ impl<L: Link> Driver<L> {
             stopping: false,
             expires_at_ms: u64::MAX,
             pace: Pace::default(),
+            spans: Spans::default(),
             context,
         }
     }
@@ -204,6 +207,7 @@ impl<L: Link> Driver<L> {
         let mut next = Some(event);
         let mut flow = ControlFlow::Continue(());
         while let Some(event) = next {
+            self.spans.end(&self.context, &event);
             self.session.set_room(self.unsent.room());
             self.session.step(unix_ms(), event, &mut actions);
             flow = actions.drain(..).try_for_each(|action| {
@@ -375,6 +379,7 @@ impl<L: Link> Driver<L> {
 
     /// Carries out an action; the event that follows from it at once, if there is one.
     fn carry_out(&mut self, action: Action) -> ControlFlow<Farewell, Option<Event>> {
+        self.spans.begin(&self.context, &action, self.now);
         if let Action::Submit { job: Job::Request { id, operation }, .. } = &action
             && let Some(terminal) = &self.terminal
             && let Err(error) = self.context.policies.pace(&terminal.user, &mut self.pace, self.now)
