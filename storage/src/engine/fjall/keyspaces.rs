@@ -67,6 +67,11 @@ fn keyspace(db: &Database, number: u64) -> Result<Keyspace, Fault> {
 /// Removes what is left of a database whose making was interrupted before it could hold anything: fjall
 /// makes these files once, and does not start where they are already.
 pub(super) fn remove_unfinished(database: &Path) -> io::Result<()> {
+    let list = database.join(FOLDERS).join(LIST);
+    let is_alone = unless_missing(folders(database))?.is_some_and(|all| all == [list.as_path()]);
+    if is_alone && !current_of_list(database).try_exists()? {
+        fs::remove_dir_all(list)?;
+    }
     let begun = unless_missing(fs::read_dir(database.join(FOLDERS)))?;
     if begun.and_then(|mut entries| entries.next()).is_none() {
         for name in ["version", "0.jnl"] {
@@ -74,6 +79,11 @@ pub(super) fn remove_unfinished(database: &Path) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// The file that names the newest version of the list of keyspaces. It is made before any other keyspace.
+pub(super) fn current_of_list(database: &Path) -> PathBuf {
+    database.join(FOLDERS).join(LIST).join("current")
 }
 
 pub(super) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {

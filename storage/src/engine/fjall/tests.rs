@@ -272,8 +272,10 @@ fn of_several_keyspaces_the_one_with_the_highest_number_counts() {
 fn a_database_whose_making_was_interrupted_is_made_anew() {
     let folder = tempfile::tempdir().unwrap();
     fs::create_dir(folder.path().join("keyspaces")).unwrap();
-    for name in ["lock", "0.jnl", "version"] {
-        fs::write(folder.path().join(name), "").unwrap();
+    for name in ["lock", "0.jnl", "version", "keyspaces/0/v0"] {
+        let file = folder.path().join(name);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, "").unwrap();
         checkpoint(&open(&killed(folder.path())), 1).unwrap();
     }
 }

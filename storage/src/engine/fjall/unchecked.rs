@@ -1,6 +1,6 @@
 //! What fjall reads at its start without checking it, checked before.
 //!
-//! - Without its `version` file it takes the folder for a new one.
+//! - Without its `version` file it takes the folder for a new one; so it does with its list of keyspaces without `current`.
 //! - It writes a checksum of each keyspace's list of tables (the manifest), and never compares it. A flipped bit there can
 //!   put an old table before a newer one, so that replaced values come back.
 //! - It allocates for a file's table of contents before it has compared that checksum, and the process ends if there is not
@@ -14,7 +14,7 @@ use std::path::Path;
 use bytes::Buf as _;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::keyspaces::{folders, unless_missing};
+use super::keyspaces::{current_of_list, folders, unless_missing};
 
 /// Checks a database that is not open. What a crash left half-made passes: fjall removes it.
 ///
@@ -26,6 +26,10 @@ pub(super) fn check(database: &Path) -> io::Result<()> {
     let version = database.join("version");
     if !keyspaces.is_empty() && !version.try_exists()? {
         return Err(damaged(&version, "is missing"));
+    }
+    let list = current_of_list(database);
+    if keyspaces.len() > 1 && !list.try_exists()? {
+        return Err(damaged(&list, "is missing"));
     }
     for keyspace in keyspaces {
         check_manifest(&keyspace)?;
