@@ -1,13 +1,20 @@
 //! A cluster of `roost dev` on this machine, in a folder that goes with it.
 
-use std::io::{BufRead as _, BufReader, Read as _};
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use serde_json::Value;
 use tempfile::TempDir;
+
+/// How long nodes may take to start.
+const START: Duration = Duration::from_secs(30);
+/// Between two looks at a node.
+pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Which Roost, and where.
 #[derive(Debug, Clone, Args)]
@@ -31,6 +38,7 @@ pub(crate) struct Cluster {
     program: PathBuf,
     supervisor: Child,
     folder: TempDir,
+    port: u16,
 }
 
 impl Roost {
@@ -47,19 +55,17 @@ impl Roost {
         if let Some(engine) = &self.engine {
             command.arg("--engine").arg(engine);
         }
-        let mut supervisor = command
+        let supervisor = command
             .stdin(Stdio::null())
-            .stdout(Stdio::piped())
+            .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()
             .with_context(|| format!("cannot run {}", program.display()))?;
-        let Some(stdout) = supervisor.stdout.take() else { bail!("the cluster has no output") };
-        let cluster = Cluster { program, supervisor, folder };
-        let mut lines = BufReader::new(stdout).lines();
-        let ready = lines.by_ref().map_while(Result::ok).any(|line| line.starts_with("Try next"));
-        // What it says later must not fill the pipe.
-        std::thread::spawn(move || lines.for_each(drop));
-        if ready { Ok(cluster) } else { bail!("the cluster did not start") }
+        let cluster = Cluster { program, supervisor, folder, port: self.port };
+        let is_ready = |node| cluster.get(node, "/readyz").is_ok();
+        let nodes = 1..=u16::try_from(nodes)?;
+        until(START, || Ok(nodes.clone().all(is_ready))).context("the cluster did not start")?;
+        Ok(cluster)
     }
 
     fn program(&self) -> anyhow::Result<PathBuf> {
@@ -79,6 +85,48 @@ impl Cluster {
         command.arg("bench").arg("--json").arg("--data").arg(self.folder.path()).args(arguments);
         line_of(command)
     }
+
+    fn address(&self, node: u16) -> String {
+        format!("127.0.0.1:{}", self.port + 10 * (node - 1))
+    }
+
+    /// A node's whole answer, if it is a success.
+    fn get(&self, node: u16, path: &str) -> anyhow::Result<String> {
+        let mut stream = TcpStream::connect(self.address(node))?;
+        stream.set_read_timeout(Some(START))?;
+        stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").as_bytes())?;
+        let text = std::io::read_to_string(stream)?;
+        ensure!(text.split(' ').nth(1) == Some("200"), "node {node} refuses {path}");
+        Ok(text)
+    }
+
+    /// One of a node's metrics, by its name with its labels.
+    pub(crate) fn metric(&self, node: u16, name: &str) -> anyhow::Result<f64> {
+        let text = self.get(node, "/metrics")?;
+        let value = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+        Ok(value.with_context(|| format!("node {node} has no {name}"))?.parse()?)
+    }
+
+    /// Runs `roost backup` against a node.
+    pub(crate) fn back_up(&self, node: u16) -> anyhow::Result<()> {
+        let mut command = Command::new(&self.program);
+        command.arg("backup").arg(self.folder.path().join("backups"));
+        command.arg("--data").arg(self.folder.path()).args(["--addr", &self.address(node)]);
+        let ended = command.output()?;
+        ensure!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
+        Ok(())
+    }
+
+    /// Kills a node and takes its store away. The supervisor starts it again a second later.
+    pub(crate) fn lose_store(&self, node: u16) -> anyhow::Result<()> {
+        let (parent, named) = (self.supervisor.id().to_string(), format!("node-id {node}"));
+        let child = Command::new("pgrep").args(["-P", &parent, "-f", &named]).output()?.stdout;
+        let killed =
+            Command::new("kill").args(["-KILL", str::from_utf8(&child)?.trim()]).status()?;
+        ensure!(killed.success(), "node {node} does not run");
+        let engine = self.folder.path().join(format!("node-{node}/shards/0/engine"));
+        Ok(std::fs::rename(engine, TempDir::new_in(self.folder.path())?.keep())?)
+    }
 }
 
 impl Drop for Cluster {
@@ -91,6 +139,19 @@ impl Drop for Cluster {
         }
         let _ = self.supervisor.wait();
     }
+}
+
+/// Looks again and again whether something holds.
+pub(crate) fn until(
+    patience: Duration,
+    holds: impl Fn() -> anyhow::Result<bool>,
+) -> anyhow::Result<()> {
+    let began = Instant::now();
+    while !holds()? {
+        ensure!(began.elapsed() < patience, "the nodes did not get there within {patience:?}");
+        std::thread::sleep(LOOK_EVERY);
+    }
+    Ok(())
 }
 
 /// Runs a command that prints one line of JSON last.

@@ -6,6 +6,7 @@
 //! target/release/examples/measure report runs.jsonl
 //! target/release/examples/measure sweep --out costs.jsonl
 //! target/release/examples/measure plot costs.jsonl target/costs
+//! target/release/examples/measure upkeep mend
 //! target/release/examples/measure flame stacks.folded send.svg
 //! ```
 //!
@@ -26,6 +27,7 @@ mod lines;
 mod report;
 mod svg;
 mod sweep;
+mod upkeep;
 
 #[derive(Debug, Parser)]
 struct Arguments {
@@ -44,6 +46,8 @@ enum Command {
     },
     /// Measure against users, group size, queue length, stored messages and connections
     Sweep(sweep::Sweep),
+    /// Measure sends while a node is backed up or mended
+    Upkeep(upkeep::Upkeep),
     /// Draw what `sweep` wrote
     Plot {
         /// The lines
@@ -65,6 +69,7 @@ fn main() -> anyhow::Result<()> {
         Command::Compare(compare) => compare.run(),
         Command::Report { file } => report::print(&file),
         Command::Sweep(sweep) => sweep.run(),
+        Command::Upkeep(upkeep) => upkeep.run(),
         Command::Plot { file, folder } => svg::plot(&file, &folder),
         Command::Flame { file, out } => flame::draw(&file, &out),
     }

@@ -1,0 +1,94 @@
+//! What it costs those who talk when a node is backed up or mended, and how long either takes.
+//!
+//! Three fresh nodes take all the sends that they can. Once they have enough messages, the work is done to a follower;
+//! and once more when the sends have ended.
+
+use std::thread::{scope, sleep};
+use std::time::{Duration, Instant};
+
+use anyhow::{anyhow, ensure};
+use clap::{Args, ValueEnum};
+use serde_json::{Value, json};
+
+use super::cluster::{Cluster, LOOK_EVERY, Roost, until};
+
+const MESSAGES: &str = r#"roost_stored{kind="messages"}"#;
+/// How long sends are counted before the work: several checkpoints.
+const BEFORE: Duration = Duration::from_secs(15);
+const PATIENCE: Duration = Duration::from_secs(300);
+
+/// What to run.
+#[derive(Debug, Args)]
+pub(crate) struct Upkeep {
+    /// What is done to a node
+    work: Work,
+    /// Messages that are stored before anything is measured
+    #[arg(long, default_value_t = 800_000)]
+    messages: u32,
+    /// Seconds that the sends go on in all
+    #[arg(long, default_value_t = 110)]
+    seconds: u32,
+    #[command(flatten)]
+    roost: Roost,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Work {
+    Backup,
+    Mend,
+}
+
+impl Upkeep {
+    /// Prints one line of JSON.
+    pub(crate) fn run(&self) -> anyhow::Result<()> {
+        let cluster = self.roost.start(3)?;
+        let (node, others) =
+            if cluster.metric(3, "roost_is_leader")? > 0.0 { (2, "1,3") } else { (3, "1,2") };
+        let work = || match self.work {
+            Work::Backup => cluster.back_up(node),
+            Work::Mend => mend(&cluster, node),
+        };
+        let load = [format!("--seconds={}", self.seconds), format!("--nodes={others}")];
+        let line = scope(|scope| {
+            let bench = scope.spawn(|| cluster.bench(&load));
+            let enough = f64::from(self.messages);
+            until(PATIENCE, || Ok(bench.is_finished() || cluster.metric(1, MESSAGES)? >= enough))?;
+            let before = counted(&cluster, || {
+                sleep(BEFORE);
+                Ok(())
+            })?;
+            let during = counted(&cluster, work)?;
+            let has_lasted = !bench.is_finished();
+            let sent = bench.join().map_err(|_| anyhow!("the bench broke off"))??;
+            ensure!(has_lasted, "the sends ended before the work ({during}): give more --seconds");
+            Ok(json!({
+                "before": before,
+                "during": during,
+                "at_rest": counted(&cluster, work)?,
+                "errors": sent["errors"],
+                "lat": sent["lat"],
+                "rss_peak_mb": sent["rss_peak_mb"],
+            }))
+        })?;
+        println!("{line}");
+        Ok(())
+    }
+}
+
+/// Until the node has taken a neighbour's state, and lacks nothing that was there a moment ago.
+fn mend(cluster: &Cluster, node: u16) -> anyhow::Result<()> {
+    cluster.lose_store(node)?;
+    until(PATIENCE, || {
+        let all = cluster.metric(1, MESSAGES)?;
+        sleep(LOOK_EVERY);
+        Ok(cluster.metric(node, MESSAGES).is_ok_and(|own| own >= all))
+    })
+}
+
+/// How long something took, the messages at its start, and the sends meanwhile.
+fn counted(cluster: &Cluster, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<Value> {
+    let (messages, began) = (cluster.metric(1, MESSAGES)?, Instant::now());
+    work()?;
+    let (sent, seconds) = (cluster.metric(1, MESSAGES)? - messages, began.elapsed().as_secs_f64());
+    Ok(json!({ "messages": messages, "seconds": seconds, "sends_per_s": (sent / seconds).round() }))
+}
