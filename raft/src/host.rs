@@ -5,6 +5,7 @@
 
 use std::cell::Cell;
 use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -59,14 +60,22 @@ where
     E: Send + 'static,
     io::Error: From<E>,
 {
+    Ok(apart(work).await??)
+}
+
+/// [`blocking`] for work that gives anything.
+///
+/// # Errors
+/// If the runtime ends meanwhile.
+pub async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
     if is_simulated() {
-        return Ok(work()?);
+        return Ok(work());
     }
     let result = Arc::new(Mutex::new(None));
     let place = Arc::clone(&result);
     on_thread(Box::new(move || *place.lock() = Some(work()))).await.map_err(io::Error::other)?;
     let done = result.lock().take();
-    Ok(done.ok_or_else(|| io::Error::other("the work gave no result"))??)
+    done.ok_or_else(|| io::Error::other("the work gave no result"))
 }
 
 /// Not generic: what a task is made of is much to compile for each kind of work.
@@ -88,4 +97,10 @@ where
         return Ok(work()?);
     }
     blocking::<T, io::Error>(move || Ok(background::run(work)??)).await
+}
+
+/// Starts a task of which there are few. Boxed, all of them are one kind of task, which is compiled once.
+pub fn spawn(task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
+    let task: Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(task);
+    tokio::spawn(task)
 }

@@ -12,6 +12,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _};
 use object_store::aws::AmazonS3Builder;
 use object_store::path::Path as ObjectPath;
 use object_store::{ObjectStore, WriteMultipart};
+use roost_cluster::host;
 use tokio::time::sleep;
 
 use super::create;
@@ -72,7 +73,7 @@ impl Place {
         match self {
             Self::Folder(folder) => {
                 let (folder, file, name) = (folder.clone(), file.to_owned(), name.to_owned());
-                tokio::task::spawn_blocking(move || move_into(&folder, &file, &name)).await?
+                host::apart(move || move_into(&folder, &file, &name)).await?
             }
             Self::Bucket(store, prefix) => {
                 let to = prefix.child(name);
@@ -81,7 +82,7 @@ impl Place {
                 let mut upload = WriteMultipart::new_with_chunk_size(upload, PART_BYTES);
                 let mut from = File::open(file)?;
                 loop {
-                    let (read, part) = tokio::task::spawn_blocking(move || {
+                    let (read, part) = host::apart(move || {
                         let mut part = Vec::with_capacity(PART_BYTES);
                         let read = (&from).take(PART_BYTES as u64).read_to_end(&mut part);
                         (read.map(|_| from), part)

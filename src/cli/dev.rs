@@ -20,6 +20,7 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
+use roost_cluster::host;
 use tokio::process::Command;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, mpsc, watch};
@@ -138,7 +139,7 @@ impl Cluster {
             kills.insert(node.id, Arc::clone(&orders.kill));
             let (id, events) = (node.id, events.clone());
             let folder = folder_of(&self.data, id);
-            tokio::spawn(async move {
+            host::spawn(async move {
                 predecessor_ends(&folder).await;
                 keep(id, command, orders, events).await;
             });

@@ -12,6 +12,7 @@ use std::process::ExitCode;
 use std::{env, thread};
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use futures_util::future::LocalBoxFuture;
 
 mod output;
 mod exit;
@@ -162,6 +163,11 @@ pub fn main() -> ExitCode {
 
 /// Runs a command that needs the async runtime.
 fn run(command: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+    run_boxed(Box::pin(command))
+}
+
+/// Not generic: a runtime's loop is much to compile for each command.
+fn run_boxed(command: LocalBoxFuture<'_, anyhow::Result<()>>) -> anyhow::Result<()> {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     // Who set this knows better.
     if env::var_os("TOKIO_WORKER_THREADS").is_none() {

@@ -10,6 +10,7 @@ use std::os::fd::AsFd as _;
 use std::sync::Arc;
 use std::time::Duration;
 
+use roost_cluster::host;
 use rustix::fs::{FileType, fstat};
 use rustix::io::ioctl_fionread;
 use tokio::io::Interest;
@@ -58,13 +59,13 @@ impl Reader {
     /// It can't be written.
     pub(crate) async fn give(&self, item: u64, line: String) -> io::Result<bool> {
         let mut written = self.written.clone().lock_owned().await;
-        let writing = tokio::task::spawn_blocking(move || {
+        let writing = host::apart(move || {
             let mut stdout = io::stdout().lock();
             writeln!(stdout, "{line}").and_then(|()| stdout.flush())?;
             *written = Some(item);
             Ok(())
         });
-        match writing.await.map_err(io::Error::other)? {
+        match writing.await? {
             Err(error) if io::Error::kind(&error) == io::ErrorKind::BrokenPipe => Ok(false),
             written => written.map(|()| true),
         }

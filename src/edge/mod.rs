@@ -52,7 +52,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roost_cluster::Cluster;
+use roost_cluster::{Cluster, host};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -227,14 +227,14 @@ impl Edge {
         let context = Context::new(cluster, hub, auth, options, traces);
         // A key that was retired before this start counts for nobody.
         signers::take_up(&context).await;
-        tokio::spawn(settings::follow(Arc::clone(&context), caller.clone()));
-        tokio::spawn(providers::follow(Arc::clone(&context)));
-        tokio::spawn(acme::follow(Arc::clone(&context), certificates));
-        tokio::spawn(backups::follow(Arc::clone(&context)));
-        tokio::spawn(webhooks::run(Arc::clone(&context), caller));
-        tokio::spawn(presence::run(Arc::clone(&context)));
-        tokio::spawn(http::serve(Arc::clone(&context), listener, tls));
-        tokio::spawn(quic::serve(Arc::clone(&context), quic.clone()));
+        host::spawn(settings::follow(Arc::clone(&context), caller.clone()));
+        host::spawn(providers::follow(Arc::clone(&context)));
+        host::spawn(acme::follow(Arc::clone(&context), certificates));
+        host::spawn(backups::follow(Arc::clone(&context)));
+        host::spawn(webhooks::run(Arc::clone(&context), caller));
+        host::spawn(presence::run(Arc::clone(&context)));
+        host::spawn(http::serve(Arc::clone(&context), listener, tls));
+        host::spawn(quic::serve(Arc::clone(&context), quic.clone()));
         Ok(Self { context, address, quic })
     }
 

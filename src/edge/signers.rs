@@ -3,12 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use roost_cluster::NodeId;
+use roost_cluster::{NodeId, host};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::SettingId;
 use roost_storage::note::About;
 use serde::{Deserialize, Serialize};
-use tokio::task::spawn_blocking;
 
 use super::Context;
 use super::errors::error;
@@ -89,7 +88,7 @@ async fn note_retired(context: &Context, known: &Signers) {
     let shared = context.auth.signers().next().map(|key| key.kid().to_owned());
     let retired = shared.filter(|kid| known.0.get(kid).is_some_and(String::is_empty));
     let (Some(kid), Some(data)) = (retired, context.options.data.clone()) else { return };
-    let noted = spawn_blocking(move || {
+    let noted = host::apart(move || {
         if keys::is_retired(&data, &kid) { Ok(()) } else { keys::note_retired(&data, &kid) }
     });
     if let Ok(Err(why)) = noted.await {

@@ -34,10 +34,17 @@ thread_local! {
 /// # Errors
 /// The operating system's, if it gives no thread.
 pub fn run<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
+    let mut result = None;
+    run_boxed(Box::new(|| result = Some(work())))?;
+    result.ok_or_else(|| io::Error::other("the work gave no result"))
+}
+
+/// Not generic: what starts a thread is much to compile for each kind of work.
+fn run_boxed(work: Box<dyn FnOnce() + Send + '_>) -> io::Result<()> {
     thread::scope(|scope| {
         let lowered = move || {
             lower_priority();
-            work()
+            work();
         };
         let thread = Builder::new().name("roost-low".into()).spawn_scoped(scope, lowered)?;
         thread.join().map_or_else(|panic| resume_unwind(panic), Ok)

@@ -16,6 +16,7 @@ use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use roost_client::protocol::{OkBody, Operation};
 use roost_client::{ClientError, PendingReply};
+use roost_cluster::host;
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
@@ -66,7 +67,7 @@ impl Senders {
             let due = move |count: u64| {
                 window.start + Duration::from_secs_f64((count - count % burst) as f64 / rate)
             };
-            tokio::task::spawn_blocking(move || senders.pace(due, window, &waiting, &runtime))
+            host::apart(move || senders.pace(due, window, &waiting, &runtime))
         };
         let not_sent = pace.await.context("the clock has stopped")?;
         let deadline = Instant::now() + PATIENCE;

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
+use roost_cluster::host;
 use tokio::task::JoinHandle;
 
 use super::tally::Counters;
@@ -30,7 +31,7 @@ impl Progress {
                 .unwrap_or_else(|_| ProgressStyle::default_spinner());
             ProgressBar::new_spinner().with_style(style).with_prefix(name)
         });
-        let task = tokio::spawn(show(name, counters, bar.clone()));
+        let task = host::spawn(show(name, counters, bar.clone()));
         Self { task, bar }
     }
 }

@@ -11,6 +11,7 @@ use anyhow::{Context as _, bail};
 use futures_util::future::join_all;
 use ratatui::crossterm::event::{self, Event, KeyCode, KeyEvent, KeyModifiers};
 use reqwest::Method;
+use roost_cluster::host;
 use tokio::time::Instant;
 
 use self::figures::Figures;
@@ -75,7 +76,7 @@ pub(super) async fn run(addresses: Vec<String>, access: &Access) -> anyhow::Resu
             looked = Instant::now();
             loop {
                 terminal.draw(|frame| screen::draw(frame, &picture))?;
-                match tokio::task::spawn_blocking(move || key(looked + EVERY)).await?? {
+                match host::apart(move || key(looked + EVERY)).await?? {
                     Wish::End => return Ok(()),
                     Wish::Draw => {}
                     Wish::Look => break,

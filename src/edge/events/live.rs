@@ -7,6 +7,7 @@ use axum::extract::Request;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt as _, StreamExt as _};
+use roost_cluster::host;
 use roost_protocol::ErrorBody;
 use serde_json::json;
 use tokio::time::timeout;
@@ -43,7 +44,7 @@ pub(crate) async fn follow(
     };
     let first = next(&context, question.clone(), Duration::ZERO).await?;
     let upgraded = hyper::upgrade::on(&mut request);
-    tokio::spawn(async move {
+    host::spawn(async move {
         if let Some((stream, read)) = taken_over(&context, upgraded).await {
             serve(&context, stream, read.into(), first, question).await;
         }

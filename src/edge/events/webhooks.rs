@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roost_cluster::host;
 use roost_cluster::host::unix_ms;
 use roost_storage::command::{Command, Reply};
 use roost_storage::feed::{Answer, FeedStatus, Webhook, WebhookSettings};
@@ -71,7 +72,7 @@ pub(crate) async fn run(context: Arc<Context>, caller: Caller) {
         tasks.retain(|_, task| !task.is_finished());
         for (id, _) in hooks.into_iter().filter(|(_, hook)| hook.settings.paused.is_none()) {
             let (context, caller) = (Arc::clone(&context), caller.clone());
-            tasks.entry(id.clone()).or_insert_with(|| tokio::spawn(serve(context, caller, id)));
+            tasks.entry(id.clone()).or_insert_with(|| host::spawn(serve(context, caller, id)));
         }
         tokio::select! {
             () = sleep(LOOK) => {}

@@ -50,7 +50,7 @@ fn begin(context: &Context) -> watch::Receiver<Found> {
     let (tell, found) = watch::channel(None);
     let store = Arc::clone(context.cluster.store());
     let has_neighbours = !context.cluster.peers().is_empty();
-    tokio::spawn(async move {
+    host::spawn(async move {
         let checked = Arc::clone(&store);
         let inspected = host::background(move || checked.inspect()).await;
         let wrong = inspected.as_ref().ok().and_then(|found| found.wrong.clone());

@@ -8,6 +8,7 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::IntoResponse;
+use roost_cluster::host;
 use roost_protocol::ErrorCode;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -56,9 +57,8 @@ pub(super) async fn metrics(
     let accepted = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
     let openmetrics = accepted.into_iter().any(|value| value.contains(OPENMETRICS));
     // Off the async threads: files are looked at.
-    let text = tokio::task::spawn_blocking(move || {
-        context.metrics.exposition(&context.cluster, context.hub.devices())
-    });
+    let text =
+        host::apart(move || context.metrics.exposition(&context.cluster, context.hub.devices()));
     let text = text.await.unwrap_or_default();
     if openmetrics {
         let format = "application/openmetrics-text; version=1.0.0; charset=utf-8";

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use roost_protocol::{ErrorBody, ErrorCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_path_to_error::{Path, Track};
 
 use super::ApiError;
 use super::unknown::Unknown;
@@ -23,10 +24,24 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for JsonBody<T> {
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
         let unknown = Unknown::of(request.extensions());
         let bytes = Bytes::from_request(request, state).await.map_err(|why| unread(&why))?;
-        let mut json = serde_json::Deserializer::from_slice(&bytes);
-        let read = serde_ignored::deserialize(&mut json, |path| unknown.note(&path.to_string()));
-        read.and_then(|body| json.end().map(|()| Self(body))).map_err(|_| unusable::<T>(&bytes))
+        parse(&bytes, &unknown).map(Self)
     }
+}
+
+fn parse<T: DeserializeOwned>(bytes: &[u8], unknown: &Unknown) -> Result<T, ApiError> {
+    let mut json = serde_json::Deserializer::from_slice(bytes);
+    let mut track = Track::new();
+    let tracked = serde_path_to_error::Deserializer::new(&mut json, &mut track);
+    let read = serde_ignored::deserialize(tracked, noting(unknown));
+    let body = read.map_err(|why| unusable(&why, &track.path()))?;
+    json.end().map(|()| body).map_err(|_| {
+        ApiError::new(ErrorCode::BadRequest, "something follows the JSON in the request's body")
+    })
+}
+
+/// One closure for all kinds of input, which so share the code that reads their fields.
+fn noting(unknown: &Unknown) -> impl FnMut(serde_ignored::Path<'_>) {
+    |path| unknown.note(&path.to_string())
 }
 
 fn unread(why: &BytesRejection) -> ApiError {
@@ -37,29 +52,22 @@ fn unread(why: &BytesRejection) -> ApiError {
     }
 }
 
-/// Reads a body again that is no `T`, to say which field is wrong.
-fn unusable<T: DeserializeOwned>(bytes: &[u8]) -> ApiError {
-    let mut json = serde_json::Deserializer::from_slice(bytes);
-    let message = match serde_path_to_error::deserialize::<_, T>(&mut json) {
-        Ok(_) => "something follows the JSON in the request's body".to_owned(),
-        Err(why) if why.inner().is_data() => {
-            let text = why.inner().to_string();
-            let text = text.split(" at line ").next().unwrap_or_default();
-            match (why.path().iter().next(), text.rsplit_once(", expected ")) {
-                _ if text.starts_with("missing field") => text.to_owned(),
-                (None, _) => "the request's body is no JSON object".to_owned(),
-                // What comes before may quote the value.
-                (_, Some((_, "u16" | "u32" | "u64"))) => {
-                    format!("`{}` is not a whole number from 0 on", why.path())
-                }
-                (_, Some((_, expected))) => format!("`{}` is not {expected}", why.path()),
-                (_, None) => format!("`{}` has a wrong type or value", why.path()),
-            }
+/// Says which field of a body is wrong.
+fn unusable(why: &serde_json::Error, path: &Path) -> ApiError {
+    let text = why.to_string();
+    let text = text.split(" at line ").next().unwrap_or_default();
+    let message = match (path.iter().next(), text.rsplit_once(", expected ")) {
+        _ if !why.is_data() => {
+            format!("the request's body is no JSON (line {}, column {})", why.line(), why.column())
         }
-        Err(why) => {
-            let (line, column) = (why.inner().line(), why.inner().column());
-            format!("the request's body is no JSON (line {line}, column {column})")
+        _ if text.starts_with("missing field") => text.to_owned(),
+        (None, _) => "the request's body is no JSON object".to_owned(),
+        // What comes before may quote the value.
+        (_, Some((_, "u16" | "u32" | "u64"))) => {
+            format!("`{path}` is not a whole number from 0 on")
         }
+        (_, Some((_, expected))) => format!("`{path}` is not {expected}"),
+        (_, None) => format!("`{path}` has a wrong type or value"),
     };
     ApiError::new(ErrorCode::BadRequest, message)
 }
@@ -80,9 +88,9 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Params<T> {
         unknown.query_read();
         let pairs = url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
         let query = serde_urlencoded::Deserializer::new(pairs);
-        let mut track = serde_path_to_error::Track::new();
+        let mut track = Track::new();
         let query = serde_path_to_error::Deserializer::new(query, &mut track);
-        let read = serde_ignored::deserialize(query, |path| unknown.note(&path.to_string()));
+        let read = serde_ignored::deserialize(query, noting(&unknown));
         read.map(Self).map_err(|_| {
             let message = format!("the parameter `{}` is not usable", track.path());
             ApiError::new(ErrorCode::BadRequest, message)
@@ -138,7 +146,7 @@ mod tests {
             ("{hunter2}", "no JSON (line 1, column 2)"),
             (r#"{"secret": 1} hunter2"#, "something follows"),
         ] {
-            let said = format!("{:?}", unusable::<Sample>(json.as_bytes()));
+            let said = format!("{:?}", parse::<Sample>(json.as_bytes(), &Unknown::default()));
             assert!(said.contains(named) && !said.contains("hunter2"), "{json}: {said}");
         }
     }

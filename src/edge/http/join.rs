@@ -8,11 +8,10 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
-use roost_cluster::{NodeChange, NodeChanged, NodeId};
+use roost_cluster::{NodeChange, NodeChanged, NodeId, host};
 use roost_protocol::ErrorCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::task::spawn_blocking;
 
 use super::ApiError;
 use super::cluster::change;
@@ -103,7 +102,7 @@ async fn with_keys<T: Send + 'static>(
     work: impl FnOnce(&ClusterKeys) -> Result<T, InvitationError> + Send + 'static,
 ) -> Result<T, ApiError> {
     let folder = context.options.keys.clone().unwrap_or_default();
-    let done = spawn_blocking(move || work(&ClusterKeys::open(&folder)?)).await;
+    let done = host::apart(move || work(&ClusterKeys::open(&folder)?)).await;
     let interrupted = |_| ApiError::new(ErrorCode::Internal, "the key folder could not be read");
     done.map_err(interrupted)?.map_err(|why| {
         let code = match &why {

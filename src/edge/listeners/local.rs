@@ -9,7 +9,7 @@ use std::task::{Context as TaskContext, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
-use roost_cluster::Cluster;
+use roost_cluster::{Cluster, host};
 use roost_protocol::{CloseCode, Encoding, Framing};
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::OwnedPermit;
@@ -32,7 +32,7 @@ impl LocalEdge {
     /// Sessions over a cluster; `hub` is the one that observes it.
     pub fn new(cluster: Cluster, hub: Arc<Hub>, auth: Auth, options: EdgeOptions) -> Self {
         let context = Context::new(cluster, hub, auth, options, None);
-        tokio::spawn(presence::run(Arc::clone(&context)));
+        host::spawn(presence::run(Arc::clone(&context)));
         Self { context }
     }
 

@@ -10,6 +10,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::RwLock;
+use roost_cluster::host;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -117,7 +118,7 @@ pub(crate) fn acceptor(
     let (clusters, own) = (Arc::new(clusters), RwLock::new(own));
     let certificates = Arc::new(Certificates { clusters, own, answers: RwLock::default() });
     if let Some(files) = files {
-        tokio::spawn(follow(Arc::downgrade(&certificates), files));
+        host::spawn(follow(Arc::downgrade(&certificates), files));
     }
     let mut config = rustls::ServerConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
@@ -134,7 +135,7 @@ async fn follow(certificates: Weak<Certificates>, files: TlsFiles) {
     loop {
         sleep(LOOK_EVERY).await;
         let asked = files.clone();
-        let Ok(found) = tokio::task::spawn_blocking(move || read(&asked)).await else { return };
+        let Ok(found) = host::apart(move || read(&asked)).await else { return };
         let Some(certificates) = certificates.upgrade() else { return };
         match found {
             Ok(found) => {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roost_cluster::host::unix_ms;
-use roost_cluster::{ClaimTime, SubmitError};
+use roost_cluster::{ClaimTime, SubmitError, host};
 use roost_protocol::limits::{Limits, window_size};
 use roost_protocol::reply::Connected;
 use roost_protocol::request::Connect;
@@ -189,7 +189,7 @@ async fn look_freshly(
 fn claim_later(context: &Context, seat: Undated, user: &UserId, device: &DeviceId) {
     let (cluster, user, device) = (context.cluster.clone(), user.clone(), device.clone());
     let patience = context.options.barrier_timeout;
-    tokio::spawn(async move {
+    host::spawn(async move {
         while seat.is_taken() {
             match cluster.read_barrier(Instant::now() + patience).await {
                 Ok(point) => {

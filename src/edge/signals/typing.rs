@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
+use roost_cluster::host;
 use roost_protocol::reply::{Nothing, TypingPush};
 use roost_protocol::request::Typing;
 use roost_protocol::{ErrorBody, OkBody, Push};
@@ -121,7 +122,7 @@ fn tell_peers(context: &Context, conversation: ConversationId, user: UserId) {
     }
     let Ok(permit) = Arc::clone(&context.typists.telling).try_acquire_owned() else { return };
     let cluster = context.cluster.clone();
-    tokio::spawn(async move {
+    host::spawn(async move {
         let tell = |peer| cluster.tell_typing(peer, conversation.clone(), user.clone());
         // Best effort: in a moment it is of no use any more.
         join_all(peers.into_iter().map(tell)).await;

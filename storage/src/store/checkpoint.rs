@@ -33,10 +33,8 @@ pub(super) fn pack(
     state: &State,
     sink: &mut Sink<'_>,
 ) -> Result<u64, Fault> {
-    let mut conversations: Vec<_> = generation.conversations.iter().collect();
-    let mut users: Vec<_> = generation.users.iter().collect();
-    conversations.sort_unstable_by(|(a, _), (b, _)| by_length_first(a.as_str(), b.as_str()));
-    users.sort_unstable_by(|(a, _), (b, _)| by_length_first(a.as_str(), b.as_str()));
+    let conversations = ordered(&generation.conversations, |id| by_length_first(id.as_str()));
+    let users = ordered(&generation.users, |id| by_length_first(id.as_str()));
     let mut pack = Pack { cold, sink, value: Vec::new(), let_go: generation.let_go as u64 };
     for (id, entry) in &conversations {
         let revised: Vec<_> = revised(generation, id, entry).map(|(_, message)| message).collect();
@@ -57,20 +55,18 @@ pub(super) fn pack(
             pack.set(&keys::membership(id, conversation), generation.membership(*slot))?;
         }
     }
-    conversations.sort_unstable_by_key(|(id, _)| *id);
-    users.sort_unstable_by_key(|(id, _)| *id);
-    for (id, entry) in &conversations {
+    let by_id = ordered(conversations.iter().copied(), |id| by_text(id.as_str()));
+    for (id, entry) in &by_id {
         if let Some(members) = entry.members.as_ref().filter(|_| entry.members_changed) {
             pack.set(&keys::members(id), Some(members).filter(|members| !members.is_nobody()))?;
         }
     }
-    for (id, entry) in &conversations {
+    for (id, entry) in &by_id {
         pack.put(&keys::conversation(id), &entry.record)?;
     }
-    for (id, entry) in &users {
+    for (id, entry) in ordered(users.iter().copied(), |id| by_text(id.as_str())) {
         pack.put(&keys::user(id), &entry.record)?;
     }
-    conversations.sort_unstable_by(|(a, _), (b, _)| by_length_first(a.as_str(), b.as_str()));
     for (id, entry) in &conversations {
         let head = entry.record.head();
         if head > entry.head {
@@ -80,14 +76,11 @@ pub(super) fn pack(
             pack.set(&keys::revision(id, *seq), Some(message).filter(|now| now.has_content()))?;
         }
     }
-    let mut endings: Vec<_> = generation.endings.iter().collect();
-    endings.sort_unstable_by(|(a, _), (b, _)| by_length_first(a.as_str(), b.as_str()));
-    for (id, blocks) in endings {
+    for (id, blocks) in ordered(&generation.endings, |id| by_length_first(id.as_str())) {
         for (first, block) in blocks {
             pack.set(&keys::endings(id, *first), Some(block).filter(|block| !block.is_empty()))?;
         }
     }
-    users.sort_unstable_by(|(a, _), (b, _)| by_length_first(a.as_str(), b.as_str()));
     for (id, entry) in &users {
         for (conversation, change) in &entry.departures {
             pack.put(&keys::departure(id, conversation), change)?;
@@ -110,8 +103,26 @@ fn revised<'a>(
 }
 
 /// The order of keys whose ids have their lengths in front of them.
-fn by_length_first(a: &str, b: &str) -> std::cmp::Ordering {
-    (a.len(), a).cmp(&(b.len(), b))
+fn by_length_first(id: &str) -> Rank<'_> {
+    (id.len(), id)
+}
+
+/// The order of ids that end a key.
+fn by_text(id: &str) -> Rank<'_> {
+    (0, id)
+}
+
+type Rank<'a> = (usize, &'a str);
+
+/// What is sorted is the ranks: a sort is much to compile, and so there is one for all kinds of entries.
+fn ordered<'a, K, V>(
+    entries: impl IntoIterator<Item = (&'a K, &'a V)>,
+    rank: fn(&K) -> Rank<'_>,
+) -> Vec<(&'a K, &'a V)> {
+    let entries: Vec<_> = entries.into_iter().collect();
+    let mut ranks: Vec<_> = entries.iter().map(|(id, _)| rank(id)).zip(0_usize..).collect();
+    ranks.sort_unstable();
+    ranks.into_iter().map(|(_, place)| entries[place]).collect()
 }
 
 struct Pack<'a, 'b> {

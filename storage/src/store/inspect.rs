@@ -60,7 +60,7 @@ pub(super) fn inspect(pairs: &dyn Pairs, state: &State) -> Result<Inspection, Fa
     let mut users: HashMap<UserId, Share> = HashMap::new();
     for (table, name) in Table::ALL {
         let mut share = Share::default();
-        each_pair(pairs, keys::table(table), |key, value| {
+        each_pair(pairs, keys::table(table), &mut |key, value| {
             let bytes = key.len() + value.len();
             share.add(bytes);
             let mut parts = Parts::of(key)?;

@@ -30,7 +30,7 @@ const SCAN_PAIRS: usize = 64;
 pub(super) fn each_pair(
     cold: &dyn Pairs,
     (mut start, end): (Vec<u8>, Vec<u8>),
-    mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), Fault>,
+    visit: &mut Visit<'_>,
 ) -> Result<(), Fault> {
     loop {
         let pairs = cold.scan(&start, &end, SCAN_PAIRS)?;
@@ -92,6 +92,9 @@ struct Scan<'a> {
 /// The first and the last message of each conversation.
 type Ends = BTreeMap<ConversationId, (u64, u64)>;
 
+/// Takes a key and its value.
+type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), Fault> + 'a;
+
 impl Scan<'_> {
     fn each(
         &mut self,
@@ -108,7 +111,7 @@ impl Scan<'_> {
         range: (Vec<u8>, Vec<u8>),
         mut visit: impl FnMut(&mut Self, &[u8], &[u8]) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
-        each_pair(self.cold, range, |key, value| visit(self, key, value))
+        each_pair(self.cold, range, &mut |key, value| visit(self, key, value))
     }
 
     fn conversations(&mut self) -> Result<Ends, Fault> {
