@@ -62,6 +62,11 @@ impl Lent {
         if offset > 0 && begun.is_none() {
             return Err("it was not asked for this in time".to_owned());
         }
+        if begun.is_none() {
+            // Somebody waits for this one: in the background it would take pauses.
+            let store = store.clone();
+            host::blocking(move || store.checkpoint()).await.map_err(|error| error.to_string())?;
+        }
         let store = store.clone();
         let read = host::background(move || state_part(&store, begun.map(|loan| loan.snapshot)));
         let (part, snapshot) = read.await.map_err(|error| error.to_string())?;
