@@ -47,7 +47,7 @@ use crate::edge::{Certificate, Edge, EdgeOptions, Hub, accept_key_files};
 use crate::keys::{ClusterKeys, KeyFolder, NodeKeys, TokenKeys};
 use crate::successor::Successor;
 
-pub(crate) use mending::is_due as is_mending_due;
+pub(crate) use mending::{MetDamage, is_due as is_mending_due};
 pub(crate) use restoring::{Saved, check_backup, check_part, restore};
 pub(crate) use stopped::StoppedNode;
 pub(crate) use succeeding::Renumbered;
@@ -155,7 +155,11 @@ impl Node {
         };
         let lost = stopped::lost_nodes(data)?;
         let (log, store) = mending::open(config, &disk, &options).await?;
-        let cluster = Cluster::start(options, log, store, disk.clone(), hub.clone()).await?;
+        let started = Cluster::start(options, log, store.clone(), disk.clone(), hub.clone());
+        let cluster = match started.await {
+            Ok(cluster) => cluster,
+            Err(why) => return Err(mending::look_at_start(config, store, disk, why.into()).await),
+        };
         cluster.keep_out(lost);
         let mut tasks = JoinSet::new();
         tasks.spawn(mending::know_neighbours(cluster.clone(), data.to_owned(), disk.clone()));

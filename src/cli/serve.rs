@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::{Args, CommandFactory as _};
+use roost_cluster::host;
 use sd_notify::NotifyState;
 use tokio::io::AsyncReadExt as _;
 use tokio::signal::unix::{SignalKind, signal};
@@ -27,7 +28,7 @@ use crate::config::{
 use crate::disk::{DiskLimits, is_full_disk};
 use crate::edge::{EdgeOptions, Supervisor};
 use crate::log_lines::{Counted, Journal, Objects};
-use crate::node::{self, Node, Renumbered, is_mending_due};
+use crate::node::{self, MetDamage, Node, Renumbered, is_mending_due};
 use crate::open_files;
 
 mod check;
@@ -107,6 +108,10 @@ impl Serve {
                 // At its next start it takes a neighbour's state.
                 Ok(Some(_)) if is_mending_due(&config.data) => continue,
                 Ok(Some(reason)) => anyhow!("the node stopped: {reason}"),
+                Err(damage) if damage.is::<MetDamage>() => {
+                    tracing::error!("{damage:#}");
+                    continue;
+                }
                 Err(renumbered) if renumbered.is::<Renumbered>() => {
                     tracing::warn!("{renumbered}");
                     config = self.load()?;
@@ -195,7 +200,7 @@ fn tell_systemd(state: &[NotifyState<'_>]) {
 /// Passes on to `roost dev` which nodes to kill.
 fn supervisor() -> Supervisor {
     let (supervisor, mut wishes) = mpsc::unbounded_channel();
-    tokio::spawn(async move {
+    host::spawn(async move {
         while let Some(node) = wishes.recv().await {
             announce!("{KILL}{node}");
         }

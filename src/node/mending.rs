@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use futures_util::future::BoxFuture;
-use roost_cluster::{Cluster, ClusterOptions, fetch_state, recovery};
+use roost_cluster::{Cluster, ClusterOptions, fetch_state, host, recovery};
 use roost_storage::Fault;
 use roost_storage::engine;
 use roost_storage::fs::Disk;
@@ -39,19 +39,34 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Between two rounds of questions.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
 
+/// The node did not start since it met damage while it applied its log again. Its next start mends that.
+#[derive(Debug, thiserror::Error)]
+#[error("this node met damage while it replayed its log")]
+pub(crate) struct MetDamage;
+
 /// Notes it if a node stopped since its store is damaged, and has neighbours.
 pub(super) async fn look(cluster: &Cluster, disk: &Arc<dyn Disk>, reason: &str) {
-    if cluster.peers().is_empty() || is_full_disk(&anyhow!(reason.to_owned())) {
-        return;
+    if !cluster.peers().is_empty() && !is_full_disk(&anyhow!(reason.to_owned())) {
+        note_any(cluster.store().clone(), disk.clone()).await;
     }
-    let (store, disk) = (cluster.store().clone(), disk.clone());
-    let looked = tokio::task::spawn_blocking(move || match store.damage() {
-        Some(damage) => note(disk.as_ref(), &damage),
-        None => Ok(()),
-    });
-    if let Ok(Err(why)) = looked.await {
-        tracing::error!("{why:#}");
-    }
+}
+
+/// The same for a replica that did not start; then its failure becomes [`MetDamage`].
+pub(super) async fn look_at_start(
+    config: &NodeConfig,
+    store: Arc<Store>,
+    disk: Arc<dyn Disk>,
+    failure: anyhow::Error,
+) -> anyhow::Error {
+    let may_mend = !helpers(config).is_empty() && !is_full_disk(&failure);
+    if may_mend && note_any(store, disk).await { failure.context(MetDamage) } else { failure }
+}
+
+/// Whether the store stopped at damage, and that is noted now.
+async fn note_any(store: Arc<Store>, disk: Arc<dyn Disk>) -> bool {
+    let looked = host::apart(move || store.damage().map(|damage| note(disk.as_ref(), &damage)));
+    let Ok(Some(noted)) = looked.await else { return false };
+    noted.inspect_err(|why| tracing::error!("{why:#}")).is_ok()
 }
 
 /// Notes that the store is damaged.
@@ -91,6 +106,14 @@ fn neighbours(data: &Path) -> BTreeMap<u64, String> {
     })
 }
 
+/// Whom a node that does not run can ask: those, and whom its settings name.
+fn helpers(config: &NodeConfig) -> BTreeMap<u64, String> {
+    let mut helpers = config.peers.clone();
+    helpers.extend(neighbours(&config.data));
+    helpers.remove(&config.node_id);
+    helpers
+}
+
 /// Writes down where the neighbours are, whenever that changes.
 pub(super) async fn know_neighbours(cluster: Cluster, data: PathBuf, disk: Arc<dyn Disk>) {
     let mut known = neighbours(&data);
@@ -114,11 +137,8 @@ pub(super) async fn open(
     disk: &Arc<dyn Disk>,
     options: &ClusterOptions,
 ) -> anyhow::Result<(Arc<Log>, Arc<Store>)> {
-    let met = self::neighbours(&config.data);
-    let had_log = !met.is_empty();
-    let mut neighbours = config.peers.clone();
-    neighbours.extend(met);
-    neighbours.remove(&config.node_id);
+    let had_log = !self::neighbours(&config.data).is_empty();
+    let neighbours = helpers(config);
     let noted = fs::read_to_string(config.data.join(NOTE_FILE)).ok();
     let damage = match noted.filter(|_| !neighbours.is_empty()) {
         Some(damage) => damage,
@@ -163,8 +183,7 @@ fn is_damage(failure: &anyhow::Error) -> bool {
 /// Opens the log alone, which must be there.
 async fn open_log(disk: &Arc<dyn Disk>) -> anyhow::Result<Arc<Log>> {
     let (disk, folder) = (disk.clone(), shard_folder().join("log"));
-    let opening =
-        tokio::task::spawn_blocking(move || Log::open(disk, &folder, LogOptions::default()));
+    let opening = host::apart(move || Log::open(disk, &folder, LogOptions::default()));
     let log = opening.await??;
     if log.state().vote.is_none() {
         return Err(Fault::corrupt(LOG_GONE).into());
@@ -202,7 +221,7 @@ async fn take(
     let least = log.state().purged.map_or(0, |purged| purged.index);
     let elected = patiently(|| fetch_state(options, neighbours, least, (disk, &file))).await?;
     let (config, disk, log) = (config.clone(), disk.clone(), log.clone());
-    let taken = tokio::task::spawn_blocking(move || {
+    let taken = host::apart(move || {
         let state = check_snapshot_file(disk.as_ref(), &file, SHARD)?;
         let applied = state.applied.context("the neighbour has no state yet")?;
         recovery::take_over(config.node_id, &log, applied, elected)?;

@@ -90,6 +90,35 @@ fn a_damaged_store_is_replaced_by_a_neighbours() {
     }
 }
 
+/// Seed 1 of `roost-jepsen run --faults damage` had a node end at each start.
+#[test]
+fn damage_that_is_met_while_the_log_is_replayed_is_mended() {
+    let mut cluster = Cluster::start(3, &[]);
+    let mut alice = Sender::new(&cluster, "alice");
+    let hurt = (cluster.leader() + 1) % 3;
+    let mut greet_all = |cluster: &Cluster| {
+        (0..300).for_each(|user| alice.send(cluster, &format!("user-{user}"), "hi"));
+        cluster.await_equal_states();
+    };
+    greet_all(&cluster);
+    // That writes a checkpoint, whose records the entries after it need.
+    await_whole(&cluster, hurt);
+    greet_all(&cluster);
+    cluster.kill(hurt);
+
+    let files = files(&cluster.data(hurt).join("shards/0/engine"));
+    let table = files.iter().find(|file| file.parent().unwrap().ends_with("tables")).unwrap();
+    let mut bytes = fs::read(table).unwrap();
+    // Not at its ends, which are read when it is opened.
+    (bytes.len() / 4..bytes.len() * 3 / 4).step_by(512).for_each(|place| bytes[place] ^= 1);
+    fs::write(table, bytes).unwrap();
+    cluster.restart(hurt);
+    await_words(&cluster, hurt, "met damage while it replayed its log");
+    cluster.await_ready(hurt);
+    assert_eq!(mendings(&cluster, hurt), 1);
+    cluster.await_equal_states();
+}
+
 /// Kills a node that has noted whom it belongs to; gives the folder of its log.
 fn log_of_killed(cluster: &mut Cluster, node: usize) -> PathBuf {
     let data = cluster.data(node);
