@@ -15,11 +15,11 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow};
 use futures_util::future::BoxFuture;
 use roost_cluster::{Cluster, ClusterOptions, fetch_state, host, recovery};
-use roost_storage::Fault;
 use roost_storage::engine;
 use roost_storage::fs::Disk;
 use roost_storage::log::{Log, LogOptions};
 use roost_storage::store::{Store, check_snapshot_file};
+use roost_storage::{Fault, background};
 use tokio::time::{Instant, sleep};
 
 use super::{SHARD, addresses, open_storage, open_store, replace, shard_folder, succeeding};
@@ -222,7 +222,7 @@ async fn take(
     let elected = patiently(|| fetch_state(options, neighbours, least, (disk, &file))).await?;
     let (config, disk, log) = (config.clone(), disk.clone(), log.clone());
     let taken = host::apart(move || {
-        let state = check_snapshot_file(disk.as_ref(), &file, SHARD)?;
+        let state = background::run(|| check_snapshot_file(disk.as_ref(), &file, SHARD))??;
         let applied = state.applied.context("the neighbour has no state yet")?;
         recovery::take_over(config.node_id, &log, applied, elected)?;
         put(&config, &disk, &file).map(Arc::new)
@@ -241,6 +241,7 @@ fn put(config: &NodeConfig, disk: &Arc<dyn Disk>, file: &Path) -> anyhow::Result
     let store = open_store(config, disk, kind.unwrap_or_default())?;
     let arrived = store.incoming_snapshot_path();
     disk.rename(file, &arrived)?;
-    store.import_snapshot(&arrived)?;
+    // Nodes that serve on the same machine go first.
+    background::run(|| store.import_snapshot(&arrived))??;
     Ok(store)
 }
