@@ -19,25 +19,43 @@ use crate::edge::Context;
 use crate::edge::http::no_such_route;
 use crate::edge::listeners::origin;
 
-/// The pages. A debug build reads them from the checkout, so that whoever works on them need not compile.
 #[derive(Embed)]
-#[folder = "web"]
-#[include = "api/*"]
-#[include = "chat/*"]
-#[include = "console/*"]
-#[include = "shared/*"]
-struct Pages;
+#[folder = "web/api"]
+struct Api;
+
+#[derive(Embed)]
+#[folder = "web/chat"]
+struct Chat;
+
+#[derive(Embed)]
+#[folder = "web/console"]
+struct Console;
+
+#[derive(Embed)]
+#[folder = "web/shared"]
+struct Shared;
 
 /// The JavaScript SDK, as it is published.
 #[derive(Embed)]
 #[folder = "sdk/js/src"]
 struct Sdk;
 
+/// A file of the pages. A debug build reads it from the checkout, so that whoever works on them need not compile.
+fn of_pages(path: &str) -> Option<EmbeddedFile> {
+    match path.split_once('/')? {
+        ("api", file) => Api::get(file),
+        ("chat", file) => Chat::get(file),
+        ("console", file) => Console::get(file),
+        ("shared", file) => Shared::get(file),
+        _ => None,
+    }
+}
+
 /// The pages by their addresses, and the files that they ask for.
 pub(crate) fn routes() -> Router<Arc<Context>> {
     let page = |name: &'static str| {
         get(move |State(context): State<Arc<Context>>, headers: HeaderMap| async move {
-            let mut response = answer(name, Pages::get(name), &headers).await;
+            let mut response = answer(name, of_pages(name), &headers).await;
             if let Ok(policy) = policy(&context).parse() {
                 response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
             }
@@ -45,7 +63,7 @@ pub(crate) fn routes() -> Router<Arc<Context>> {
         })
     };
     let web = |Path(path): Path<String>, headers: HeaderMap| async move {
-        answer(&path, Pages::get(&path), &headers).await
+        answer(&path, of_pages(&path), &headers).await
     };
     let sdk = |Path(path): Path<String>, headers: HeaderMap| async move {
         answer(&path, Sdk::get(&path), &headers).await
