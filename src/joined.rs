@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::Context as _;
+use roost_storage::Gather as _;
 use serde::{Deserialize, Serialize};
 
 /// The file's name.
@@ -43,7 +44,7 @@ impl Joined {
         peers: &BTreeMap<u64, String>,
         pending: Pending,
     ) -> Self {
-        let peers = peers.iter().map(|(id, address)| (id.to_string(), address.clone())).collect();
+        let peers = peers.iter().map(|(id, address)| (id.to_string(), address.clone())).gather();
         Self { node_id, listen, peer_listen, pending: Some(pending), peers }
     }
 
@@ -68,7 +69,7 @@ impl Joined {
     /// The nodes with their peer addresses.
     pub fn peers(&self) -> BTreeMap<u64, String> {
         let numbered = self.peers.iter();
-        numbered.filter_map(|(id, address)| Some((id.parse().ok()?, address.clone()))).collect()
+        numbered.filter_map(|(id, address)| Some((id.parse().ok()?, address.clone()))).gather()
     }
 
     /// Reads the file of a data folder; `None` if the node did not join in this way.

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roost_raft::NodeId;
 use roost_raft::history::Elected;
+use roost_storage::Gather as _;
 use roost_storage::limits::CLOCK_SKEW_MS;
 use serde::{Deserialize, Serialize};
 
@@ -68,7 +69,7 @@ pub(crate) fn clocks(
     ahead_ms: &BTreeMap<NodeId, i64>,
 ) -> Clocks {
     let mut known: BTreeMap<NodeId, i64> =
-        ahead_ms.iter().filter(|(id, _)| voters.contains(id)).map(|(id, ms)| (*id, *ms)).collect();
+        ahead_ms.iter().filter(|(id, _)| voters.contains(id)).map(|(id, ms)| (*id, *ms)).gather();
     if voters.contains(&own) {
         known.insert(own, 0);
     }

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use roost_raft::host;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
@@ -34,7 +35,7 @@ pub(crate) struct Barrier {
 impl Barrier {
     pub(crate) fn start(route: Arc<Route>) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING);
-        tokio::spawn(run(route, waiting));
+        host::spawn(run(route, waiting));
         Self { queue }
     }
 

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use roost_raft::{NodeId, ProposeError, Replica};
+use roost_raft::{NodeId, ProposeError, Replica, host};
 use roost_storage::command::{Command, Outcome};
 use roost_storage::model::ShardId;
 use roost_storage::planted::{self, Bug};
@@ -85,7 +85,7 @@ impl Forwarder {
     pub(crate) fn start(route: Arc<Route>) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING_COMMANDS);
         let waiting_bytes = Arc::new(AtomicUsize::new(0));
-        tokio::spawn(run(route, waiting, waiting_bytes.clone()));
+        host::spawn(run(route, waiting, waiting_bytes.clone()));
         Self { queue, waiting_bytes }
     }
 

@@ -80,10 +80,10 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
         },
         has_ended: |is_done| *is_done,
     };
-    tokio::spawn(run(node(), expired));
-    tokio::spawn(run(node(), needless));
-    tokio::spawn(run(node(), overfull));
-    tokio::spawn(run(node(), deleted));
+    host::spawn(run(node(), expired));
+    host::spawn(run(node(), needless));
+    host::spawn(run(node(), overfull));
+    host::spawn(run(node(), deleted));
 }
 
 /// How much of all has to go so that the fullest disk has room, in thousandths. What was let go of already counts as

@@ -70,6 +70,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use roost_storage::Gather as _;
 use roost_storage::command::{Command, Effect, Rejection, Reply};
 use roost_storage::model::{ConversationId, DeviceId, LogPosition, Members, UserId};
 use roost_storage::planted::{self, Bug};
@@ -386,7 +387,7 @@ impl Cluster {
             applied: status.applied,
             checkpoint: status.checkpoint,
             purged: status.purged,
-            nodes: nodes.collect(),
+            nodes: nodes.gather(),
             peers: self.inner.route.upkeep.peers(),
             rules: self.store().rules(),
             time: self.time(),

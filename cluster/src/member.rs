@@ -153,7 +153,7 @@ pub(crate) fn claim(route: &Arc<Route>, user: &UserId, device: &DeviceId, time: 
     for (id, member) in others(route) {
         let call = Call::Claim { user: user.clone(), device: device.clone(), time };
         let route = route.clone();
-        tokio::spawn(async move {
+        host::spawn(async move {
             // Best effort: a peer that can't be reached serves no device anybody could use.
             let _ = route
                 .transport

@@ -5,7 +5,7 @@
 //! the batches that come meanwhile, this node's own and its peers', make the next one together, in
 //! the order in which they came. Alone, a batch is proposed at once ([`Batches`]).
 
-use roost_raft::{ProposeError, Proposed, Replica};
+use roost_raft::{ProposeError, Proposed, Replica, host};
 use roost_storage::command::Command;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -35,7 +35,7 @@ impl Proposer {
     /// Starts the task; `life` is what the log calls this process if it leads.
     pub(crate) fn start(replica: Replica, life: u64) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING);
-        tokio::spawn(run(replica.clone(), life, waiting));
+        host::spawn(run(replica.clone(), life, waiting));
         Self { replica, life, queue }
     }
 

@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roost_raft::NodeId;
+use roost_raft::{NodeId, host};
 use roost_storage::planted::{self, Bug};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -125,7 +125,7 @@ impl Cluster {
     /// this node, and two of them would be a majority of the cluster that they know.
     pub fn keep_out(&self, lost: BTreeMap<NodeId, String>) {
         if !lost.is_empty() {
-            tokio::spawn(call_lost(Arc::downgrade(&self.inner), lost));
+            host::spawn(call_lost(Arc::downgrade(&self.inner), lost));
         }
     }
 }

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use roost_raft::state_machine::ApplyObserver;
 use roost_raft::{
-    MemberNode, NodeId, PeerTransport, Replica, ReplicaOptions, Role, TransportError,
+    MemberNode, NodeId, PeerTransport, Replica, ReplicaOptions, Role, TransportError, host,
 };
 use roost_storage::command::Effect;
 use roost_storage::fs::Disk;
@@ -266,14 +266,14 @@ impl Cluster {
             let node = || Arc::downgrade(&inner);
 
             // All that the node does by itself, until it is gone. What a checkpoint brings with it is the replica's.
-            tokio::spawn(async move { link.serve(PeerServer::new(member)).await });
-            tokio::spawn(watch_stop(replica.clone(), observer, fault));
+            host::spawn(async move { link.serve(PeerServer::new(member)).await });
+            host::spawn(watch_stop(replica.clone(), observer, fault));
             letting_go::start(node, options.expire_every);
-            tokio::spawn(upkeep::run(node()));
-            tokio::spawn(scrub::run(node()));
-            tokio::spawn(removal::watch(node()));
-            tokio::spawn(news::leaders(node()));
-            tokio::spawn(form(options, replica, transport, own, initialized));
+            host::spawn(upkeep::run(node()));
+            host::spawn(scrub::run(node()));
+            host::spawn(removal::watch(node()));
+            host::spawn(news::leaders(node()));
+            host::spawn(form(options, replica, transport, own, initialized));
             Ok(Self { inner })
         })
     }

@@ -168,7 +168,7 @@ pub(crate) async fn grant(
 }
 
 async fn at_hand(authority: Option<Arc<dyn Authority>>) -> Result<Arc<dyn Authority>, String> {
-    let looked = host::blocking(move || std::io::Result::Ok(authority.filter(|it| it.is_here())));
+    let looked = host::apart(move || authority.filter(|it| it.is_here()));
     looked.await.ok().flatten().ok_or_else(|| "it has no ca.key".to_owned())
 }
 
@@ -177,9 +177,8 @@ async fn certify(
     node: NodeId,
     request: CertificateRequest,
 ) -> Result<Granted, String> {
-    let made =
-        host::blocking(move || authority.certify(node, &request).map_err(std::io::Error::other));
-    made.await.map(Granted::Certificate).map_err(|why| why.to_string())
+    let made = host::apart(move || authority.certify(node, &request));
+    made.await.map_err(|why| why.to_string())?.map(Granted::Certificate)
 }
 
 fn successor_of(route: &Route, node: NodeId) -> Option<NodeId> {

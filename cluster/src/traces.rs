@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
+use roost_raft::host;
 use roost_raft::timeline::Step;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
@@ -64,7 +65,7 @@ impl Cluster {
         let route = &self.inner.route;
         if route.traces.report.set(report).is_ok() {
             route.replica.timeline().keep();
-            tokio::spawn(tell(Arc::downgrade(route)));
+            host::spawn(tell(Arc::downgrade(route)));
         }
     }
 
@@ -89,7 +90,9 @@ async fn tell(route: Weak<Route>) {
         for (peer, member) in others(&route) {
             let call = Call::Traced { shard: route.shard, requests: requests.clone() };
             let (transport, deadline) = (route.transport.clone(), Instant::now() + TELL_TIMEOUT);
-            tokio::spawn(async move { transport.call(peer, Some(&member), &call, deadline).await });
+            host::spawn(async move {
+                drop(transport.call(peer, Some(&member), &call, deadline).await);
+            });
         }
         told(&route, &requests);
     }
@@ -103,7 +106,7 @@ pub(crate) fn told(route: &Arc<Route>, requests: &[Traced]) {
     let steps = |of: &Traced| [(*of, Step::Write), (*of, Step::Apply)];
     let mut awaited: Vec<_> = requests.iter().take(MAX_TRACED).flat_map(steps).collect();
     let (route, until) = (Arc::downgrade(route), Instant::now() + PATIENCE);
-    tokio::spawn(async move {
+    host::spawn(async move {
         while !awaited.is_empty() && Instant::now() < until {
             match route.upgrade() {
                 Some(route) => awaited.retain(|(of, step)| report(&route, *of, *step).is_none()),

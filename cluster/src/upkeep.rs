@@ -22,6 +22,7 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use roost_raft::{NodeId, Replica, ReplicaStatus, host};
 use roost_storage::Fault;
+use roost_storage::Gather as _;
 use roost_storage::command::Command;
 use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::store::{NEWEST_RULES, Store, Times};
@@ -155,7 +156,7 @@ impl Upkeep {
         let status = |(peer, reached)| {
             (peer, PeerStatus { reached, clock_ahead_ms: seen.ahead_ms.get(&peer).copied() })
         };
-        seen.peers.reached().map(status).collect()
+        seen.peers.reached().map(status).gather()
     }
 
     /// Why somebody has to look after the cluster, if so.
@@ -208,7 +209,7 @@ pub(crate) async fn run(node: Weak<Inner>) {
 /// One look at all nodes; returns when the next one is due.
 async fn look(route: &Route) -> Duration {
     let status = route.replica.status();
-    let voters: BTreeSet<NodeId> = status.voters.iter().copied().collect();
+    let voters: BTreeSet<NodeId> = status.voters.iter().copied().gather();
     route.transport.note_members(&status.members);
     let (answers, ahead_ms) = ask_all(route).await;
     // The others answer it no more, and that is said already.
@@ -220,10 +221,10 @@ async fn look(route: &Route) -> Duration {
     let in_doubt = {
         let mut seen = route.upkeep.seen.lock();
         seen.ahead_ms.clone_from(&ahead_ms);
-        seen.peers.looked(route, &voters, &heard.collect())
+        seen.peers.looked(route, &voters, &heard.gather())
     };
     let standings: BTreeMap<NodeId, Standing> =
-        answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).collect();
+        answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).gather();
     // The first release does not say how it stands, nor does it know that nodes move.
     nodes::announce(route, standings.keys().copied()).await;
     let scarce = look_at_rooms(route, &standings).await;
@@ -234,7 +235,7 @@ async fn look(route: &Route) -> Duration {
 /// Measures how full this node's disk is, and notes it with what the others said; whether one is nearly full.
 async fn look_at_rooms(route: &Route, standings: &BTreeMap<NodeId, Standing>) -> bool {
     let theirs = standings.iter().filter_map(|(id, standing)| Some((*id, standing.room?)));
-    let mut rooms: BTreeMap<NodeId, Room> = theirs.collect();
+    let mut rooms: BTreeMap<NodeId, Room> = theirs.gather();
     if let Some(measure) = route.upkeep.measure.clone() {
         let measured = host::blocking(move || Ok::<_, io::Error>(measure())).await;
         rooms.extend(measured.ok().map(|room| (route.node_id, room)));
@@ -309,8 +310,8 @@ async fn ask_all(route: &Route) -> (Answers, BTreeMap<NodeId, i64>) {
     });
     let answers = join_all(asked).await;
     let ahead_ms =
-        answers.iter().filter_map(|(id, _, ahead_ms)| Some((*id, (*ahead_ms)?))).collect();
-    (answers.into_iter().map(|(id, standing, _)| (id, standing)).collect(), ahead_ms)
+        answers.iter().filter_map(|(id, _, ahead_ms)| Some((*id, (*ahead_ms)?))).gather();
+    (answers.into_iter().map(|(id, standing, _)| (id, standing)).gather(), ahead_ms)
 }
 
 fn compare_histories(
@@ -320,7 +321,7 @@ fn compare_histories(
 ) {
     let own = route.upkeep.standing(&route.replica);
     let compared = |points: fn(&Standing) -> Vec<Point>| {
-        let others = standings.iter().map(|(id, peer)| (*id, points(peer))).collect();
+        let others = standings.iter().map(|(id, peer)| (*id, points(peer))).gather();
         agreement::histories(voters, &points(&own), &others)
     };
     // Its log may be another history's too, whose entries only look like those that it knows: no neighbour's state mends that.

@@ -102,9 +102,7 @@ impl Encoding {
 
     /// A node's envelope as bytes.
     pub fn server_bytes(self, frame: &ServerFrame) -> Bytes {
-        let mut out = BytesMut::new();
-        self.encode(frame, (&mut out).writer());
-        out.freeze()
+        Framing::Bare(self).server_frame(frame)
     }
 
     /// A request as bytes.
@@ -116,9 +114,7 @@ impl Encoding {
 
     /// Appends a QUIC frame: the length, then a node's envelope in MessagePack.
     pub fn encode_server_framed(frame: &ServerFrame, out: &mut BytesMut) {
-        let header = FrameHeader::reserve(out);
-        Self::MessagePack.encode(frame, (&mut *out).writer());
-        header.fill(out);
+        out.extend_from_slice(&Framing::Quic.server_frame(frame));
     }
 
     /// Appends a QUIC frame: the length, then a request in MessagePack.

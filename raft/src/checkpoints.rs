@@ -53,7 +53,7 @@ pub(crate) async fn run(
     let mut pressure = watch_pressure(store.clone());
     let mut newest = Instant::now();
     let mut tidied = newest;
-    let mut reclaiming = tokio::spawn(async {});
+    let mut reclaiming = host::spawn(async {});
     let mut tick = tokio::time::interval(LOOK_EVERY);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
@@ -93,7 +93,7 @@ pub(crate) async fn run(
             let store = store.clone();
             // What fails has stopped the store, which says so.
             let reclaim = host::background(move || store.reclaim());
-            reclaiming = tokio::spawn(async move { drop(reclaim.await) });
+            reclaiming = host::spawn(async move { drop(reclaim.await) });
         }
         if raft.trigger().snapshot().await.is_err() {
             return;
@@ -113,7 +113,7 @@ fn watch_pressure(store: Arc<Store>) -> mpsc::Receiver<()> {
     let (sender, receiver) = mpsc::channel(1);
     if host::is_simulated() {
         // Such a store relieves its pressure itself.
-        tokio::spawn(async move { sender.closed().await });
+        host::spawn(async move { sender.closed().await });
         return receiver;
     }
     std::thread::spawn(move || {

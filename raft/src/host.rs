@@ -3,13 +3,12 @@
 //! In the simulation all nodes run on one thread, in an order that a seed decides. The simulator
 //! then sets the clock of the node whose turn it is, and what may wait is done in place.
 
+use std::any::Any;
 use std::cell::Cell;
 use std::io;
-use std::pin::Pin;
-use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use parking_lot::Mutex;
+use futures_util::future::BoxFuture;
 use roost_storage::background;
 use tokio::task::JoinHandle;
 
@@ -68,19 +67,18 @@ where
 /// # Errors
 /// If the runtime ends meanwhile.
 pub async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
+    let done = on_thread(Box::new(move || Box::new(work()))).await?;
+    Ok(*done.downcast().expect("it is what the work gave"))
+}
+
+type Anything = Box<dyn Any + Send>;
+
+/// Not generic: what a task is made of is much to compile for each kind of work.
+async fn on_thread(work: Box<dyn FnOnce() -> Anything + Send>) -> io::Result<Anything> {
     if is_simulated() {
         return Ok(work());
     }
-    let result = Arc::new(Mutex::new(None));
-    let place = Arc::clone(&result);
-    on_thread(Box::new(move || *place.lock() = Some(work()))).await.map_err(io::Error::other)?;
-    let done = result.lock().take();
-    done.ok_or_else(|| io::Error::other("the work gave no result"))
-}
-
-/// Not generic: what a task is made of is much to compile for each kind of work.
-fn on_thread(work: Box<dyn FnOnce() + Send>) -> JoinHandle<()> {
-    tokio::task::spawn_blocking(work)
+    tokio::task::spawn_blocking(work).await.map_err(io::Error::other)
 }
 
 /// The same for work that may take its time, at a lower priority than what clients wait for.
@@ -101,6 +99,9 @@ where
 
 /// Starts a task of which there are few. Boxed, all of them are one kind of task, which is compiled once.
 pub fn spawn(task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
-    let task: Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(task);
+    spawn_boxed(Box::pin(task))
+}
+
+fn spawn_boxed(task: BoxFuture<'static, ()>) -> JoinHandle<()> {
     tokio::spawn(task)
 }

@@ -199,7 +199,7 @@ impl Replica {
             let purge =
                 Purge::new(log.clone(), store.clone(), source, options.clone(), unsaved.clone());
             let due_entries = options.checkpoint_entries;
-            tokio::spawn(checkpoints::run(
+            host::spawn(checkpoints::run(
                 store.clone(),
                 raft.clone(),
                 due_entries,
@@ -208,7 +208,7 @@ impl Replica {
             ));
             let receiver = Arc::new(SnapshotReceiver::new(store.clone(), disk));
             let stopper = Stopper::new(raft.clone(), store.clone(), log.clone());
-            tokio::spawn(stopper.clone().watch());
+            host::spawn(stopper.clone().watch());
             let standing = Arc::default();
             Ok(Self {
                 raft,

@@ -284,16 +284,18 @@ impl Reads {
     ) -> Result<T, ErrorBody> {
         let permit = Arc::clone(&self.blocking).acquire_owned().await;
         let store = Arc::clone(self.cluster.store());
-        let asked = host::blocking(move || {
+        let asked = host::apart(move || {
             // Who asked may be gone by now; the thread still counts until it is done.
             let _permit = permit;
-            Ok::<_, io::Error>(ask(&store))
+            ask(&store)
         });
-        asked.await.map_err(|why| {
-            tracing::error!(%why, "a read ended early");
-            error(ErrorCode::Internal, "the read ended early")
-        })
+        asked.await.map_err(|why| ended_early(&why))
     }
+}
+
+fn ended_early(why: &io::Error) -> ErrorBody {
+    tracing::error!(%why, "a read ended early");
+    error(ErrorCode::Internal, "the read ended early")
 }
 
 /// What came of a query; `None` was not asked, for a snapshot is being installed.

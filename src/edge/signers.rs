@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use roost_cluster::{NodeId, host};
 use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::Gather as _;
 use roost_storage::model::SettingId;
 use roost_storage::note::About;
 use serde::{Deserialize, Serialize};
@@ -28,7 +29,7 @@ impl Signers {
     /// The keys alone.
     fn keys(&self) -> BTreeMap<String, String> {
         let key = |value: &String| value.split('@').next().unwrap_or_default().to_owned();
-        self.0.iter().map(|(kid, value)| (kid.clone(), key(value))).collect()
+        self.0.iter().map(|(kid, value)| (kid.clone(), key(value))).gather()
     }
 
     /// Forgets keys of nodes that belong to the cluster no more, if there are many keys. Who has a token that one of

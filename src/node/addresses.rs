@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 
 use anyhow::Context as _;
+use roost_storage::Gather as _;
 use roost_storage::fs::Disk;
 use serde::{Deserialize, Serialize};
 
@@ -38,7 +39,7 @@ pub(super) fn write(
     name: &str,
     nodes: &BTreeMap<u64, String>,
 ) -> anyhow::Result<()> {
-    let nodes = nodes.iter().map(|(id, address)| (id.to_string(), address.clone())).collect();
+    let nodes = nodes.iter().map(|(id, address)| (id.to_string(), address.clone())).gather();
     replace(disk, name, &toml::to_string(&Addresses { nodes })?)
         .with_context(|| format!("{name} can't be written"))
 }

@@ -15,6 +15,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow};
 use futures_util::future::BoxFuture;
 use roost_cluster::{Cluster, ClusterOptions, fetch_state, host, recovery};
+use roost_storage::Gather as _;
 use roost_storage::engine;
 use roost_storage::fs::Disk;
 use roost_storage::log::{Log, LogOptions};
@@ -119,7 +120,7 @@ pub(super) async fn know_neighbours(cluster: Cluster, data: PathBuf, disk: Arc<d
     let mut known = neighbours(&data);
     loop {
         let nodes = cluster.status().nodes.into_iter().filter(|(id, _)| *id != cluster.node_id());
-        let now: BTreeMap<_, _> = nodes.map(|(id, node)| (id, node.peer_addr)).collect();
+        let now: BTreeMap<_, _> = nodes.map(|(id, node)| (id, node.peer_addr)).gather();
         if known != now && cluster.applied() > 0 {
             match addresses::write(disk.as_ref(), NEIGHBOURS_FILE, &now) {
                 Ok(()) => known = now,

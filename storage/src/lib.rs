@@ -33,5 +33,7 @@ pub mod store;
 pub mod planted;
 
 mod fault;
+mod gather;
 
 pub use fault::Fault;
+pub use gather::Gather;

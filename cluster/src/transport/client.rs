@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use roost_raft::{MemberNode, NodeId, TransportError};
+use roost_storage::Gather as _;
 use roost_storage::codec;
 use roost_storage::command::Command;
 use tokio::sync::Notify;
@@ -100,7 +101,7 @@ impl Transport {
     /// Takes note of where the membership has the nodes.
     pub(crate) fn note_members(&self, members: &BTreeMap<NodeId, MemberNode>) {
         let addresses = members.iter().map(|(id, node)| (*id, node.peer_addr.clone()));
-        *self.inner.members.lock() = addresses.collect();
+        *self.inner.members.lock() = addresses.gather();
     }
 
     /// What is known of this node's own removal, and of peers that were removed.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use roost_storage::Gather as _;
 use roost_storage::feed::{Webhook, WebhookSettings};
 use roost_storage::model::{DeviceId, UserId, WebhookId};
 use serde_json::{Value, json};
@@ -65,8 +66,8 @@ async fn away(context: &Context, notices: Vec<Notice>) -> Vec<Value> {
     let users: BTreeSet<UserId> = notices.iter().map(|notice| notice.user.clone()).collect();
     let online = presence::online(context, &users).await.into_iter();
     let online: BTreeMap<UserId, BTreeSet<DeviceId>> = online
-        .map(|user| (user.user, user.devices.into_iter().map(|device| device.device).collect()))
-        .collect();
+        .map(|user| (user.user, user.devices.into_iter().map(|device| device.device).gather()))
+        .gather();
     push::without(&online, notices)
 }
 

@@ -8,6 +8,7 @@ use axum::http::StatusCode;
 use axum::{Extension, Json};
 use roost_cluster::{NodeChange, NodeChangeError, NodeChanged, NodeId, NodeInfo};
 use roost_protocol::{CompactString, ErrorCode};
+use roost_storage::Gather as _;
 use roost_storage::model::UserId;
 use roost_storage::store::{Counts, NEWEST_RULES, TierStats};
 use serde::Deserialize;
@@ -177,7 +178,7 @@ fn shown_nodes(nodes: &BTreeMap<NodeId, NodeInfo>) -> Value {
         shown["store_id_hex"] = json!(format!("{:016x}", node.store_id));
         (id.to_string(), shown)
     });
-    Value::Object(shown.collect())
+    Value::Object(shown.gather())
 }
 
 pub(super) fn shown_counts(counts: Counts, events: Option<u64>) -> Value {

@@ -10,6 +10,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use roost_cluster::{NodeChange, NodeChanged, NodeId, host};
 use roost_protocol::ErrorCode;
+use roost_storage::Gather as _;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -73,7 +74,7 @@ pub(super) async fn join(
     context.refreshed(false).await?;
     let members = context.cluster.status().nodes;
     let mut peers: BTreeMap<NodeId, String> =
-        members.into_iter().map(|(id, node)| (id, node.peer_addr)).collect();
+        members.into_iter().map(|(id, node)| (id, node.peer_addr)).gather();
     if let Some((id, address)) =
         peers.iter().find(|(_, address)| is_local(address) && !is_local(&host))
     {

@@ -35,11 +35,13 @@ mod tests;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::DefaultBodyLimit;
+use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::handler::Handler;
 use axum::http::Method;
 use axum::middleware::{from_fn, from_fn_with_state};
+use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter, on};
+use futures_util::future::BoxFuture;
 use roost_protocol::WEBSOCKET_PATH;
 use roost_protocol::limits::MAX_FRAME_BYTES;
 
@@ -212,6 +214,22 @@ where
     H: Handler<T, Arc<Context>>,
     T: 'static,
 {
+    let answer: Answer =
+        Arc::new(move |request, context| Box::pin(handler.clone().call(request, context)));
+    boxed_route(method, path, access, answer)
+}
+
+/// Any handler.
+type Answer = Arc<dyn Fn(Request, Arc<Context>) -> BoxFuture<'static, Response> + Send + Sync>;
+
+/// Not generic: axum's services around a handler are much to compile for each of them.
+fn boxed_route(
+    method: Method,
+    path: &'static str,
+    access: Option<Rights>,
+    answer: Answer,
+) -> Route {
+    let handler = move |State(context), request| answer(request, context);
     let filter = MethodFilter::try_from(method.clone()).expect("a method that axum routes");
     Route { method, path, access, handler: on(filter, handler) }
 }

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 use roost_cluster::host;
+use roost_storage::Gather as _;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -79,7 +80,7 @@ impl Certificates {
             let key = provider.key_provider.load_private_key(key).ok()?;
             Some((name, Arc::new(CertifiedKey::new(vec![certificate], key))))
         });
-        *self.answers.write() = certified.collect();
+        *self.answers.write() = certified.gather();
     }
 }
 

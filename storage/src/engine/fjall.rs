@@ -36,6 +36,7 @@ use super::{
     Change, ChangeRef, Direction, Engine, EngineSnapshot, Feed, Visitor, cannot_open, is_loss,
     visit_pairs,
 };
+use crate::Gather as _;
 use crate::limits::ENGINE_CACHE_BYTES;
 use crate::{Fault, background};
 
@@ -180,7 +181,7 @@ impl Engine for FjallEngine {
     fn write(&self, changes: Vec<Change>) -> Result<(), Fault> {
         // Of several changes of a key the last one stays.
         let pairs = changes.iter().map(|change| (change.key(), change));
-        let sorted: BTreeMap<_, _> = pairs.collect();
+        let sorted: BTreeMap<_, _> = pairs.gather();
         self.write_sorted(&mut |sink| sorted.values().try_for_each(|change| sink(change.as_ref())))
     }
 

@@ -26,6 +26,7 @@ use parking_lot::Mutex;
 use self::change::{ContentChange, Fate, FileState, NameChange, Random};
 use super::real::check_relative;
 use super::{Disk, DiskFile, OpenMode};
+use crate::Gather as _;
 
 /// What a crash leaves of the changes that were not synced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -267,7 +268,7 @@ impl State {
             file.bytes.clone_from(&file.durable);
         }
         self.names.clone_from(&self.durable_names);
-        let named: BTreeSet<u64> = self.names.values().copied().collect();
+        let named: BTreeSet<u64> = self.names.values().copied().gather();
         self.files.retain(|file, _| named.contains(file));
     }
 }

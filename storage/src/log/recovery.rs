@@ -29,6 +29,7 @@ use super::index::{Index, Location};
 use super::ledger::Ledger;
 use super::segment::{Blank, Reader, Segments};
 use crate::Fault;
+use crate::Gather as _;
 use crate::fs::DiskFile;
 
 /// The segment that is written to.
@@ -154,7 +155,7 @@ fn begin(
     Ok(Recovered {
         index: Index::new(LogState::default(), cache_bytes),
         ledger: Ledger::default(),
-        segments: BTreeMap::from([(1, (file.clone(), len))]),
+        segments: [(1, (file.clone(), len))].into_iter().gather(),
         active: Active { number: 1, file, salt: FIRST_SALT, offset: HEADER_BYTES, len },
         next_sequence: 1,
         chain: FIRST_SALT,

@@ -16,6 +16,7 @@ use super::lookup::{self, Lookup};
 use super::query::View;
 use super::tx::Tx;
 use crate::Fault;
+use crate::Gather as _;
 use crate::limits::{ENDINGS_BLOCK, LAST_MESSAGE_LOOKBACK, MAX_PAGE};
 use crate::model::{ConversationId, ConversationRecord, Message};
 
@@ -131,7 +132,7 @@ impl View<'_> {
             let oldest_first = hot.generations().rev();
             let known = oldest_first.filter_map(|tier| tier.endings.get(id));
             let blocks = known.flat_map(|blocks| blocks.range(block_of(from)..=to));
-            blocks.map(|(block, endings)| (*block, endings.clone())).collect()
+            blocks.map(|(block, endings)| (*block, endings.clone())).gather()
         });
         let mut start = keys::endings(id, block_of(from));
         let end = keys::endings(id, to.saturating_add(1));
@@ -148,8 +149,6 @@ impl View<'_> {
                 break;
             }
         }
-        let mut all: Endings = blocks.into_values().flatten().collect();
-        all.retain(|seq, _| (from..=to).contains(seq));
-        Ok(all)
+        Ok(blocks.into_values().flatten().filter(|(seq, _)| (from..=to).contains(seq)).gather())
     }
 }

@@ -19,6 +19,7 @@ use super::recent::Recent;
 use super::runs::{self, Span};
 use super::{keys, records};
 use crate::Fault;
+use crate::Gather as _;
 use crate::cold::Cold;
 use crate::limits::MAX_DEVICES_PER_USER;
 use crate::model::{
@@ -156,7 +157,7 @@ pub(super) trait Lookup {
             let oldest_first = hot.generations().rev();
             let entries = oldest_first.filter_map(|tier| tier.users.get(user));
             let devices = entries.flat_map(|entry| &entry.devices);
-            devices.map(|(id, record)| (id.clone(), *record)).collect()
+            devices.map(|(id, record)| (id.clone(), *record)).gather()
         });
         let start = keys::devices_of(user);
         let end = keys::after_prefix(start.clone());

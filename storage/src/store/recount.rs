@@ -52,7 +52,7 @@ pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, Sto
     scan.members()?;
     scan.messages(&ends)?;
     let users = scan.users()?;
-    scan.queues(&users, &ends)?;
+    scan.queues(users, &ends)?;
     scan.devices()?;
     scan.dedup(state)?;
     scan.endings()?;
@@ -91,6 +91,13 @@ struct Scan<'a> {
 
 /// The first and the last message of each conversation.
 type Ends = BTreeMap<ConversationId, (u64, u64)>;
+
+/// A queue as its user's record says, and how far it was found.
+struct Queue {
+    head: u64,
+    tail: u64,
+    next: u64,
+}
 
 /// Takes a key and its value.
 type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), Fault> + 'a;
@@ -236,33 +243,31 @@ impl Scan<'_> {
         Ok(revised)
     }
 
-    fn users(&mut self) -> Result<BTreeMap<UserId, UserRecord>, Fault> {
+    fn users(&mut self) -> Result<BTreeMap<UserId, Queue>, Fault> {
         let mut users = BTreeMap::new();
         self.each(Table::User, |scan, key, value| {
             let id: UserId = key.last_id()?;
             let record: UserRecord = records::record("a user", value)?;
             scan.counts.users += 1;
             scan.sum.add(digest::user(digest::id(id.as_str()), &record));
-            users.insert(id, record);
+            users.insert(id, Queue { head: record.head, tail: record.tail, next: record.head });
             Ok(())
         })?;
         Ok(users)
     }
 
-    fn queues(&mut self, users: &BTreeMap<UserId, UserRecord>, ends: &Ends) -> Result<(), Fault> {
-        let mut nexts: BTreeMap<UserId, u64> =
-            users.iter().map(|(id, record)| (id.clone(), record.head)).collect();
+    fn queues(&mut self, mut users: BTreeMap<UserId, Queue>, ends: &Ends) -> Result<(), Fault> {
         self.each(Table::Queue, |scan, mut key, value| {
             let user: UserId = key.id()?;
             let first = key.last_number()?;
-            // The oldest segment may begin with what was let go of.
-            let head = users.get(&user).map_or(1, |record| record.head);
-            let next = nexts.get_mut(&user);
-            let next = next.filter(|next| **next == first || **next == head && first < head);
             let gap = || Fault::corrupt(format!("the queue of {user} has a gap before {first}"));
-            let next = next.ok_or_else(gap)?;
+            let Queue { head, next, .. } = users.get_mut(&user).ok_or_else(gap)?;
+            // The oldest segment may begin with what was let go of.
+            if first != *next && !(next == head && first < *head) {
+                return Err(gap());
+            }
             let kept = runs::decode(first, value)?;
-            for span in kept.iter().filter_map(|span| span.clip(head, u64::MAX)) {
+            for span in kept.iter().filter_map(|span| span.clip(*head, u64::MAX)) {
                 check_reference(&user, &span, ends)?;
                 span.content.hashes().add_to(&mut scan.sum, digest::id(user.as_str()), span.first);
                 scan.counts.references += span.count();
@@ -270,7 +275,7 @@ impl Scan<'_> {
             }
             Ok(())
         })?;
-        let short = users.iter().find(|(id, record)| nexts[*id] != record.tail + 1);
+        let short = users.iter().find(|(_, queue)| queue.next != queue.tail + 1);
         match short {
             None => Ok(()),
             Some((user, _)) => Err(Fault::corrupt(format!("the queue of {user} ends elsewhere"))),

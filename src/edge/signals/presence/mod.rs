@@ -19,6 +19,7 @@ use roost_protocol::reply::OnlineDevice;
 use roost_protocol::request::QueryPresence;
 use roost_protocol::size::{MAX_PAGE_BYTES, presence_bound};
 use roost_protocol::{CompactString, ErrorBody, ErrorCode, OkBody};
+use roost_storage::Gather as _;
 use roost_storage::model::UserId;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -236,7 +237,7 @@ fn watch(
     users: &[UserId],
 ) -> Result<OkBody, ErrorBody> {
     let mut online: BTreeMap<CompactString, _> =
-        wanted.iter().map(|user| (user.clone().into(), Vec::new())).collect();
+        wanted.iter().map(|user| (user.clone().into(), Vec::new())).gather();
     online.extend(online_out(state.watches.look(users, Instant::now())));
     if presence_bound(&online) > MAX_PAGE_BYTES {
         let message = "they have more devices online than a frame holds; ask about fewer users";
@@ -287,7 +288,7 @@ fn online_out(online: Vec<OnlineUser>) -> BTreeMap<CompactString, Vec<OnlineDevi
     let users = online.into_iter().map(|OnlineUser { user, devices }| {
         (user.into(), devices.into_iter().map(device_out).collect())
     });
-    users.collect()
+    users.gather()
 }
 
 /// A question: what is heard of its users is kept until it is dropped.

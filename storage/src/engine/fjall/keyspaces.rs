@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use super::{Database, Keyspace, options};
 use crate::Fault;
+use crate::Gather as _;
 use crate::fs::real::sync_folder;
 
 /// Number 0, the only one that versions before the numbers knew. They take a folder without it for an empty one,
@@ -118,7 +119,7 @@ pub(super) fn older_namesakes(db: &Database, database: &Path) -> Result<Vec<Path
     // Their names are numbers, in the order in which they were made; 0 is the list's.
     let number = |path: &Path| path.file_name()?.to_str()?.parse::<u64>().ok();
     let numbered = folders.into_iter().filter_map(|path| Some((number(&path)?, path)));
-    let mut hidden: BTreeMap<u64, PathBuf> = numbered.filter(|(number, _)| *number > 0).collect();
+    let mut hidden: BTreeMap<u64, PathBuf> = numbered.filter(|(number, _)| *number > 0).gather();
     for name in db.list_keyspace_names() {
         hidden.remove(&db.keyspace(&name, options)?.id());
     }

@@ -6,6 +6,7 @@ use super::relate::{check_welcome, judged};
 use super::release::check_crowd;
 use super::{check_size, check_ttl};
 use crate::Fault;
+use crate::Gather as _;
 use crate::command::{Attempt, Rejection, Reply};
 use crate::limits::{MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES};
 use crate::model::{
@@ -59,7 +60,7 @@ impl Wanted {
     pub(super) fn direct(sender: &UserId, peer: &UserId) -> Self {
         let member = Member { role: Role::Member, joined_at_ms: 0 };
         let members =
-            [sender, peer].into_iter().map(|user| (user.clone(), member.clone())).collect();
+            [sender, peer].into_iter().map(|user| (user.clone(), member.clone())).gather();
         Self { kind: ConversationKind::Direct, members, name: None, retention: Retention::Forever }
     }
 }

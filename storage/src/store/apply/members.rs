@@ -7,6 +7,7 @@ use super::relate::check_welcome;
 use super::release::check_crowd;
 use super::{check_size, note};
 use crate::Fault;
+use crate::Gather as _;
 use crate::command::{Actor, Rejection, Reply};
 use crate::limits::{
     MAX_FAN_OUT, MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES,
@@ -179,7 +180,7 @@ pub(super) fn part(
         None => None,
     };
     tx.write(|to| {
-        let slots = leaving.iter().map(|(_, user, _)| slot(*user)).collect();
+        let slots = leaving.iter().map(|(_, user, _)| slot(*user)).gather();
         let all = to.active.conversations[place].fan_out.clone();
         to.pass_over(place, &slots);
         for member in all.iter().filter(|one| told == Told::All && !slots.contains(&one.user)) {

@@ -8,6 +8,7 @@ use super::View;
 use super::notes::Noted;
 use super::queue::page;
 use crate::Fault;
+use crate::Gather as _;
 use crate::limits::MAX_PAGE;
 use crate::model::{
     Card, ConversationId, ConversationKind, DeviceId, DeviceRecord, Member, MembershipRecord,
@@ -38,7 +39,7 @@ pub(in crate::store) trait Listed: Lookup {
                 let slots = entry.memberships.range::<ConversationId, _>(bounds);
                 slots.map(|(id, slot)| (id.clone(), tier.membership(*slot).cloned()))
             });
-            memberships.collect::<Overlay>()
+            memberships.gather::<Overlay>()
         });
         let prefix = keys::memberships_of(user);
         let end = keys::after_prefix(prefix.clone());
@@ -209,9 +210,8 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn meet(&self, user: &UserId, other: &UserId) -> Result<bool, Fault> {
         let own = self.memberships(user, None, usize::MAX)?;
-        let theirs: BTreeMap<_, _> =
-            self.memberships(other, None, usize::MAX)?.into_iter().collect();
-        Ok(own.iter().any(|(id, _)| theirs.contains_key(id)))
+        let theirs = self.memberships(other, None, usize::MAX)?;
+        Ok(own.iter().any(|(id, _)| theirs.binary_search_by_key(&id, |(id, _)| id).is_ok()))
     }
 
     /// A conversation's members above `after` in the order of their ids, and whether there are more.
