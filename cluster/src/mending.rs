@@ -62,13 +62,18 @@ impl Lent {
         if offset > 0 && begun.is_none() {
             return Err("it was not asked for this in time".to_owned());
         }
-        if begun.is_none() {
-            // Somebody waits for this one: in the background it would take pauses.
-            let store = store.clone();
-            host::blocking(move || store.checkpoint()).await.map_err(|error| error.to_string())?;
-        }
+        let snapshot = match begun {
+            Some(loan) => loan.snapshot,
+            None => {
+                // Somebody waits for this one: in the background it would take pauses.
+                let store = store.clone();
+                host::blocking(move || present_state(&store))
+                    .await
+                    .map_err(|why| why.to_string())?
+            }
+        };
         let store = store.clone();
-        let read = host::background(move || state_part(&store, begun.map(|loan| loan.snapshot)));
+        let read = host::background(move || state_part(&store, Some(snapshot)));
         let (part, snapshot) = read.await.map_err(|error| error.to_string())?;
         if snapshot.state.applied.is_none_or(|applied| applied.index < least) {
             return Err("it has less than the damaged node had".to_owned());
@@ -95,15 +100,15 @@ pub fn state_part(
     store: &Store,
     begun: Option<OutgoingSnapshot>,
 ) -> Result<(Vec<u8>, OutgoingSnapshot), Fault> {
-    let mut snapshot = match begun {
-        Some(snapshot) => snapshot,
-        None => {
-            store.checkpoint()?;
-            store.open_snapshot()?
-        }
-    };
+    let mut snapshot = begun.map_or_else(|| present_state(store), Ok)?;
     let part = store.read_snapshot(&mut snapshot, SNAPSHOT_CHUNK_BYTES)?;
     Ok((part, snapshot))
+}
+
+/// All that was applied by now.
+fn present_state(store: &Store) -> Result<OutgoingSnapshot, Fault> {
+    store.checkpoint()?;
+    store.open_snapshot()
 }
 
 /// Brings the state of any of these neighbours into a file, for a node that does not run. It goes up to the entry `least`

@@ -59,7 +59,7 @@ pub(super) async fn look_at_start(
     disk: Arc<dyn Disk>,
     failure: anyhow::Error,
 ) -> anyhow::Error {
-    let may_mend = !helpers(config).is_empty() && !is_full_disk(&failure);
+    let may_mend = !helpers(config, neighbours(&config.data)).is_empty() && !is_full_disk(&failure);
     if may_mend && note_any(store, disk).await { failure.context(MetDamage) } else { failure }
 }
 
@@ -108,9 +108,9 @@ fn neighbours(data: &Path) -> BTreeMap<u64, String> {
 }
 
 /// Whom a node that does not run can ask: those, and whom its settings name.
-fn helpers(config: &NodeConfig) -> BTreeMap<u64, String> {
+fn helpers(config: &NodeConfig, neighbours: BTreeMap<u64, String>) -> BTreeMap<u64, String> {
     let mut helpers = config.peers.clone();
-    helpers.extend(neighbours(&config.data));
+    helpers.extend(neighbours);
     helpers.remove(&config.node_id);
     helpers
 }
@@ -138,8 +138,9 @@ pub(super) async fn open(
     disk: &Arc<dyn Disk>,
     options: &ClusterOptions,
 ) -> anyhow::Result<(Arc<Log>, Arc<Store>)> {
-    let had_log = !self::neighbours(&config.data).is_empty();
-    let neighbours = helpers(config);
+    let known = neighbours(&config.data);
+    let had_log = !known.is_empty();
+    let neighbours = helpers(config, known);
     let noted = fs::read_to_string(config.data.join(NOTE_FILE)).ok();
     let damage = match noted.filter(|_| !neighbours.is_empty()) {
         Some(damage) => damage,
