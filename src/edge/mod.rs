@@ -135,6 +135,11 @@ impl Context {
         })
     }
 
+    /// By when a request that begins now has its answer.
+    fn deadline(&self) -> Instant {
+        Instant::now() + self.options.request_timeout
+    }
+
     /// Returns once the node stops.
     async fn stopping(&self) {
         // An error would say that the sender is gone, and it is ours.

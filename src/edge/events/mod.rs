@@ -120,14 +120,17 @@ fn answer(Page { batch: Batch { events, more, .. }, place }: Page) -> Value {
 
 /// Hands in a command whose answer says nothing.
 pub(crate) async fn submit(context: &Context, command: Command) -> Result<(), ErrorBody> {
-    let deadline = Instant::now() + context.options.request_timeout;
-    context.submit(command, deadline).await.map(drop).map_err(|why| submit_error(&why))
+    context.submit(command, context.deadline()).await.map(drop).map_err(|why| submit_error(&why))
 }
 
 /// Waits until this node shows all that was acknowledged to anybody.
 pub(crate) async fn refresh(context: &Context) -> Result<(), ErrorBody> {
-    let deadline = Instant::now() + context.options.request_timeout;
-    context.cluster.read_barrier(deadline).await.map(drop).map_err(|why| submit_error(&why))
+    context
+        .cluster
+        .read_barrier(context.deadline())
+        .await
+        .map(drop)
+        .map_err(|why| submit_error(&why))
 }
 
 /// Has a feed kept from now on, unless there is one, and says where it ends.

@@ -185,8 +185,7 @@ async fn deliver(
     answers: Vec<Answer>,
 ) -> Step {
     let command = Command::Deliver { id: id.clone(), taken, next, answers };
-    let deadline = Instant::now() + context.options.request_timeout;
-    match context.cluster.submit(command, deadline).await.map(|done| done.reply) {
+    match context.cluster.submit(command, context.deadline()).await.map(|done| done.reply) {
         Ok(Reply::Refused(refused)) => {
             let why = refused.first().map(|why| format!("a reply was not sent: {why}"));
             context.webhooks.note(id, |standing| standing.error = why);
@@ -279,9 +278,8 @@ async fn pause(context: &Context, id: &WebhookId, hook: Webhook) -> Step {
     let paused = Some("its receiver answered 410 Gone".to_owned());
     let settings = WebhookSettings { paused, ..hook.settings };
     let command = Command::SetWebhook { id: id.clone(), settings, after: None };
-    let deadline = Instant::now() + context.options.request_timeout;
     // If that is not heard, the next call says the same.
-    let _ = context.cluster.submit(command, deadline).await;
+    let _ = context.cluster.submit(command, context.deadline()).await;
     Step::Nothing
 }
 

@@ -13,7 +13,6 @@ use roost_storage::model::UserId;
 use roost_storage::store::{Counts, NEWEST_RULES, TierStats};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::time::Instant;
 
 use super::ApiError;
 use super::input::JsonBody;
@@ -126,7 +125,7 @@ pub(super) async fn change(
     by: &str,
     change: NodeChange,
 ) -> Result<NodeChanged, ApiError> {
-    let deadline = Instant::now() + context.options.request_timeout;
+    let deadline = context.deadline();
     let wish = match &change {
         NodeChange::Add { node, peer_addr } => format!("add node {node} at {peer_addr:?}"),
         NodeChange::Remove { node } => format!("remove node {node}"),

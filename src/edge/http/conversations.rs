@@ -22,7 +22,6 @@ use roost_storage::model::{ConversationId, ConversationRecord, Member, Tone, Use
 use roost_storage::store::HistoryRange;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::time::Instant;
 
 use super::ApiError;
 use super::input::{Freshness, JsonBody, Params, field};
@@ -256,8 +255,7 @@ pub(super) async fn set_notifications(
 
 /// Hands a command in; 201 for what is new, 200 for the rest.
 async fn carry_out(context: &Context, command: Command) -> Answer {
-    let deadline = Instant::now() + context.options.request_timeout;
-    let ok = commands::answer(context.submit(command, deadline).await)?;
+    let ok = commands::answer(context.submit(command, context.deadline()).await)?;
     let status = match &ok {
         OkBody::Sent(sent) if !sent.duplicate => StatusCode::CREATED,
         OkBody::Created(created) if !created.duplicate => StatusCode::CREATED,
@@ -285,8 +283,7 @@ pub(super) async fn carry_out_deletion(
     context: &Context,
     command: Command,
 ) -> Result<Json<Value>, ApiError> {
-    let deadline = Instant::now() + context.options.request_timeout;
-    match context.submit(command, deadline).await? {
+    match context.submit(command, context.deadline()).await? {
         Committed { reply: Reply::Deleted, index } => {
             Ok(Json(json!({ "deleted": true, "applied": index })))
         }
@@ -394,8 +391,7 @@ pub(super) async fn recall(
     let client_id = field("client_id", client_id(&format!("http-{:016x}", attempt.0)))?;
     let revision = Revision::Recall;
     let command = Command::Revise { user, conversation, seq, client_id, attempt, revision };
-    let deadline = Instant::now() + context.options.request_timeout;
-    let Committed { index, .. } = context.submit(command, deadline).await?;
+    let Committed { index, .. } = context.submit(command, context.deadline()).await?;
     tracing::info!(by = by.user.as_str(), conversation = id.as_str(), seq, "took a message back");
     Ok(Json(json!({ "deleted": true, "applied": index })))
 }

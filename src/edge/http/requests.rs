@@ -7,7 +7,6 @@ use axum::extract::{Path, State};
 use roost_protocol::{CompactString, Encoding, ErrorCode, OkBody, Operation, RequestError};
 use roost_storage::command::Attempt;
 use serde_json::{Map, Value};
-use tokio::time::Instant;
 
 use super::ApiError;
 use super::input::{JsonBody, field};
@@ -27,7 +26,7 @@ pub(super) async fn carry_out(
 ) -> Result<Json<OkBody>, ApiError> {
     let user = field("user", user_id(&user))?;
     let operation = read(request)?;
-    let deadline = Instant::now() + context.options.request_timeout;
+    let deadline = context.deadline();
     match commands::work(&user, None, operation, Attempt(rand::random()))? {
         Work::Submit(mut command) => {
             if filter::concerns(&context, &command, By::BackEnd) {

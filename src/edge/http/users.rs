@@ -14,7 +14,6 @@ use roost_storage::model::DeviceId;
 use roost_storage::note::About;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::time::Instant;
 
 use super::ApiError;
 use super::conversations::carry_out_deletion;
@@ -43,7 +42,7 @@ pub(super) async fn queue(
     Params(QueueParams { after, limit, mark, local }): Params<QueueParams>,
 ) -> Result<Json<Page>, ApiError> {
     let user = user_id(&user)?;
-    let deadline = Instant::now() + context.options.request_timeout;
+    let deadline = context.deadline();
     // A position of a life that is gone says nothing here.
     let known = match &mark {
         Some(mark) => context.reads.gave(mark, deadline).await?,
@@ -153,7 +152,6 @@ async fn note_push(
 
 /// Hands in a command that notes something.
 pub(super) async fn note(context: &Context, command: Command) -> Result<Json<Value>, ApiError> {
-    let deadline = Instant::now() + context.options.request_timeout;
-    let ok = commands::answer(context.submit(command, deadline).await)?;
+    let ok = commands::answer(context.submit(command, context.deadline()).await)?;
     Ok(Json(json!(ok)))
 }

@@ -53,7 +53,7 @@ pub(crate) async fn admit(
         return Err(bad_request("`after` is beyond all sequences"));
     }
     let Identity { user, expires_at_ms, .. } = authorize(context, &connect, &device)?;
-    let deadline = Instant::now() + context.options.request_timeout;
+    let deadline = context.deadline();
 
     let arrival = context.hub.arrival();
     let Fresh { since, index } = look_freshly(context, &user, &connect, deadline).await?;
