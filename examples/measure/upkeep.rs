@@ -23,10 +23,10 @@ pub(crate) struct Upkeep {
     /// What is done to a node
     work: Work,
     /// Messages that are stored before anything is measured
-    #[arg(long, default_value_t = 800_000)]
+    #[arg(long, default_value_t = 600_000)]
     messages: u32,
     /// Seconds that the sends go on in all
-    #[arg(long, default_value_t = 110)]
+    #[arg(long, default_value_t = 115)]
     seconds: u32,
     #[command(flatten)]
     roost: Roost,
