@@ -29,6 +29,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Error, bail};
+use futures_util::future::BoxFuture;
 use roost_cluster::{Cluster, ClusterOptions, EXPIRE_EVERY, PeerTls, checkpoints};
 use roost_storage::Fault;
 use roost_storage::engine::{self, EngineKind};
@@ -115,7 +116,16 @@ impl Node {
     ///
     /// # Errors
     /// Those of [`Node::start`].
-    pub async fn start_with(
+    pub fn start_with(
+        config: &NodeConfig,
+        keys: NodeKeys,
+        edge: EdgeOptions,
+    ) -> BoxFuture<'_, anyhow::Result<Self>> {
+        // An `async fn` is compiled again in each module of another crate that awaits it, with all that it awaits.
+        Box::pin(Self::assemble(config, keys, edge))
+    }
+
+    async fn assemble(
         config: &NodeConfig,
         keys: NodeKeys,
         edge: EdgeOptions,
