@@ -20,8 +20,10 @@ use crate::{Fault, codec};
 
 /// The version of the tables: which keys there are, and what their values mean. It stands before the
 /// checkpoint's state, so that nobody reads the tables of another one.
-const LAYOUT: u8 = 7;
-/// The layout under the fourth rules: this one, with all places of messages.
+const LAYOUT: u8 = 8;
+/// The layout under the fifth rules: this one, without the notes that came with the sixth.
+const LAYOUT_OF_FIFTH_RULES: u8 = 7;
+/// The layout under the fourth rules: that one, with all places of messages.
 const LAYOUT_OF_FOURTH_RULES: u8 = 6;
 /// The layout under the third rules: that one, without notes.
 const LAYOUT_OF_THIRD_RULES: u8 = 5;
@@ -112,7 +114,8 @@ impl State {
             2 => LAYOUT_OF_SECOND_RULES,
             3 => LAYOUT_OF_THIRD_RULES,
             4 => LAYOUT_OF_FOURTH_RULES,
-            5.. => LAYOUT,
+            5 => LAYOUT_OF_FIFTH_RULES,
+            6.. => LAYOUT,
         };
         let mut bytes = vec![layout];
         codec::encode_into(self, &mut bytes);
@@ -132,7 +135,7 @@ impl State {
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, Fault> {
         let what = "the layout of the stored state";
         match bytes.split_first() {
-            Some((&(LAYOUT | LAYOUT_OF_FOURTH_RULES | LAYOUT_OF_THIRD_RULES), body)) => {
+            Some((&(LAYOUT_OF_THIRD_RULES..=LAYOUT), body)) => {
                 let (state, rules, feed): (Self, _, Feed) =
                     codec::decode_bare(what, body, MAX_RECORD_BYTES)?;
                 Ok(Self { rules, feed: Arc::new(feed), ..state })
@@ -284,7 +287,7 @@ mod tests {
         bytes[0] = LAYOUT + 1;
         let found = State::decode(&bytes);
         assert!(
-            matches!(found, Err(Fault::Version { found: 8, supported: LAYOUT, .. })),
+            matches!(found, Err(Fault::Version { found: 9, supported: LAYOUT, .. })),
             "{found:?}"
         );
     }

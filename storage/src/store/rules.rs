@@ -13,6 +13,7 @@
 //! | 3 | there may be a [feed](super::feed) of all that happens, with webhooks |
 //! | 4 | the nodes keep [notes](crate::note); what a user sends or edits may be changed on its way |
 //! | 5 | conversations let go of their oldest messages, places and all; how long they keep them can change |
+//! | 6 | whatever deletes checks its reason when it is applied; settings change by compare-and-set; a reused user name starts afresh |
 
 use std::sync::Arc;
 
@@ -27,7 +28,7 @@ use crate::limits::{MAX_LIVES, MAX_RETIRED_NODES};
 /// The rules of a store that no entry has given others.
 pub const FIRST_RULES: u32 = 1;
 /// The newest rules that this build knows.
-pub const NEWEST_RULES: u32 = 5;
+pub const NEWEST_RULES: u32 = 6;
 
 /// The rules in force, with what the state has since the second ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
