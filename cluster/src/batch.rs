@@ -44,7 +44,7 @@ impl Size {
 /// How many references of its own a command appends, about. A send's continue runs that are there,
 /// and so cost next to nothing.
 pub(crate) fn references(replica: &Replica, command: &Command) -> usize {
-    match command {
+    match command.unguarded() {
         Command::Send { .. } | Command::Post { wanted: Wanted::Message { .. }, .. } => 0,
         // A store that can't tell any more refuses the command itself, and one that is being replaced is
         // no leader's, who counts again.

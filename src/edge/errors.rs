@@ -55,7 +55,7 @@ fn rejected(rejection: &Rejection) -> ErrorBody {
         Rejection::NotFound(_) => ErrorCode::NotFound,
         Rejection::ClientIdReused => ErrorCode::ClientIdReused,
         Rejection::TooLarge(_) => ErrorCode::TooLarge,
-        Rejection::NotYet(_) => ErrorCode::NotAvailable,
+        Rejection::NotYet(_) | Rejection::Changed => ErrorCode::NotAvailable,
         Rejection::Blocked(_) => ErrorCode::Blocked,
     };
     error(code, rejection.to_string())

@@ -4,6 +4,7 @@
 //! deterministic: each command gives a [`Reply`] or a [`Rejection`], the same on every node, and
 //! [`Effect`]s that tell the node which queues grew.
 
+mod condition;
 mod facts;
 mod outcome;
 mod parts;
@@ -12,6 +13,7 @@ use bytes::Bytes;
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
+pub use self::condition::{Condition, Guarded};
 pub use self::facts::Reach;
 pub use self::outcome::{Effect, Outcome, Rejection, Reply};
 pub(crate) use self::parts::copied;
@@ -354,5 +356,12 @@ pub enum Command {
     Erase {
         /// Whose.
         user: UserId,
+    },
+    /// Applies a command only if a condition holds; built by [`Command::only_if`]. Since the sixth rules.
+    If {
+        /// What must hold.
+        condition: Condition,
+        /// What is applied then. Its outcome is this command's.
+        then: Guarded,
     },
 }

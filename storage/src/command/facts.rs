@@ -2,12 +2,15 @@
 
 use bytes::Bytes;
 
-use super::{Command, Description, Fingerprint, Relating, Revision, Target, Wanted};
+use super::{Command, Condition, Description, Fingerprint, Relating, Revision, Target, Wanted};
 use crate::feed::{Answer, WebhookSettings};
 use crate::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, MAX_MEMBERS_TOLD_OF_READS};
 use crate::model::{ConversationId, Extras, Retention};
 use crate::note::About;
 use crate::store::{revision_fingerprint, send_fingerprint};
+
+/// Bytes that a command's ids and numbers take at most.
+const FIXED: usize = 256;
 
 /// Whose queues a command writes to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +28,6 @@ pub enum Reach<'a> {
 impl Command {
     /// About how many bytes it takes encoded, from above but for names and content types that are very long.
     pub fn encoded_about(&self) -> usize {
-        const FIXED: usize = 256;
         let rest = match self {
             Self::Send { body, .. } | Self::Revise { revision: Revision::Edit { body }, .. } => {
                 body.len()
@@ -35,10 +37,9 @@ impl Command {
             | Self::RemoveMembers { members, .. } => {
                 members.iter().map(|id| id.as_str().len() + 8).sum()
             }
-            Self::SetWebhook { settings, .. } => {
-                let WebhookSettings { user: _, url, secrets, kinds, paused } = settings;
-                let texts = secrets.iter().chain(kinds).chain(paused).chain([url]);
-                texts.map(|text| text.len() + 8).sum()
+            Self::SetWebhook { settings, .. } => webhook_bytes(settings),
+            Self::If { condition, then } => {
+                return condition_bytes(condition) + then.as_ref().encoded_about();
             }
             Self::Deliver { answers, .. } => {
                 answers.iter().map(|answer| FIXED + answer.body.len()).sum()
@@ -90,6 +91,7 @@ impl Command {
     /// The oldest rules of the log that know it. An older node could not even read it.
     pub fn rules(&self) -> u32 {
         match self {
+            Self::If { then, .. } => then.as_ref().rules().max(6),
             Self::Retain { .. }
             | Self::Release { .. }
             | Self::DeleteUser { .. }
@@ -163,13 +165,14 @@ impl Command {
             | Self::DeleteUser { .. }
             | Self::RestoreUser { .. } => Reach::Users(0),
             Self::Erase { .. } => Reach::Users(MAX_MEMBERS_TOLD_OF_CHANGES),
+            Self::If { then, .. } => then.as_ref().reach(),
         }
     }
 
     /// Whether it is refused where a disk is full: it says something, or makes queues longer for good.
     pub fn adds(&self) -> bool {
         matches!(
-            self,
+            self.unguarded(),
             Self::Send { .. }
                 | Self::Post { .. }
                 | Self::Revise { revision: Revision::Edit { .. }, .. }
@@ -181,7 +184,7 @@ impl Command {
 
     /// What tells a send, or a change of a message, from another one of the same name.
     pub fn fingerprint(&self) -> Option<Fingerprint> {
-        match self {
+        match self.unguarded() {
             Self::Send { sender, target, body, content_type, ttl_ms, .. } => {
                 let conversation = target.conversation(sender);
                 Some(send_fingerprint(&conversation, body, content_type.as_deref(), *ttl_ms))
@@ -197,5 +200,20 @@ impl Command {
             Self::Post { user, wanted, .. } => Some(wanted.fingerprint(user)),
             _ => None,
         }
+    }
+}
+
+fn webhook_bytes(settings: &WebhookSettings) -> usize {
+    let WebhookSettings { user: _, url, secrets, kinds, paused } = settings;
+    let texts = secrets.iter().chain(kinds).chain(paused).chain([url]);
+    texts.map(|text| text.len() + 8).sum()
+}
+
+fn condition_bytes(condition: &Condition) -> usize {
+    match condition {
+        Condition::Settings(_) => 12,
+        Condition::Feed(_) => 24,
+        Condition::Note { value, .. } => FIXED + value.as_ref().map_or(0, Bytes::len),
+        Condition::Webhook { settings, .. } => FIXED + settings.as_deref().map_or(0, webhook_bytes),
     }
 }

@@ -92,6 +92,9 @@ pub enum Rejection {
     /// This user takes nothing from who asked.
     #[error("{0} does not want it")]
     Blocked(UserId),
+    /// The condition of a `Command::If` does not hold.
+    #[error("a setting was changed at the same time")]
+    Changed,
 }
 
 /// The outcome of one command.

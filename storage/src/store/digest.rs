@@ -280,6 +280,11 @@ pub(super) fn feed(feed: &Feed) -> u128 {
     xxh3_128(&codec::encode(feed))
 }
 
+/// The version of the settings, since the sixth rules.
+pub(super) fn settings_version(version: u64) -> u128 {
+    xxh3_128(&codec::encode(&("settings", version)))
+}
+
 fn kind(kind: ConversationKind) -> u8 {
     match kind {
         ConversationKind::Direct => 0,

@@ -70,6 +70,11 @@ impl Feed {
         self.kept.is_some() || !self.marks.is_empty()
     }
 
+    /// The settings of a webhook, if it exists.
+    pub(super) fn settings_of(&self, id: &WebhookId) -> Option<&WebhookSettings> {
+        self.webhooks.get(id).map(|hook| &hook.settings)
+    }
+
     /// What everybody may know.
     pub(super) fn status(&self) -> FeedStatus {
         let webhooks = self.webhooks.iter().map(|(id, hook)| (id.clone(), hook.clone()));

@@ -60,6 +60,9 @@ pub(super) struct State {
     /// each entry.
     #[serde(skip)]
     pub(super) feed: Arc<Feed>,
+    /// How often a setting has changed under the sixth rules or later ones.
+    #[serde(skip)]
+    pub(super) settings_version: u64,
 }
 
 /// [`Counts`], as a checkpoint stores them.
@@ -104,6 +107,9 @@ impl State {
         if self.since(3) {
             sum.add(digest::feed(&self.feed));
         }
+        if self.since(6) {
+            sum.add(digest::settings_version(self.settings_version));
+        }
         Digest(sum.0)
     }
 
@@ -125,6 +131,9 @@ impl State {
         if self.since(3) {
             codec::encode_into(&*self.feed, &mut bytes);
         }
+        if self.since(6) {
+            codec::encode_into(&self.settings_version, &mut bytes);
+        }
         bytes
     }
 
@@ -135,7 +144,12 @@ impl State {
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, Fault> {
         let what = "the layout of the stored state";
         match bytes.split_first() {
-            Some((&(LAYOUT_OF_THIRD_RULES..=LAYOUT), body)) => {
+            Some((&LAYOUT, body)) => {
+                let (state, rules, feed, settings_version): (Self, _, Feed, _) =
+                    codec::decode_bare(what, body, MAX_RECORD_BYTES)?;
+                Ok(Self { rules, feed: Arc::new(feed), settings_version, ..state })
+            }
+            Some((&(LAYOUT_OF_THIRD_RULES..=LAYOUT_OF_FIFTH_RULES), body)) => {
                 let (state, rules, feed): (Self, _, Feed) =
                     codec::decode_bare(what, body, MAX_RECORD_BYTES)?;
                 Ok(Self { rules, feed: Arc::new(feed), ..state })
@@ -299,6 +313,16 @@ mod tests {
         let (older, newer) = (state_with_feed().encode(), newer.encode());
         assert_eq!((older[0], newer[0]), (LAYOUT_OF_THIRD_RULES, LAYOUT_OF_FOURTH_RULES));
         assert_eq!(older.len(), newer.len());
+    }
+
+    #[test]
+    fn the_state_of_the_sixth_rules_ends_with_the_settings_version() {
+        let mut state = State { settings_version: 300, ..state_with_feed() };
+        state.raise_rules(6, 5);
+        let golden =
+            "080102fb2c0101010001aa05010203040600000000000605000000000000000106070108090000fb2c01";
+        assert_eq!(hex(&state.encode()), golden);
+        assert_eq!(State::decode(&state.encode()).unwrap(), state);
     }
 
     #[test]

@@ -11,6 +11,13 @@ impl Store {
         self.hot.read().state.rules.version.max(FIRST_RULES)
     }
 
+    /// A number that grows with each change of a [setting](crate::note::About::Setting); `None` before the sixth rules.
+    /// Settings that are read after this call are at least as new as it.
+    pub fn settings_version(&self) -> Option<u64> {
+        let state = &self.hot.read().state;
+        state.since(6).then_some(state.settings_version)
+    }
+
     /// The times of the newest applied entry.
     pub fn times(&self) -> Times {
         let state = &self.hot.read().state;

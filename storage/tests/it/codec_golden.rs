@@ -10,8 +10,8 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use roost_storage::codec::{decode, encode};
 use roost_storage::command::{
-    Actor, Attempt, Batch, Command, Description, Outcome, Rejection, Relating, Reply, Restraint,
-    Revision, Target, Wanted, Wanting,
+    Actor, Attempt, Batch, Command, Condition, Description, Outcome, Rejection, Relating, Reply,
+    Restraint, Revision, Target, Wanted, Wanting,
 };
 use roost_storage::engine::Change;
 use roost_storage::feed::FeedKept;
@@ -200,6 +200,16 @@ fn commands(vectors: &mut Vectors) {
                     cleared_to: Some(7),
                 },
             },
+            If: send().only_if(Condition::Settings(300)),
+        }
+    );
+    variants!(
+        vectors,
+        Condition {
+            Settings: Condition::Settings(300),
+            Note: Condition::Note { about: About::Queues, value: Some(Bytes::from_static(b"ho")) },
+            Webhook: Condition::Webhook { id: webhook(), settings: Some(Box::new(settings())) },
+            Feed: Condition::Feed(Some(FeedKept { ms: 60_000, events: 300 })),
         }
     );
     variants!(
@@ -286,6 +296,7 @@ fn outcomes(vectors: &mut Vectors) {
             TooLarge: Rejection::TooLarge("why".into()),
             NotYet: Rejection::NotYet(4),
             Blocked: Rejection::Blocked(user("bob")),
+            Changed: Rejection::Changed,
         }
     );
     vectors.add::<Outcome>("Outcome::Ok", &Ok(Reply::Deleted));

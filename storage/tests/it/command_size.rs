@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use roost_storage::codec::encode;
 use roost_storage::command::{
-    Actor, Attempt, Command, Description, Relating, Revision, Target, Wanted,
+    Actor, Attempt, Command, Condition, Description, Relating, Revision, Target, Wanted,
 };
 use roost_storage::feed::{Answer, WebhookSettings};
 use roost_storage::model::{
@@ -113,6 +113,8 @@ fn a_command_says_how_long_it_is() {
             },
         },
         Command::Note { about: About::User(user()), value: Some(body()) },
+        Command::Note { about: About::User(user()), value: Some(body()) }
+            .only_if(Condition::Note { about: About::User(user()), value: Some(body()) }),
         post(Wanted::Message {
             target: target(),
             body: body(),

@@ -35,6 +35,8 @@ mod inspecting;
 #[cfg(test)]
 mod notes;
 #[cfg(test)]
+mod conditions;
+#[cfg(test)]
 mod people;
 #[cfg(test)]
 mod crowds;

@@ -5,6 +5,7 @@
 //! looking at the time.
 
 mod clocks;
+mod conditions;
 mod describe;
 mod erasing;
 mod feed;
@@ -346,13 +347,13 @@ impl Model {
             Command::Read { user, conversation, seq } => self.read(&user, &conversation, seq),
             Command::Rules { version } => {
                 self.feed.is_known |= version >= 3;
-                self.notes.are_known |= version >= 4;
+                self.notes.raise_rules(version);
                 self.lets_go |= version >= 5;
                 self.second_rules()
             }
             Command::Clock { shared, ran_ms } => self.hear_clock(shared, ran_ms),
             Command::Life { .. } | Command::RetireNode { .. } => self.clocks.done(),
-            Command::Feed { .. } => self.keep_feed(),
+            Command::Feed { kept } => self.keep_feed(kept),
             Command::SetWebhook { .. }
             | Command::RemoveWebhook { .. }
             | Command::Deliver { .. }
@@ -365,6 +366,7 @@ impl Model {
                 known.trimmed = (head as usize).saturating_sub(1).min(most).max(known.trimmed);
                 Ok(Reply::Done)
             }
+            Command::If { condition, then } => self.only_if(condition, then.into_command()),
             Command::Note { about, value } => self.note(about, value),
             Command::Retain { actor, conversation, retention } => {
                 self.retain(&actor, &conversation, retention)

@@ -5,6 +5,7 @@
 //! so a refusal leaves no trace. Nothing here reads a clock or a random number: time is the
 //! batch's, made monotone.
 
+mod condition;
 mod create;
 mod describe;
 mod devices;
@@ -165,6 +166,10 @@ fn handle(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
                 Some(user) => Ok(send::answer(tx, &user, answers)?),
                 None => Ok(Reply::Done),
             }
+        }
+        Command::If { condition, then } => {
+            condition::check(tx, &condition)?;
+            handle(tx, then.into_command())
         }
         Command::Note { about, value } => note::set(tx, about, value),
         Command::Post { user, client_id, attempt, asked, wanted } => {

@@ -25,6 +25,9 @@ pub(super) fn set(tx: &mut Tx<'_>, about: About, value: Option<Bytes>) -> Result
                 let all = tx.notes_after(keys::notes_of_settings(), &[], MAX_SETTINGS)?;
                 check_size("settings", all.len() + 1, MAX_SETTINGS)?;
             }
+            if known != value && tx.ledger.state.since(6) {
+                tx.ledger.state.settings_version += 1;
+            }
         }
         About::Device(user, device) => {
             tx.device(user, device)?.ok_or(Rejection::NotFound("device".to_owned()))?;

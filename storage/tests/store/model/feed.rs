@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use roost_storage::command::{Outcome, Reply};
+use roost_storage::feed::FeedKept;
 use roost_storage::model::{
     ConversationChange, ConversationId, Item, ItemContent, MemberChange, UserChange, UserId,
 };
@@ -19,17 +20,19 @@ pub(super) enum Event {
 #[derive(Debug, Default)]
 pub(super) struct Feed {
     is_there: bool,
+    pub(super) kept: Option<FeedKept>,
     /// Whether rules are in force that know one.
     pub(super) is_known: bool,
     events: Vec<Event>,
 }
 
 impl Model {
-    pub(super) fn keep_feed(&mut self) -> Outcome {
+    pub(super) fn keep_feed(&mut self, kept: Option<FeedKept>) -> Outcome {
         if !self.feed.is_known {
             return Err(not_yet());
         }
         self.feed.is_there = true;
+        self.feed.kept = kept;
         Ok(Reply::Done)
     }
 

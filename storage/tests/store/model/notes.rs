@@ -14,9 +14,16 @@ pub(super) struct Notes {
     /// Whether rules are in force that know any.
     pub(super) are_known: bool,
     all: BTreeMap<About, Bytes>,
+    /// How often a setting changed, under rules that count it.
+    pub(super) settings_version: Option<u64>,
 }
 
 impl Notes {
+    pub(super) fn raise_rules(&mut self, version: u32) {
+        self.are_known |= version >= 4;
+        self.settings_version = self.settings_version.or((version >= 6).then_some(0));
+    }
+
     /// Refuses what rules without notes refuse.
     pub(super) fn known(&self) -> Result<(), Rejection> {
         if self.are_known { Ok(()) } else { Err(not_yet()) }
@@ -35,6 +42,9 @@ impl Model {
         if let About::User(user) | About::Queue(user) = &about {
             self.check_there([user])?;
             self.users.entry(user.clone()).or_default();
+        }
+        if matches!(about, About::Setting(_)) && self.notes.all.get(&about) != value.as_ref() {
+            self.notes.settings_version = self.notes.settings_version.map(|version| version + 1);
         }
         match value {
             Some(value) => drop(self.notes.all.insert(about, value)),

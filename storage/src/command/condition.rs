@@ -1,0 +1,87 @@
+//! Compare-and-set: a command that takes effect only if what its proposer read is still there.
+
+use std::cell::Cell;
+
+use bytes::Bytes;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
+
+use super::Command;
+use super::parts::maybe_copied;
+use crate::feed::{FeedKept, WebhookSettings};
+use crate::model::WebhookId;
+use crate::note::About;
+
+/// What a [`Command::If`] expects of the state.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Condition {
+    /// No [setting](About::Setting) has changed since this [version](crate::store::Store::settings_version).
+    Settings(u64),
+    /// A note has exactly this value.
+    Note {
+        /// Which note.
+        about: About,
+        /// Its value; `None` if there is no such note.
+        #[serde(deserialize_with = "maybe_copied")]
+        value: Option<Bytes>,
+    },
+    /// A webhook has exactly these settings, wherever its cursor is.
+    Webhook {
+        /// Its name.
+        id: WebhookId,
+        /// Its settings; `None` if there is no such webhook.
+        settings: Option<Box<WebhookSettings>>,
+    },
+    /// The feed has exactly these bounds; `None` if there is no feed.
+    Feed(Option<FeedKept>),
+}
+
+/// The command inside a [`Command::If`]. It is never an `If` itself, so decoding cannot recurse without a bound.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Guarded(Box<Command>);
+
+impl Guarded {
+    /// Takes the command out.
+    pub fn into_command(self) -> Command {
+        *self.0
+    }
+}
+
+impl AsRef<Command> for Guarded {
+    fn as_ref(&self) -> &Command {
+        &self.0
+    }
+}
+
+impl<'de> Deserialize<'de> for Guarded {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        // Serde passes no state down, and a check afterwards would come too late for the stack.
+        thread_local!(static INSIDE: Cell<bool> = const { Cell::new(false) });
+        if INSIDE.replace(true) {
+            return Err(D::Error::custom("a conditional command inside another"));
+        }
+        let command = Box::deserialize(from);
+        INSIDE.set(false);
+        command.map(Self)
+    }
+}
+
+impl Command {
+    /// This command, refused with [`Rejection::Changed`](super::Rejection::Changed) unless the condition holds when it
+    /// is applied. A command has one condition: this one replaces an earlier one.
+    pub fn only_if(self, condition: Condition) -> Self {
+        let then = match self {
+            Self::If { then, .. } => then,
+            command => Guarded(Box::new(command)),
+        };
+        Self::If { condition, then }
+    }
+
+    /// This command without its condition, if it has one.
+    pub fn unguarded(&self) -> &Self {
+        match self {
+            Self::If { then, .. } => then.as_ref(),
+            command => command,
+        }
+    }
+}

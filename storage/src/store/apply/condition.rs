@@ -1,0 +1,19 @@
+//! The check of a conditional command's condition.
+
+use crate::command::{Condition, Rejection};
+use crate::store::keys;
+use crate::store::lookup::Lookup;
+use crate::store::tx::{Refusal, Tx};
+
+/// Refuses unless the condition holds now, after the earlier commands of the same entry.
+pub(super) fn check(tx: &Tx<'_>, condition: &Condition) -> Result<(), Refusal> {
+    let state = &tx.ledger.state;
+    state.require(6)?;
+    let holds = match condition {
+        Condition::Settings(version) => state.settings_version == *version,
+        Condition::Note { about, value } => tx.note_at(&keys::note(about))? == *value,
+        Condition::Webhook { id, settings } => state.feed.settings_of(id) == settings.as_deref(),
+        Condition::Feed(kept) => state.feed.kept == *kept,
+    };
+    if holds { Ok(()) } else { Err(Rejection::Changed.into()) }
+}
