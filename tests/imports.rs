@@ -22,7 +22,7 @@ struct Package {
     must_not_use: &'static [&'static str],
 }
 
-const PACKAGES: [Package; 10] = [
+const PACKAGES: [Package; 11] = [
     Package {
         name: "roost-storage",
         folder: "storage/",
@@ -70,6 +70,13 @@ const PACKAGES: [Package; 10] = [
         must_not_use: &["tokio"],
     },
     Package {
+        name: "roost-generator",
+        folder: "tests/generator/",
+        may_import: &["roost-storage"],
+        // The same seed gives the same commands in every build.
+        must_not_use: &["tokio", "rand"],
+    },
+    Package {
         name: "roost-jepsen",
         folder: "tests/jepsen/",
         // It starts the server as a program, and knows it as clients do; and engines and stores alone.
@@ -80,7 +87,14 @@ const PACKAGES: [Package; 10] = [
         name: "roost-sim",
         folder: "tests/sim/",
         // Whole nodes, on a network, disks and clocks of its own.
-        may_import: &["roost", "roost-storage", "roost-cluster", "roost-protocol", "roost-checker"],
+        may_import: &[
+            "roost",
+            "roost-storage",
+            "roost-cluster",
+            "roost-protocol",
+            "roost-checker",
+            "roost-generator",
+        ],
         must_not_use: &["quinn"],
     },
     Package {

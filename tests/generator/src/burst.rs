@@ -1,0 +1,319 @@
+//! Bursts: more of something than a limit allows, or than one step of a background job handles.
+
+use bytes::Bytes;
+use roost_storage::command::{Actor, Attempt, Command, Relating, Restraint, Target, Wanted};
+use roost_storage::feed::WebhookSettings;
+use roost_storage::limits::{
+    MAX_BANNED, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_DEVICES_PER_USER,
+    MAX_MEMBERS_PER_COMMAND, MAX_MENTIONS, MAX_MENTIONS_KEPT, MAX_PINNED, MAX_REACTION_BYTES,
+    MAX_REACTIONS, MAX_SETTINGS, MAX_TRIMS, MAX_TTL_MS, MAX_WEBHOOKS, RELEASE_STEP,
+    SEGMENT_CACHE_BYTES, TRIM_STEP, TRIM_STEP_USERS,
+};
+use roost_storage::model::{
+    ConversationId, ConversationKind, DeviceKind, Extras, Retention, Tone, UserId,
+};
+use roost_storage::note::About;
+
+use crate::{Generator, Kind};
+
+/// Many commands of one sort in a row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Burst {
+    /// Messages in one conversation with `data` and mentions at their limits, and some with body and reactions too.
+    FullMessages,
+    /// Messages in one conversation with body, `data` and mentions all at their limits.
+    LongMessages,
+    /// Ordinary messages in one conversation, some with a lifetime.
+    Messages,
+    /// New users as members of one group.
+    Members,
+    /// Devices of one user.
+    Devices,
+    /// Direct conversations of one user with new users, with a message each, most of them kept until it is delivered.
+    Conversations,
+    /// Different reactions to one message.
+    Reactions,
+    /// Pinned messages of one conversation.
+    Pins,
+    /// Users banned from one group.
+    Bans,
+    /// Relations of one user.
+    Relations,
+    /// Webhooks.
+    Webhooks,
+    /// Settings of the cluster.
+    Settings,
+    /// Every user who acts gets a device, and all devices and webhooks acknowledge all that they have. It takes no count.
+    CatchUp,
+}
+
+impl Burst {
+    /// All of them.
+    pub const ALL: &[Self] = &[
+        Self::FullMessages,
+        Self::LongMessages,
+        Self::Messages,
+        Self::Members,
+        Self::Devices,
+        Self::Conversations,
+        Self::Reactions,
+        Self::Pins,
+        Self::Bans,
+        Self::Relations,
+        Self::Webhooks,
+        Self::Settings,
+        Self::CatchUp,
+    ];
+
+    /// A count beyond the limit, beyond what a cache holds, or beyond the longest step of a background job.
+    pub fn past_step(self) -> usize {
+        8 + match self {
+            Self::FullMessages => MAX_MENTIONS_KEPT,
+            Self::LongMessages => SEGMENT_CACHE_BYTES / MAX_BODY_BYTES,
+            Self::Messages => TRIM_STEP as usize,
+            Self::Members => TRIM_STEP_USERS + 100,
+            Self::Devices => MAX_DEVICES_PER_USER,
+            Self::Conversations => RELEASE_STEP,
+            Self::Reactions => MAX_REACTIONS,
+            Self::Pins => MAX_PINNED,
+            Self::Bans => MAX_BANNED,
+            Self::Relations => MAX_TRIMS,
+            Self::Webhooks => MAX_WEBHOOKS,
+            Self::Settings => MAX_SETTINGS,
+            Self::CatchUp => 0,
+        }
+    }
+}
+
+impl Generator {
+    /// Makes the next draws a burst of this size, in place of what is left of another. If no group is known, the first
+    /// draws make one, and the burst starts once their outcome is [learned](Self::learn).
+    pub fn begin(&mut self, burst: Burst, count: usize) {
+        self.planned.clear();
+        self.waiting = Some((burst, count, 8));
+    }
+
+    /// Whether the next draw belongs to a burst.
+    pub fn in_burst(&self) -> bool {
+        self.waiting.is_some() || !self.planned.is_empty()
+    }
+
+    pub(crate) fn next_of_burst(&mut self) -> Option<Command> {
+        if let Some((burst, count, tries)) = self.waiting.take() {
+            let groups = self.known.groups().map(|(id, owner)| (id.clone(), owner.clone()));
+            let groups: Vec<_> = groups.collect();
+            let mut planned = match self.rng.any(groups.into_iter()) {
+                Some((group, owner)) => self.plan(burst, count, &group, &owner),
+                None => {
+                    self.waiting = tries.checked_sub(1).map(|tries| (burst, count, tries));
+                    let (owner, member) = (self.user(), self.user());
+                    vec![self.create(&owner, ConversationKind::Group, member, Retention::Forever)]
+                }
+            };
+            planned.retain(|command| self.options.kinds.contains(&Kind::of(command)));
+            self.planned = planned.into();
+        }
+        self.planned.pop_front()
+    }
+
+    fn plan(
+        &mut self,
+        burst: Burst,
+        count: usize,
+        group: &ConversationId,
+        owner: &UserId,
+    ) -> Vec<Command> {
+        let (first, here) = (self.tail_of(group) + 1, Target::Conversation(group.clone()));
+        let (user, conversation) = (|| owner.clone(), || group.clone());
+        let mut all = Vec::new();
+        match burst {
+            Burst::FullMessages => {
+                for n in 0..count {
+                    // Short bodies first: there, `data` and mentions are most of a message.
+                    let is_long = n >= count * 2 / 3 && self.rng.chance(30);
+                    all.push(self.full_message(owner, group, is_long));
+                    if n % 40 == 7 || is_long && self.rng.chance(20) {
+                        all.extend(self.reactions(owner, group, first + n as u64, MAX_REACTIONS));
+                    }
+                }
+            }
+            Burst::LongMessages => {
+                all.extend((0..count).map(|_| self.full_message(owner, group, true)));
+            }
+            Burst::Messages => {
+                for _ in 0..count {
+                    let (bytes, ttl_ms) = (self.rng.index(1_100), self.maybe(10, |_| 1_000));
+                    let sender = self.user();
+                    let is_in = self.known.chats[group].members.contains(&sender);
+                    let sender = if is_in && self.rng.chance(50) { sender } else { user() };
+                    all.push(self.send(&sender, here.clone(), bytes, ttl_ms));
+                }
+            }
+            Burst::Members => {
+                let new: Vec<UserId> = (0..count).map(|_| self.fresh("n")).collect();
+                all.extend(new.chunks(MAX_MEMBERS_PER_COMMAND).map(|members| {
+                    Command::AddMembers {
+                        actor: Actor::Admin,
+                        conversation: conversation(),
+                        members: members.to_vec(),
+                    }
+                }));
+                all.push(self.send(owner, here, 10, None));
+            }
+            Burst::Devices => all.extend((0..count).map(|_| Command::RegisterDevice {
+                user: user(),
+                device: self.fresh("e"),
+                kind: DeviceKind::App,
+            })),
+            Burst::Conversations => {
+                for _ in 0..count {
+                    let retention = match self.known.rules >= 5 && self.rng.chance(70) {
+                        true => Retention::UntilDelivered { ttl_ms: MAX_TTL_MS },
+                        false => Retention::Ttl { ttl_ms: 1_000 },
+                    };
+                    let peer: UserId = self.fresh("p");
+                    all.push(self.create(owner, ConversationKind::Direct, peer.clone(), retention));
+                    all.push(self.send(owner, Target::User(peer), 10, None));
+                }
+            }
+            Burst::Reactions => {
+                all.push(self.send(owner, here, 10, None));
+                all.extend(self.reactions(owner, group, first, count));
+            }
+            Burst::Pins => {
+                for seq in first..first + count as u64 {
+                    all.push(self.send(owner, here.clone(), 10, None));
+                    let (actor, conversation) = (Actor::Admin, conversation());
+                    all.push(Command::Pin { actor, conversation, seq, on: true });
+                }
+            }
+            Burst::Bans => all.extend((0..count).map(|_| Command::Restrain {
+                actor: Actor::Admin,
+                conversation: conversation(),
+                user: self.fresh("b"),
+                wanted: Restraint::Banned { on: true },
+            })),
+            Burst::Relations => {
+                for _ in 0..count {
+                    let asks = Relating { contact: Some(true), ..Relating::default() };
+                    all.push(Command::Relate {
+                        user: user(),
+                        other: self.fresh("r"),
+                        wanted: asks,
+                    });
+                    let wanted = Relating { blocks: Some(true), ..Relating::default() };
+                    all.push(Command::Relate { user: self.fresh("r"), other: user(), wanted });
+                }
+            }
+            Burst::Webhooks => {
+                for _ in 0..count {
+                    let settings =
+                        WebhookSettings { user: Some(user()), ..self.webhook_settings() };
+                    all.push(Command::SetWebhook { id: self.fresh("x"), settings, after: None });
+                }
+            }
+            Burst::Settings => {
+                all.extend((0..if self.options.shared { count } else { 0 }).map(|_| {
+                    Command::Note {
+                        about: About::Setting(self.fresh("t")),
+                        value: Some(Bytes::from_static(b"on")),
+                    }
+                }));
+            }
+            Burst::CatchUp => return self.catch_up(),
+        }
+        all
+    }
+
+    fn catch_up(&self) -> Vec<Command> {
+        let mut all = Vec::new();
+        let mut devices = self.known.devices.clone();
+        for user in &self.cast {
+            if !devices.iter().any(|(owner, _)| owner == user) {
+                devices.insert((user.clone(), self.name("d", 0)));
+                let (user, device) = (user.clone(), self.name("d", 0));
+                all.push(Command::RegisterDevice { user, device, kind: DeviceKind::App });
+            }
+        }
+        for (user, device) in devices {
+            all.push(Command::Acknowledge { seq: self.known.tail(&user), user, device });
+        }
+        for (id, hook) in &self.known.webhooks {
+            let next = self.known.tail(&hook.settings.queue());
+            let deliver =
+                |taken| Command::Deliver { id: id.clone(), taken, next, answers: Vec::new() };
+            all.extend([hook.next, next].map(deliver));
+        }
+        all
+    }
+
+    fn create(
+        &mut self,
+        owner: &UserId,
+        kind: ConversationKind,
+        member: UserId,
+        retention: Retention,
+    ) -> Command {
+        Command::CreateConversation {
+            owner: owner.clone(),
+            kind,
+            members: vec![member],
+            name: None,
+            retention,
+            client_id: self.fresh("c"),
+            attempt: Attempt(1),
+        }
+    }
+
+    fn send(
+        &mut self,
+        sender: &UserId,
+        target: Target,
+        bytes: usize,
+        ttl_ms: Option<u64>,
+    ) -> Command {
+        Command::Send {
+            sender: sender.clone(),
+            target,
+            client_id: self.fresh("c"),
+            attempt: Attempt(1),
+            body: self.letters(bytes).into(),
+            content_type: None,
+            ttl_ms,
+        }
+    }
+
+    fn full_message(&mut self, sender: &UserId, group: &ConversationId, is_long: bool) -> Command {
+        let wanted = Wanted::Message {
+            target: Target::Conversation(group.clone()),
+            body: self.letters(if is_long { MAX_BODY_BYTES } else { 10 }).into(),
+            content_type: Some(self.letters(MAX_CONTENT_TYPE_BYTES).into()),
+            ttl_ms: is_long.then_some(MAX_TTL_MS),
+            extras: Extras {
+                reply_to: None,
+                mentions: self.mentions_of(MAX_MENTIONS),
+                data: self.data_of(MAX_DATA_BYTES),
+                tone: Tone::Normal,
+            },
+        };
+        let (user, client_id) = (sender.clone(), self.fresh("c"));
+        Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }
+    }
+
+    fn reactions(
+        &mut self,
+        user: &UserId,
+        group: &ConversationId,
+        seq: u64,
+        count: usize,
+    ) -> Vec<Command> {
+        let react = |_| Command::React {
+            user: user.clone(),
+            conversation: group.clone(),
+            seq,
+            reaction: self.letters(MAX_REACTION_BYTES).into(),
+            on: true,
+        };
+        (0..count).map(react).collect()
+    }
+}

@@ -1,0 +1,399 @@
+//! One command of each kind. Every field is named here, so a new one does not compile until it is drawn.
+
+use bytes::Bytes;
+use roost_storage::command::{
+    Command, Condition, Description, Relating, Restraint, Revision, Target, Wanted, Wanting,
+};
+use roost_storage::feed::{Answer, FeedKept, WebhookSettings};
+use roost_storage::limits::{
+    DEDUP_WINDOW_MS, MAX_ANSWERS, MAX_EXPIRED_PER_COMMAND, MAX_GREETING_BYTES, MAX_NAME_BYTES,
+    MAX_NOTE_BYTES, MAX_PICTURE_BYTES, MAX_REACTION_BYTES, MAX_URL_BYTES, MAX_WEBHOOK_KINDS,
+    MAX_WEBHOOK_SECRETS,
+};
+use roost_storage::model::{ConversationKind, DeviceKind, Role, Terms, UserId, Who};
+use roost_storage::note::{About, Kept, Oldest};
+
+use crate::values::{Size, padded};
+use crate::{Generator, Kind};
+
+/// Longest secret, kind of event or reason for a pause of a webhook, in bytes.
+const MAX_WEBHOOK_TEXT_BYTES: usize = 256;
+
+impl Generator {
+    /// Now and then a recent request again: by its node with the same attempt, or by its client with another.
+    pub(crate) fn retry(&mut self, kind: Kind) -> Option<Command> {
+        if !self.rng.chance(12) {
+            return None;
+        }
+        let alike: Vec<_> = self.requests.iter().filter(|known| Kind::of(known) == kind).collect();
+        let mut command = self.rng.any(alike.into_iter())?.clone();
+        if let Command::Send { attempt, .. }
+        | Command::Post { attempt, .. }
+        | Command::Revise { attempt, .. }
+        | Command::CreateConversation { attempt, .. } = &mut command
+            && self.rng.chance(60)
+        {
+            *attempt = self.attempt();
+        }
+        // A filter may answer differently the second time.
+        if let Command::Post { asked: Some(_), wanted, .. } = &mut command {
+            let (Wanted::Message { body, .. } | Wanted::Edit { body, .. }) = wanted;
+            *body = self.body();
+        }
+        Some(command)
+    }
+
+    pub(crate) fn command(&mut self, kind: Kind, now_ms: u64) -> Command {
+        match kind {
+            Kind::Send => {
+                let (sender, target, _) = self.route();
+                Command::Send {
+                    sender,
+                    target,
+                    client_id: self.client_id(),
+                    attempt: self.attempt(),
+                    body: self.body(),
+                    content_type: self.content_type(),
+                    ttl_ms: self.ttl_ms(),
+                }
+            }
+            Kind::Post => self.post(),
+            Kind::Revise => {
+                let (conversation, seq, user) = self.message();
+                let body = self.maybe(70, Self::body);
+                let revision = body.map_or(Revision::Recall, |body| Revision::Edit { body });
+                let (client_id, attempt) = (self.client_id(), self.attempt());
+                Command::Revise { user, conversation, seq, client_id, attempt, revision }
+            }
+            Kind::React => {
+                let (conversation, seq, _) = self.message();
+                let reaction = match self.rng.chance(60) {
+                    true => self.rng.pick(&["+1", "+1", "❤"]).into(),
+                    false => self.text(MAX_REACTION_BYTES).into(),
+                };
+                let (user, on) = (self.member(&conversation), self.rng.chance(70));
+                Command::React { user, conversation, seq, reaction, on }
+            }
+            Kind::Read => {
+                let (conversation, seq, _) = self.message();
+                Command::Read { user: self.member(&conversation), conversation, seq }
+            }
+            Kind::Pin => {
+                let (conversation, seq, _) = self.message();
+                let (actor, on) = (self.actor(&conversation), self.rng.chance(70));
+                Command::Pin { actor, conversation, seq, on }
+            }
+            Kind::CreateConversation => self.creation(),
+            Kind::AddMembers => {
+                let conversation = self.group();
+                let (actor, members) = (self.actor(&conversation), self.members());
+                Command::AddMembers { actor, conversation, members }
+            }
+            Kind::RemoveMembers => {
+                let conversation = self.group();
+                let (actor, members) = (self.actor(&conversation), self.members());
+                Command::RemoveMembers { actor, conversation, members }
+            }
+            Kind::Leave => {
+                let conversation = self.group();
+                Command::Leave { user: self.member(&conversation), conversation }
+            }
+            Kind::DeleteConversation => {
+                Command::DeleteConversation { conversation: self.conversation() }
+            }
+            Kind::Describe => self.description(),
+            Kind::SetRole => {
+                let conversation = self.group();
+                let (actor, user) = (self.actor(&conversation), self.member(&conversation));
+                let roles =
+                    [(3, Role::Owner), (4, Role::Admin), (4, Role::Member), (1, Role::Muted)];
+                Command::SetRole { actor, conversation, user, role: self.rng.weighted(&roles) }
+            }
+            Kind::Restrain => {
+                let conversation = self.group();
+                let (actor, user) = (self.actor(&conversation), self.member(&conversation));
+                let wanted = match self.rng.chance(60) {
+                    true => {
+                        let ends = [0, now_ms, now_ms + 300, now_ms + 3_000, u64::MAX];
+                        Restraint::Muted { until_ms: self.rng.pick(&ends) }
+                    }
+                    false => Restraint::Banned { on: self.rng.chance(50) },
+                };
+                Command::Restrain { actor, conversation, user, wanted }
+            }
+            Kind::Retain => {
+                let conversation = self.conversation();
+                let (actor, retention) = (self.actor(&conversation), self.retention());
+                Command::Retain { actor, conversation, retention }
+            }
+            Kind::Wish => {
+                let (conversation, seq, _) = self.message();
+                let wanted = Wanting {
+                    notifications: self.flag(),
+                    pinned: self.flag(),
+                    hidden: self.flag(),
+                    unread: self.flag(),
+                    cleared_to: self.maybe(40, |_| seq),
+                };
+                Command::Wish { user: self.member(&conversation), conversation, wanted }
+            }
+            Kind::Relate => {
+                let wanted = Relating {
+                    contact: self.flag(),
+                    text: self.maybe_text(MAX_GREETING_BYTES),
+                    remark: self.maybe_text(MAX_NAME_BYTES),
+                    blocks: self.flag(),
+                };
+                Command::Relate { user: self.user(), other: self.user(), wanted }
+            }
+            Kind::RegisterDevice => {
+                let (user, device) = self.any_device();
+                let kind = self.rng.pick(&[
+                    DeviceKind::App,
+                    DeviceKind::Web,
+                    DeviceKind::OfficialAccount,
+                    DeviceKind::MiniProgram,
+                ]);
+                Command::RegisterDevice { user, device, kind }
+            }
+            Kind::Acknowledge => {
+                let (user, device) = self.device();
+                Command::Acknowledge { seq: self.place(self.known.tail(&user)), user, device }
+            }
+            Kind::RemoveDevice => {
+                let (user, device) = self.device();
+                Command::RemoveDevice { user, device }
+            }
+            Kind::Feed => Command::Feed { kept: self.feed_kept() },
+            Kind::SetWebhook => {
+                let settings = self.webhook_settings();
+                let tail = self.known.tail(&settings.queue());
+                let after = self.maybe(50, |this| this.place(tail));
+                Command::SetWebhook { id: self.any_webhook(), settings, after }
+            }
+            Kind::RemoveWebhook => Command::RemoveWebhook { id: self.webhook() },
+            Kind::Deliver => self.delivery(),
+            Kind::Note => {
+                let about = self.about();
+                Command::Note { value: self.note(&about, now_ms), about }
+            }
+            Kind::DeleteUser => {
+                Command::DeleteUser { user: self.user(), keeps_messages: self.rng.chance(50) }
+            }
+            Kind::RestoreUser => Command::RestoreUser { user: self.deleted(true) },
+            Kind::Erase => Command::Erase { user: self.deleted(false) },
+            Kind::If => {
+                let kinds = self.options.kinds.iter().map(|kind| (kind.weight(), *kind));
+                let kind = self.rng.weighted(&kinds.collect::<Vec<_>>());
+                let kind = if kind == Kind::If { Kind::Note } else { kind };
+                self.draw_kind(kind, now_ms).only_if(self.condition(now_ms))
+            }
+            Kind::Expire => {
+                let (conversation, last, _) = self.message();
+                let most = MAX_EXPIRED_PER_COMMAND as usize;
+                let count = self.length(12, most) as u64;
+                let first = last.saturating_add(1).saturating_sub(count);
+                let first = if self.errs(10) { self.place(last.min(99)) } else { first.max(1) };
+                Command::Expire { conversation, first, last }
+            }
+            Kind::Release => {
+                let conversation = self.conversation();
+                let to = self.early(self.tail_of(&conversation));
+                Command::Release { conversation, to }
+            }
+            Kind::Trim => {
+                let user = self.user();
+                Command::Trim { head: self.early(self.known.tail(&user) + 1), user }
+            }
+            Kind::Rules => {
+                let newest = self.options.rules;
+                let (next, any) = (self.known.rules + 1, self.rng.below(newest.into()) as u32);
+                Command::Rules { version: self.rng.pick(&[next, next, any, newest]).min(newest) }
+            }
+            Kind::Clock => Command::Clock {
+                shared: self.rng.chance(60),
+                ran_ms: self.rng.pick(&[0, 100, 100, DEDUP_WINDOW_MS / 3, u64::MAX]),
+            },
+            Kind::Life => Command::Life { id: self.number(8) },
+            Kind::RetireNode => Command::RetireNode { node: self.number(8) },
+        }
+    }
+
+    /// A place up to which something is deleted: mostly in the first half, so that something is left to work on.
+    fn early(&mut self, tail: u64) -> u64 {
+        if self.rng.chance(60) { self.rng.below(tail / 2 + 1) } else { self.place(tail) }
+    }
+
+    fn post(&mut self) -> Command {
+        let (user, wanted) = if self.rng.chance(15) {
+            let (conversation, seq, user) = self.message();
+            (user, Wanted::Edit { conversation, seq, body: self.body() })
+        } else {
+            let (user, target, tail) = self.route();
+            let (body, content_type, ttl_ms) = (self.body(), self.content_type(), self.ttl_ms());
+            (
+                user,
+                Wanted::Message { target, body, content_type, ttl_ms, extras: self.extras(tail) },
+            )
+        };
+        let asked = self.maybe(20, |this| u128::from(this.rng.number()).to_be_bytes());
+        Command::Post { user, client_id: self.client_id(), attempt: self.attempt(), asked, wanted }
+    }
+
+    fn creation(&mut self) -> Command {
+        let kind = self.rng.weighted(&[
+            (1, ConversationKind::Direct),
+            (4, ConversationKind::Group),
+            (1, ConversationKind::Channel),
+        ]);
+        let members = match kind {
+            ConversationKind::Direct if !self.errs(15) => vec![self.user()],
+            _ => self.members(),
+        };
+        Command::CreateConversation {
+            owner: self.user(),
+            kind,
+            members,
+            name: self.maybe(50, |this| this.text(MAX_NAME_BYTES)),
+            retention: self.retention(),
+            client_id: self.client_id(),
+            attempt: self.attempt(),
+        }
+    }
+
+    fn description(&mut self) -> Command {
+        let conversation = self.group();
+        let known = self.known.chats.get(&conversation).map_or(0, |chat| chat.version);
+        let mut who =
+            || self.rng.weighted(&[(6, None), (2, Some(Who::Members)), (1, Some(Who::Admins))]);
+        let terms = Terms { write: who(), add: who(), change: who(), hides_past: self.flag() };
+        let wanted = Description {
+            name: self.maybe_text(MAX_NAME_BYTES),
+            picture: self.maybe_text(MAX_PICTURE_BYTES),
+            data: self.maybe(40, Self::data),
+            terms,
+        };
+        let version = self.maybe(40, |this| this.place(known));
+        Command::Describe { actor: self.actor(&conversation), conversation, version, wanted }
+    }
+
+    pub(crate) fn webhook_settings(&mut self) -> WebhookSettings {
+        let url = match self.size() {
+            Size::Empty if self.options.invalid => String::new(),
+            Size::Empty | Size::Ordinary => self.options.url.clone(),
+            Size::Limit => padded(&self.options.url, MAX_URL_BYTES),
+            Size::Past => padded(&self.options.url, MAX_URL_BYTES + 1),
+        };
+        let mut texts = |most| {
+            let count = self.length(2, most);
+            // A long list would hardly ever be valid if each of its texts drew a size.
+            let bytes = self.length(12, MAX_WEBHOOK_TEXT_BYTES);
+            (0..count).map(|_| self.letters(bytes)).collect()
+        };
+        let (secrets, kinds) = (texts(MAX_WEBHOOK_SECRETS), texts(MAX_WEBHOOK_KINDS));
+        WebhookSettings {
+            user: self.maybe(if self.options.shared { 60 } else { 100 }, Self::user),
+            url,
+            secrets,
+            kinds: if self.rng.chance(50) { kinds } else { Vec::new() },
+            paused: self.maybe(25, |this| this.text(MAX_WEBHOOK_TEXT_BYTES)),
+        }
+    }
+
+    fn delivery(&mut self) -> Command {
+        let id = self.webhook();
+        let hook = self.known.webhooks.get(&id).cloned();
+        let (queue, was_taken, was_next) = hook
+            .map_or((UserId::feed(), 0, 0), |hook| (hook.settings.queue(), hook.taken, hook.next));
+        let tail = self.known.tail(&queue);
+        let (taken, next) = match self.rng.below(10) {
+            0 => (was_taken, was_next),
+            1 => (self.place(tail), self.place(tail)),
+            _ => (was_next, self.place(tail).max(was_next)),
+        };
+        let count = self.maybe(70, |this| this.length(2, MAX_ANSWERS)).unwrap_or(0);
+        let answer = |_| Answer {
+            target: match self.rng.chance(40) {
+                true => Target::User(self.user()),
+                false => Target::Conversation(self.conversation()),
+            },
+            client_id: self.client_id(),
+            body: self.body(),
+            content_type: self.content_type(),
+            ttl_ms: self.ttl_ms(),
+        };
+        Command::Deliver { id, taken, next, answers: (0..count).map(answer).collect() }
+    }
+
+    fn feed_kept(&mut self) -> Option<FeedKept> {
+        self.maybe(80, |this| match this.rng.chance(50) {
+            true => FeedKept::default(),
+            false => FeedKept { ms: this.number(60_000), events: this.number(100) },
+        })
+    }
+
+    /// Mostly a condition that holds.
+    fn condition(&mut self, now_ms: u64) -> Condition {
+        let holds = self.rng.chance(70);
+        match self.rng.below(4) {
+            0 if holds => Condition::Settings(self.known.settings_version),
+            0 => Condition::Settings(self.number(4)),
+            1 if holds => Condition::Feed(self.known.feed),
+            1 => Condition::Feed(self.feed_kept()),
+            2 => {
+                let id = self.webhook();
+                let known = self.known.webhooks.get(&id).map(|hook| hook.settings.clone());
+                let settings = if holds { known } else { self.maybe(70, Self::webhook_settings) };
+                Condition::Webhook { id, settings: settings.map(Box::new) }
+            }
+            _ => {
+                let about = self.about();
+                let known = self.known.notes.get(&about).cloned();
+                Condition::Note {
+                    value: if holds { known } else { self.note(&about, now_ms) },
+                    about,
+                }
+            }
+        }
+    }
+
+    fn about(&mut self) -> About {
+        match self.rng.below(if self.options.shared { 7 } else { 4 }) {
+            0 | 1 => {
+                let (user, device) = self.device();
+                About::Device(user, device)
+            }
+            2 => About::User(self.user()),
+            3 => About::Queue(self.user()),
+            4 => About::Queues,
+            5 => About::Oldest,
+            _ => {
+                let n = self.rng.below(3);
+                About::Setting(self.name("s", n))
+            }
+        }
+    }
+
+    /// What a note says: mostly what its readers understand.
+    fn note(&mut self, about: &About, now_ms: u64) -> Option<Bytes> {
+        if self.rng.chance(25) {
+            return None;
+        }
+        Some(match about {
+            About::Queue(_) | About::Queues if !self.errs(15) => {
+                let items = self.maybe(60, |this| this.number(40));
+                Kept { items, ms: self.maybe(50, |this| this.number(20_000)) }.note()
+            }
+            About::Oldest if !self.errs(15) => {
+                let before_ms = self.maybe(40, |this| now_ms.saturating_sub(this.number(5_000)));
+                Oldest { goes: self.rng.chance(70), before_ms: before_ms.unwrap_or(0) }.note()
+            }
+            About::Setting(_)
+            | About::Device(..)
+            | About::User(_)
+            | About::Queues
+            | About::Queue(_)
+            | About::Oldest => self.text(MAX_NOTE_BYTES).into(),
+        })
+    }
+}

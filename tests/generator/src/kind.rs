@@ -1,0 +1,94 @@
+//! The kinds of commands: who issues each, and how often it is drawn.
+
+use roost_storage::command::Command;
+
+/// Who issues a command in a running cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Issuer {
+    /// A user's session; a back end may do the same.
+    User,
+    /// A back end or an administrator.
+    BackEnd,
+    /// The nodes themselves.
+    Node,
+}
+
+macro_rules! kinds {
+    ($($kind:ident: $issuer:ident, $weight:literal;)*) => {
+        /// A variant of [`Command`].
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum Kind {
+            $(#[doc = concat!("[`Command::", stringify!($kind), "`].")] $kind,)*
+        }
+
+        impl Kind {
+            /// All of them.
+            pub const ALL: &[Self] = &[$(Self::$kind,)*];
+
+            /// The kind of a command.
+            pub fn of(command: &Command) -> Self {
+                match command { $(Command::$kind { .. } => Self::$kind,)* }
+            }
+
+            /// The variant's name.
+            pub fn name(self) -> &'static str {
+                match self { $(Self::$kind => stringify!($kind),)* }
+            }
+
+            /// Who issues it.
+            pub fn issuer(self) -> Issuer {
+                match self { $(Self::$kind => Issuer::$issuer,)* }
+            }
+
+            pub(crate) fn weight(self) -> u32 {
+                match self { $(Self::$kind => $weight,)* }
+            }
+        }
+    };
+}
+
+kinds! {
+    Send: User, 70;
+    CreateConversation: User, 12;
+    AddMembers: User, 14;
+    RemoveMembers: User, 7;
+    Leave: User, 6;
+    DeleteConversation: BackEnd, 2;
+    RegisterDevice: User, 10;
+    Acknowledge: User, 20;
+    Revise: User, 24;
+    Read: User, 10;
+    RemoveDevice: User, 4;
+    Expire: Node, 6;
+    Rules: Node, 3;
+    Clock: Node, 6;
+    Life: Node, 2;
+    RetireNode: Node, 2;
+    Feed: BackEnd, 3;
+    SetWebhook: BackEnd, 4;
+    RemoveWebhook: BackEnd, 2;
+    Deliver: Node, 12;
+    Note: BackEnd, 12;
+    Post: User, 45;
+    React: User, 24;
+    Describe: User, 9;
+    SetRole: User, 7;
+    Relate: User, 10;
+    Restrain: User, 7;
+    Pin: User, 7;
+    Wish: User, 7;
+    Trim: Node, 5;
+    Retain: User, 8;
+    Release: Node, 5;
+    DeleteUser: BackEnd, 2;
+    RestoreUser: BackEnd, 2;
+    Erase: Node, 2;
+    If: BackEnd, 16;
+}
+
+impl Kind {
+    /// The kinds that these issue.
+    pub fn issued_by(issuers: &[Issuer]) -> Vec<Self> {
+        Self::ALL.iter().copied().filter(|kind| issuers.contains(&kind.issuer())).collect()
+    }
+}

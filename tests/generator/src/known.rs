@@ -1,0 +1,228 @@
+//! What the generator has learned of the store. It only guides the draws: being wrong costs a rejection, no more.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use bytes::Bytes;
+use roost_storage::Fault;
+use roost_storage::command::{Command, Outcome, Rejection, Reply, Restraint, Target, Wanted};
+use roost_storage::feed::{FeedKept, WebhookSettings};
+use roost_storage::model::{ConversationId, ConversationKind, DeviceId, Role, UserId, WebhookId};
+use roost_storage::note::About;
+use roost_storage::store::Store;
+
+/// Conversations that get most of the commands.
+const BUSY: usize = 6;
+
+/// A conversation.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Chat {
+    pub(crate) is_direct: bool,
+    pub(crate) owner: Option<UserId>,
+    /// Empty once it was deleted.
+    pub(crate) members: BTreeSet<UserId>,
+    pub(crate) tail: u64,
+    /// Who sent which message.
+    pub(crate) senders: BTreeMap<u64, UserId>,
+    /// The version of its description.
+    pub(crate) version: u64,
+}
+
+/// A webhook.
+#[derive(Debug, Clone)]
+pub(crate) struct Hook {
+    pub(crate) settings: WebhookSettings,
+    pub(crate) taken: u64,
+    pub(crate) next: u64,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Known {
+    /// The version of the rules in force, at most.
+    pub(crate) rules: u32,
+    pub(crate) chats: BTreeMap<ConversationId, Chat>,
+    /// Their ids, oldest first.
+    pub(crate) all: Vec<ConversationId>,
+    /// Those that get most of the commands.
+    pub(crate) busy: VecDeque<ConversationId>,
+    pub(crate) devices: BTreeSet<(UserId, DeviceId)>,
+    /// Where queues end, at least.
+    pub(crate) tails: BTreeMap<UserId, u64>,
+    pub(crate) webhooks: BTreeMap<WebhookId, Hook>,
+    pub(crate) feed: Option<FeedKept>,
+    pub(crate) notes: BTreeMap<About, Bytes>,
+    pub(crate) settings_version: u64,
+    /// Deleted users, and whether the deletion has ended.
+    pub(crate) deleted: BTreeMap<UserId, bool>,
+}
+
+impl Known {
+    pub(crate) fn new(rules: u32) -> Self {
+        Self { rules, ..Self::default() }
+    }
+
+    pub(crate) fn tail(&self, user: &UserId) -> u64 {
+        self.tails.get(user).copied().unwrap_or(0)
+    }
+
+    /// The busy groups and channels, with their owners.
+    pub(crate) fn groups(&self) -> impl Iterator<Item = (&ConversationId, &UserId)> {
+        self.busy.iter().filter_map(|id| Some((id, self.chats.get(id)?.owner.as_ref()?)))
+    }
+
+    pub(crate) fn observe(
+        &mut self,
+        store: &Store,
+        cast: &[UserId],
+        prefix: &str,
+    ) -> Result<(), Fault> {
+        (self.rules, self.feed) = (store.rules(), store.feed().kept);
+        self.settings_version = store.settings_version().unwrap_or(0);
+        for user in cast.iter().chain([&UserId::feed()]) {
+            self.tails.insert(user.clone(), store.queue_bounds(user)?.tail);
+        }
+        let hooks = store.feed().webhooks.into_iter();
+        let own = hooks.filter(|(id, _)| id.as_str().starts_with(prefix)).map(|(id, hook)| {
+            (id, Hook { settings: hook.settings, taken: hook.taken, next: hook.next })
+        });
+        self.webhooks = own.collect();
+        for (user, is_done) in &mut self.deleted {
+            let deletion = store.view(|view| view.deletion(user))?;
+            *is_done = deletion.is_none_or(|(_, step)| step.is_none());
+        }
+        Ok(())
+    }
+
+    pub(crate) fn learn(&mut self, command: &Command, outcome: &Outcome) {
+        let reply = match outcome {
+            Ok(reply) => reply,
+            Err(Rejection::NotYet(version)) => return self.rules = version.saturating_sub(1),
+            Err(_) => return,
+        };
+        match (command.unguarded(), reply) {
+            (
+                Command::Send { sender, target, .. }
+                | Command::Post { user: sender, wanted: Wanted::Message { target, .. }, .. },
+                Reply::Sent { conversation, seq, .. },
+            ) => self.sent(sender, target, conversation, *seq),
+            (
+                Command::CreateConversation { owner, kind, members, .. },
+                Reply::Created { conversation, .. },
+            ) => {
+                let is_direct = *kind == ConversationKind::Direct;
+                if is_direct || !self.chats.contains_key(conversation) {
+                    let chat = self.meet(conversation, is_direct);
+                    chat.members.extend(members.iter().chain([owner]).cloned());
+                    chat.owner = (!is_direct).then(|| owner.clone());
+                }
+            }
+            (Command::AddMembers { conversation, members, .. }, _) => {
+                self.change(conversation, |chat| chat.members.extend(members.iter().cloned()));
+            }
+            (Command::RemoveMembers { conversation, members, .. }, _) => {
+                self.change(conversation, |chat| members.iter().for_each(|user| chat.part(user)));
+            }
+            (
+                Command::Leave { user, conversation }
+                | Command::Restrain {
+                    user,
+                    conversation,
+                    wanted: Restraint::Banned { on: true },
+                    ..
+                },
+                _,
+            ) => self.change(conversation, |chat| chat.part(user)),
+            (Command::DeleteConversation { conversation }, _) => {
+                self.change(conversation, |chat| (chat.members, chat.owner) = Default::default());
+            }
+            (Command::SetRole { conversation, user, role: Role::Owner, .. }, _) => {
+                self.change(conversation, |chat| chat.owner = Some(user.clone()));
+            }
+            (Command::Describe { conversation, .. }, Reply::Described { version, .. }) => {
+                self.change(conversation, |chat| chat.version = *version);
+            }
+            (Command::RegisterDevice { user, device, .. }, _) => {
+                self.devices.insert((user.clone(), device.clone()));
+            }
+            (Command::RemoveDevice { user, device }, _) => {
+                self.devices.remove(&(user.clone(), device.clone()));
+            }
+            (Command::Rules { version }, _) => self.rules = self.rules.max(*version),
+            (Command::SetWebhook { id, settings, after }, _) => {
+                let known =
+                    self.webhooks.get(id).filter(|hook| hook.settings.user == settings.user);
+                let start = after.unwrap_or(self.tail(&settings.queue()));
+                let stays = known.filter(|_| after.is_none());
+                let (taken, next) = stays.map_or((start, start), |hook| (hook.taken, hook.next));
+                self.webhooks.insert(id.clone(), Hook { settings: settings.clone(), taken, next });
+            }
+            (Command::Feed { kept }, _) => self.feed = *kept,
+            (Command::Note { about, value }, _) => match value {
+                Some(value) => drop(self.notes.insert(about.clone(), value.clone())),
+                None => drop(self.notes.remove(about)),
+            },
+            (Command::RemoveWebhook { id }, _) => drop(self.webhooks.remove(id)),
+            (Command::Deliver { id, taken, next, .. }, _) => {
+                if let Some(hook) = self.webhooks.get_mut(id) {
+                    (hook.taken, hook.next) = (*taken, *next);
+                }
+            }
+            (Command::DeleteUser { user, .. }, _) => {
+                self.deleted.entry(user.clone()).or_insert(false);
+                self.devices.retain(|(owner, _)| owner != user);
+                self.webhooks.retain(|_, hook| hook.settings.queue() != *user);
+                self.chats.values_mut().for_each(|chat| chat.part(user));
+            }
+            (Command::Erase { user }, Reply::Deleted) => {
+                self.deleted.entry(user.clone()).and_modify(|is_done| *is_done = true);
+            }
+            (Command::RestoreUser { user }, _) => drop(self.deleted.remove(user)),
+            _ => {}
+        }
+    }
+
+    fn sent(&mut self, sender: &UserId, target: &Target, id: &ConversationId, seq: u64) {
+        if let Target::User(peer) = target {
+            self.meet(id, true).members.extend([sender.clone(), peer.clone()]);
+        }
+        let Some(chat) = self.chats.get_mut(id) else { return };
+        chat.tail = chat.tail.max(seq);
+        if chat.senders.insert(seq, sender.clone()).is_none() {
+            // Only the queues of the users who act are asked for, and those are few.
+            for member in chat.members.iter().take(64) {
+                *self.tails.entry(member.clone()).or_default() += 1;
+            }
+        }
+    }
+
+    /// A conversation that may be new. A new one replaces the newest busy one of its sort, so that the oldest grow long.
+    fn meet(&mut self, id: &ConversationId, is_direct: bool) -> &mut Chat {
+        if !self.chats.contains_key(id) {
+            self.all.push(id.clone());
+            let chats = &self.chats;
+            self.busy.retain(|id| !chats[id].members.is_empty());
+            let is_alike = |id: &ConversationId| chats[id].is_direct == is_direct;
+            let most = if is_direct { BUSY / 3 } else { BUSY - BUSY / 3 };
+            if self.busy.iter().filter(|id| is_alike(id)).count() >= most {
+                let newest = self.busy.iter().rposition(is_alike);
+                newest.and_then(|place| self.busy.remove(place));
+            }
+            self.busy.push_back(id.clone());
+        }
+        self.chats.entry(id.clone()).or_insert_with(|| Chat { is_direct, ..Chat::default() })
+    }
+
+    fn change(&mut self, id: &ConversationId, change: impl FnOnce(&mut Chat)) {
+        if let Some(chat) = self.chats.get_mut(id) {
+            change(chat);
+        }
+    }
+}
+
+impl Chat {
+    fn part(&mut self, user: &UserId) {
+        self.members.remove(user);
+        if self.owner.as_ref() == Some(user) {
+            self.owner = self.members.first().cloned();
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! One generator of commands, for the model test and the simulation.
+//!
+//! It is deterministic: the same seed, options and outcomes give the same commands, and it reads no clock. It
+//! [learns](Generator::learn) from outcomes, so that most commands name something that exists. Each field is drawn empty,
+//! ordinary, at its limit and just past it, and a [`Burst`] makes more of something than one step of a background job handles.
+//!
+//! A new command does not compile until it has a [`Kind`] and an arm in `commands`, and a new field until it is drawn
+//! there. `tests/coverage` then checks that it takes all of its values.
+//!
+//! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `burst`.
+
+mod rng;
+mod kind;
+mod known;
+mod values;
+mod commands;
+mod burst;
+
+use std::collections::VecDeque;
+
+use roost_storage::Fault;
+use roost_storage::command::{Command, Outcome};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::store::{NEWEST_RULES, Store};
+
+pub use self::burst::Burst;
+pub use self::kind::{Issuer, Kind};
+use self::known::Known;
+pub use self::rng::{Rng, seed_from_env};
+
+/// What a generator may draw.
+#[derive(Debug, Clone)]
+pub struct Options {
+    /// The start of every name of a user, device, webhook and setting; at most 32 bytes.
+    pub prefix: String,
+    /// How many users act; at least two. Bursts and mentions name others too, with the same prefix.
+    pub users: usize,
+    /// The kinds that are drawn, in bursts too; at least one.
+    pub kinds: Vec<Kind>,
+    /// Whether to draw fields past their limits, and ids that name nothing.
+    pub invalid: bool,
+    /// Whether to draw what affects other users: the feed, its webhooks, and notes about the whole cluster.
+    pub shared: bool,
+    /// The start of the address of every webhook.
+    pub url: String,
+    /// The highest version of the log's rules that is drawn.
+    pub rules: u32,
+    /// The share of fields that are drawn at their limit, in per cent.
+    pub large: u32,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            prefix: String::new(),
+            users: 6,
+            kinds: Kind::ALL.to_vec(),
+            invalid: true,
+            shared: true,
+            url: "http://127.0.0.1/hook".to_owned(),
+            rules: NEWEST_RULES,
+            large: 8,
+        }
+    }
+}
+
+/// Draws commands.
+#[derive(Debug)]
+pub struct Generator {
+    rng: Rng,
+    options: Options,
+    cast: Vec<UserId>,
+    known: Known,
+    /// Makes names unique.
+    serial: u64,
+    /// The newest commands with a client id, to be retried.
+    requests: VecDeque<Command>,
+    /// A burst that waits for a group, its size, and how often it may still ask for one.
+    waiting: Option<(Burst, usize, u32)>,
+    /// What is left of the current burst.
+    planned: VecDeque<Command>,
+}
+
+impl Generator {
+    /// A generator that knows of nothing in the store yet.
+    ///
+    /// # Panics
+    /// If the options are outside their stated bounds.
+    pub fn new(seed: u64, mut options: Options) -> Self {
+        options.kinds.retain(|kind| options.shared || *kind != Kind::Feed);
+        assert!(options.users >= 2 && !options.kinds.is_empty() && options.prefix.len() <= 32);
+        Self {
+            rng: Rng::new(seed),
+            cast: values::cast(&options),
+            known: Known::new(options.rules),
+            options,
+            serial: 0,
+            requests: VecDeque::new(),
+            waiting: None,
+            planned: VecDeque::new(),
+        }
+    }
+
+    /// The next command: of the current burst, or of any allowed kind. `now_ms` is about the time that it will be
+    /// stamped with.
+    pub fn draw(&mut self, now_ms: u64) -> Command {
+        if let Some(command) = self.next_of_burst() {
+            return command;
+        }
+        loop {
+            let weights: Vec<_> =
+                self.options.kinds.iter().map(|kind| (self.weight(*kind), *kind)).collect();
+            let kind = self.rng.weighted(&weights);
+            let command = self.draw_kind(kind, now_ms);
+            // Under older rules, most commands should be those that they know.
+            if command.rules() <= self.known.rules || self.rng.chance(15) {
+                return command;
+            }
+        }
+    }
+
+    /// A command of this kind, whatever the options allow and whether or not a burst is under way.
+    pub fn draw_kind(&mut self, kind: Kind, now_ms: u64) -> Command {
+        if let Some(retry) = self.retry(kind) {
+            return retry;
+        }
+        let command = self.command(kind, now_ms);
+        if matches!(kind, Kind::Send | Kind::Post | Kind::Revise | Kind::CreateConversation) {
+            self.requests.truncate(31);
+            self.requests.push_front(command.clone());
+        }
+        command
+    }
+
+    /// Takes note of a command's outcome. Outcomes may be left out or come in another order; fewer commands succeed then.
+    pub fn learn(&mut self, command: &Command, outcome: &Outcome) {
+        self.known.learn(command, outcome);
+    }
+
+    /// Reads what no outcome tells: exactly where queues end and webhooks stand. Without this it estimates them.
+    ///
+    /// # Errors
+    /// Those of the store's queries.
+    pub fn observe(&mut self, store: &Store) -> Result<(), Fault> {
+        self.known.observe(store, &self.cast, &self.options.prefix)
+    }
+
+    /// The users who act.
+    pub fn users(&self) -> &[UserId] {
+        &self.cast
+    }
+
+    /// The conversations that it has learned of, including deleted ones.
+    pub fn conversations(&self) -> impl Iterator<Item = &ConversationId> {
+        self.known.all.iter()
+    }
+
+    /// How often a kind is drawn now: more often when the state calls for it.
+    fn weight(&self, kind: Kind) -> u32 {
+        let deleted = &self.known.deleted;
+        match kind {
+            Kind::CreateConversation if self.known.groups().count() < 2 => 200,
+            Kind::Erase if deleted.values().any(|is_done| !is_done) => 120,
+            Kind::RestoreUser if deleted.values().any(|is_done| *is_done) => 30,
+            Kind::SetWebhook if self.known.webhooks.is_empty() => 12,
+            _ => kind.weight(),
+        }
+    }
+}

@@ -1,0 +1,429 @@
+//! Every field of every command, and which of its values were drawn.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use compact_str::CompactString;
+use roost_generator::Kind;
+use roost_storage::command::{
+    Actor, Attempt, Command, Condition, Description, Outcome, Rejection, Relating, Restraint,
+    Revision, Target, Wanted, Wanting,
+};
+use roost_storage::feed::{Answer, FeedKept, WebhookSettings};
+use roost_storage::limits::*;
+use roost_storage::model::{
+    ConversationId, ConversationKind, DeviceKind, Extras, Retention, Role, Terms, Tone, UserId, Who,
+};
+use roost_storage::note::About;
+use roost_storage::store::NEWEST_RULES;
+
+const CONTENT: [&str; 3] = ["body", "content_type", "ttl_ms"];
+
+/// What must be seen of a field, and what was.
+#[derive(Debug, Default)]
+struct Field {
+    due: BTreeSet<&'static str>,
+    seen: BTreeSet<&'static str>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Seen {
+    fields: BTreeMap<(Kind, &'static str), Field>,
+    /// The current command, and whether it was accepted.
+    current: Option<(Kind, bool)>,
+}
+
+/// Records which variant a value has. The match is exhaustive, and each of its arms must be taken.
+macro_rules! variant {
+    ($seen:ident, $name:expr, $value:expr, $($pattern:pat $(=> $then:expr)?),+ $(,)?) => {{
+        let all = [$(stringify!($pattern)),+];
+        match $value {
+            $($pattern => {
+                $seen.value($name, stringify!($pattern), &all);
+                $($then;)?
+            })+
+        }
+    }};
+}
+
+impl Seen {
+    pub(crate) fn missing(&self) -> Vec<String> {
+        let missing = self.fields.iter().flat_map(|((kind, name), field)| {
+            field.due.difference(&field.seen).map(move |value| format!("{kind:?}.{name}: {value}"))
+        });
+        missing.collect()
+    }
+
+    fn value(&mut self, name: &'static str, value: &'static str, all: &[&'static str]) {
+        let (kind, _) = self.current.expect("a command is looked at");
+        let field = self.fields.entry((kind, name)).or_default();
+        field.due.extend(all);
+        field.seen.insert(value);
+    }
+
+    /// A size with a limit: accepted at the limit, refused past it.
+    fn size(&mut self, name: &'static str, size: usize, limit: usize) {
+        let is_accepted = self.current.is_some_and(|(_, is_accepted)| is_accepted);
+        let all = ["empty", "ordinary and accepted", "at the limit and accepted", "just past it"];
+        let value = match size {
+            0 => all[0],
+            _ if size < limit && is_accepted => all[1],
+            _ if size == limit && is_accepted => all[2],
+            _ if size == limit + 1 => all[3],
+            _ => "refused for another reason",
+        };
+        // A delivery is accepted also where some of its answers are not.
+        assert!(size <= limit || !is_accepted || name.starts_with("answer."), "{name} has {size}");
+        self.value(name, value, &all);
+    }
+
+    fn text(&mut self, name: &'static str, text: Option<&impl AsRef<[u8]>>, limit: usize) {
+        self.value(name, if text.is_some() { "present" } else { "absent" }, &["absent", "present"]);
+        if let Some(text) = text {
+            self.size(name, text.as_ref().len(), limit);
+        }
+    }
+
+    fn number(&mut self, name: &'static str, number: u64) {
+        variant!(self, name, number, 0, 1..u64::MAX, u64::MAX);
+    }
+
+    fn maybe_number(&mut self, name: &'static str, number: Option<u64>) {
+        variant!(self, name, number, None, Some(0), Some(1..u64::MAX), Some(u64::MAX));
+    }
+
+    /// An id cannot be empty or too long: its type refuses that.
+    fn id(&mut self, name: &'static str, id: &str) {
+        variant!(self, name, id.len() == MAX_ID_BYTES, false, true);
+    }
+
+    fn user(&mut self, name: &'static str, user: &UserId) {
+        self.id(name, user.as_str());
+    }
+
+    fn conversation(&mut self, conversation: &ConversationId) {
+        self.id("conversation", conversation.as_str());
+    }
+
+    fn request(&mut self, client_id: &str, Attempt(attempt): Attempt) {
+        self.id("client_id", client_id);
+        self.number("attempt", attempt);
+    }
+
+    fn flag(&mut self, name: &'static str, flag: bool) {
+        variant!(self, name, flag, false, true);
+    }
+
+    fn maybe_flag(&mut self, name: &'static str, flag: Option<bool>) {
+        variant!(self, name, flag, None, Some(false), Some(true));
+    }
+
+    fn actor(&mut self, actor: &Actor, conversation: &ConversationId) {
+        variant!(self, "actor", actor, Actor::Admin, Actor::User(user) => self.user("actor.user", user));
+        self.conversation(conversation);
+    }
+
+    fn target(&mut self, target: &Target) {
+        variant!(self, "target", target,
+            Target::User(peer) => self.user("target.user", peer),
+            Target::Conversation(conversation) => self.conversation(conversation),
+        );
+    }
+
+    fn lifetime(&mut self, name: &'static str, ttl_ms: u64) {
+        self.size(name, ttl_ms as usize, MAX_TTL_MS as usize);
+    }
+
+    fn content(
+        &mut self,
+        names: [&'static str; 3],
+        body: &Bytes,
+        content_type: Option<&CompactString>,
+        ttl_ms: Option<u64>,
+    ) {
+        self.size(names[0], body.len(), MAX_BODY_BYTES);
+        self.text(names[1], content_type, MAX_CONTENT_TYPE_BYTES);
+        variant!(self, "has a lifetime", ttl_ms, None, Some(ttl_ms) => self.lifetime(names[2], ttl_ms));
+    }
+
+    fn retention(&mut self, retention: Retention) {
+        variant!(self, "retention", retention,
+            Retention::Forever,
+            Retention::Ttl { ttl_ms } => self.lifetime("retention.ttl", ttl_ms),
+            Retention::UntilDelivered { ttl_ms } => self.lifetime("retention.delivered", ttl_ms),
+        );
+    }
+
+    fn data(&mut self, data: &BTreeMap<CompactString, CompactString>) {
+        let bytes = data.iter().map(|(name, text)| name.len() + text.len()).sum();
+        self.size("data", bytes, MAX_DATA_BYTES);
+    }
+
+    fn post(&mut self, wanted: &Wanted) {
+        variant!(self, "wanted", wanted,
+            Wanted::Message { target, body, content_type, ttl_ms, extras } => {
+                self.target(target);
+                self.content(CONTENT, body, content_type.as_ref(), *ttl_ms);
+                let Extras { reply_to, mentions, data, tone } = extras;
+                self.maybe_number("reply_to", *reply_to);
+                self.size("mentions", mentions.len(), MAX_MENTIONS);
+                self.data(data);
+                variant!(self, "tone", tone, Tone::Normal, Tone::Silent, Tone::System);
+            },
+            Wanted::Edit { conversation, seq, body } => {
+                self.conversation(conversation);
+                self.number("edit.seq", *seq);
+                self.size("edit.body", body.len(), MAX_BODY_BYTES);
+            },
+        );
+    }
+
+    fn description(&mut self, Description { name, picture, data, terms }: &Description) {
+        self.text("name", name.as_ref(), MAX_NAME_BYTES);
+        self.text("picture", picture.as_ref(), MAX_PICTURE_BYTES);
+        variant!(self, "has data", data, None, Some(data) => self.data(data));
+        let Terms { write, add, change, hides_past } = *terms;
+        for (name, who) in [("write", write), ("add", add), ("change", change)] {
+            variant!(self, name, who, None, Some(Who::Members), Some(Who::Admins));
+        }
+        self.maybe_flag("hides_past", hides_past);
+    }
+
+    fn webhook(&mut self, WebhookSettings { user, url, secrets, kinds, paused }: &WebhookSettings) {
+        variant!(self, "has a user", user, None, Some(user) => self.user("user", user));
+        self.size("url", url.len(), MAX_URL_BYTES);
+        self.size("secrets", secrets.len(), MAX_WEBHOOK_SECRETS);
+        self.size("kinds", kinds.len(), MAX_WEBHOOK_KINDS);
+        self.text("secret", secrets.first(), 256);
+        self.text("kind", kinds.first(), 256);
+        self.text("paused", paused.as_ref(), 256);
+    }
+
+    fn about(&mut self, about: &About) {
+        variant!(self, "about", about,
+            About::Setting(id) => self.id("setting", id.as_str()),
+            About::Device(user, device) => {
+                self.user("device.user", user);
+                self.id("device", device.as_str());
+            },
+            About::User(user) => self.user("user", user),
+            About::Queues,
+            About::Queue(user) => self.user("queue", user),
+            About::Oldest,
+        );
+    }
+
+    pub(crate) fn command(&mut self, command: &Command, outcome: &Outcome) {
+        self.current = Some((Kind::of(command), outcome.is_ok()));
+        match command {
+            Command::Send { sender, target, client_id, attempt, body, content_type, ttl_ms } => {
+                self.user("sender", sender);
+                self.target(target);
+                self.request(client_id.as_str(), *attempt);
+                self.content(CONTENT, body, content_type.as_ref(), *ttl_ms);
+            }
+            Command::Post { user, client_id, attempt, asked, wanted } => {
+                self.user("user", user);
+                self.request(client_id.as_str(), *attempt);
+                self.flag("asked", asked.is_some());
+                self.post(wanted);
+            }
+            Command::CreateConversation {
+                owner,
+                kind,
+                members,
+                name,
+                retention,
+                client_id,
+                attempt,
+            } => {
+                self.user("owner", owner);
+                variant!(
+                    self,
+                    "kind",
+                    kind,
+                    ConversationKind::Direct,
+                    ConversationKind::Group,
+                    ConversationKind::Channel
+                );
+                self.size("members", members.len(), MAX_MEMBERS_PER_COMMAND);
+                self.text("name", name.as_ref(), MAX_NAME_BYTES);
+                self.retention(*retention);
+                self.request(client_id.as_str(), *attempt);
+            }
+            Command::AddMembers { actor, conversation, members }
+            | Command::RemoveMembers { actor, conversation, members } => {
+                self.actor(actor, conversation);
+                self.size("members", members.len(), MAX_MEMBERS_PER_COMMAND);
+            }
+            Command::Leave { user, conversation } => {
+                self.user("user", user);
+                self.conversation(conversation);
+            }
+            Command::DeleteConversation { conversation } => self.conversation(conversation),
+            Command::RegisterDevice { user, device, kind } => {
+                self.user("user", user);
+                self.id("device", device.as_str());
+                variant!(
+                    self,
+                    "kind",
+                    kind,
+                    DeviceKind::App,
+                    DeviceKind::Web,
+                    DeviceKind::OfficialAccount,
+                    DeviceKind::MiniProgram
+                );
+            }
+            Command::Acknowledge { user, device, seq } => {
+                self.user("user", user);
+                self.id("device", device.as_str());
+                self.number("seq", *seq);
+            }
+            Command::RemoveDevice { user, device } => {
+                self.user("user", user);
+                self.id("device", device.as_str());
+            }
+            Command::Revise { user, conversation, seq, client_id, attempt, revision } => {
+                self.user("user", user);
+                self.conversation(conversation);
+                self.number("seq", *seq);
+                self.request(client_id.as_str(), *attempt);
+                variant!(self, "revision", revision,
+                    Revision::Recall,
+                    Revision::Edit { body } => self.size("body", body.len(), MAX_BODY_BYTES),
+                );
+            }
+            Command::Read { user, conversation, seq } => {
+                self.user("user", user);
+                self.conversation(conversation);
+                self.number("seq", *seq);
+            }
+            Command::Expire { conversation, first, last } => {
+                self.conversation(conversation);
+                self.number("first", *first);
+                self.number("last", *last);
+            }
+            // A version past the newest stops a node, as it must.
+            Command::Rules { version } => {
+                variant!(self, "version", *version, 0, 1..NEWEST_RULES, NEWEST_RULES..);
+            }
+            Command::Clock { shared, ran_ms } => {
+                self.flag("shared", *shared);
+                self.number("ran_ms", *ran_ms);
+            }
+            Command::Life { id } => self.number("id", *id),
+            Command::RetireNode { node } => self.number("node", *node),
+            Command::Feed { kept } => variant!(self, "kept", kept,
+                None,
+                Some(FeedKept { ms, events }) => {
+                    self.number("ms", *ms);
+                    self.number("events", *events);
+                },
+            ),
+            Command::SetWebhook { id, settings, after } => {
+                self.id("id", id.as_str());
+                self.webhook(settings);
+                self.maybe_number("after", *after);
+            }
+            Command::RemoveWebhook { id } => self.id("id", id.as_str()),
+            Command::Deliver { id, taken, next, answers } => {
+                self.id("id", id.as_str());
+                self.number("taken", *taken);
+                self.number("next", *next);
+                self.size("answers", answers.len(), MAX_ANSWERS);
+                for Answer { target, client_id, body, content_type, ttl_ms } in answers {
+                    self.target(target);
+                    self.id("client_id", client_id.as_str());
+                    let names = ["answer.body", "answer.content_type", "answer.ttl_ms"];
+                    self.content(names, body, content_type.as_ref(), *ttl_ms);
+                }
+            }
+            Command::Note { about, value } => {
+                self.about(about);
+                self.text("value", value.as_ref(), MAX_NOTE_BYTES);
+            }
+            Command::React { user, conversation, seq, reaction, on } => {
+                self.user("user", user);
+                self.conversation(conversation);
+                self.number("seq", *seq);
+                self.size("reaction", reaction.len(), MAX_REACTION_BYTES);
+                self.flag("on", *on);
+            }
+            Command::Describe { actor, conversation, version, wanted } => {
+                self.actor(actor, conversation);
+                self.maybe_number("version", *version);
+                self.description(wanted);
+            }
+            Command::SetRole { actor, conversation, user, role } => {
+                self.actor(actor, conversation);
+                self.user("user", user);
+                variant!(self, "role", role, Role::Owner, Role::Admin, Role::Member, Role::Muted);
+            }
+            Command::Relate { user, other, wanted: Relating { contact, text, remark, blocks } } => {
+                self.user("user", user);
+                self.user("other", other);
+                self.maybe_flag("contact", *contact);
+                self.text("text", text.as_ref(), MAX_GREETING_BYTES);
+                self.text("remark", remark.as_ref(), MAX_NAME_BYTES);
+                self.maybe_flag("blocks", *blocks);
+            }
+            Command::Restrain { actor, conversation, user, wanted } => {
+                self.actor(actor, conversation);
+                self.user("user", user);
+                variant!(self, "wanted", *wanted,
+                    Restraint::Muted { until_ms } => self.number("until_ms", until_ms),
+                    Restraint::Banned { on } => self.flag("on", on),
+                );
+            }
+            Command::Pin { actor, conversation, seq, on } => {
+                self.actor(actor, conversation);
+                self.number("seq", *seq);
+                self.flag("on", *on);
+            }
+            Command::Wish { user, conversation, wanted } => {
+                self.user("user", user);
+                self.conversation(conversation);
+                let Wanting { notifications, pinned, hidden, unread, cleared_to } = *wanted;
+                self.maybe_flag("notifications", notifications);
+                self.maybe_flag("pinned", pinned);
+                self.maybe_flag("hidden", hidden);
+                self.maybe_flag("unread", unread);
+                self.maybe_number("cleared_to", cleared_to);
+            }
+            Command::Trim { user, head } => {
+                self.user("user", user);
+                self.number("head", *head);
+            }
+            Command::Retain { actor, conversation, retention } => {
+                self.actor(actor, conversation);
+                self.retention(*retention);
+            }
+            Command::Release { conversation, to } => {
+                self.conversation(conversation);
+                self.number("to", *to);
+            }
+            Command::DeleteUser { user, keeps_messages } => {
+                self.user("user", user);
+                self.flag("keeps_messages", *keeps_messages);
+            }
+            Command::If { condition, then } => {
+                // What it compares with is drawn like the command that sets it, and has no limit of its own.
+                variant!(self, "condition", condition,
+                    Condition::Settings(version) => self.number("version", *version),
+                    Condition::Feed(kept) => self.flag("has a feed", kept.is_some()),
+                    Condition::Note { about, value } => {
+                        self.about(about);
+                        self.flag("has a note", value.is_some());
+                    },
+                    Condition::Webhook { id, settings } => {
+                        self.id("id", id.as_str());
+                        self.flag("has a webhook", settings.is_some());
+                    },
+                );
+                self.flag("holds", *outcome != Err(Rejection::Changed));
+                self.command(then.as_ref(), outcome);
+            }
+            Command::RestoreUser { user } | Command::Erase { user } => self.user("user", user),
+        }
+    }
+}
