@@ -15,6 +15,7 @@ mod front;
 mod pieces;
 
 use bincode::config::{Configuration, LittleEndian, Varint};
+use bincode::enc::write::SizeWriter;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -45,14 +46,22 @@ const USUAL_BYTES: usize = 64;
 
 /// Encodes a value, with the version byte in front.
 pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    encode_about(value, USUAL_BYTES)
+    encode_about(value, 0)
 }
 
-/// [`encode`] where the value takes about so many bytes.
+/// [`encode`] where the value's long parts take so many bytes.
 pub fn encode_about<T: Serialize>(value: &T, bytes: usize) -> Vec<u8> {
-    let mut encoded = Vec::with_capacity(bytes);
+    let mut encoded = Vec::with_capacity(USUAL_BYTES + bytes);
     encode_over(value, &mut encoded);
     encoded
+}
+
+/// How many bytes a value takes inside another one, counted by the encoder itself. Bodies are not copied for it.
+pub fn encoded_len<T: Serialize + ?Sized>(value: &T) -> usize {
+    let mut size = SizeWriter::default();
+    bincode::serde::encode_into_writer(value, &mut size, CONFIG)
+        .expect("the store's types have plain fields and sized sequences");
+    size.bytes_written
 }
 
 /// Replaces what is in `bytes` by what [`encode`] gives.

@@ -92,10 +92,6 @@ pub const MAX_REACTIONS: usize = 32;
 pub const MAX_MEMBERS_TOLD_OF_REACTIONS: usize = 1_000;
 /// Mentions that are remembered of each member.
 pub const MAX_MENTIONS_KEPT: usize = 100;
-/// About how many bytes all that takes.
-const MAX_MORE_BYTES: usize = MAX_MENTIONS * (MAX_ID_BYTES + 1)
-    + 2 * MAX_DATA_BYTES
-    + MAX_REACTIONS * (MAX_REACTION_BYTES + 6);
 /// Longest note.
 pub const MAX_NOTE_BYTES: usize = 4 * 1024;
 /// Most settings that a cluster's nodes share.
@@ -130,19 +126,12 @@ pub const DEFAULT_DIRTY_BYTES: usize = 256 * 1024 * 1024;
 pub const QUEUE_SEGMENT_SPANS: usize = 256;
 /// A stored queue segment below this many bytes takes in the references that follow it.
 pub const QUEUE_SEGMENT_MERGE_BYTES: usize = 2 * 1024;
-/// Largest stored queue segment, in bytes; only reached when each span names another long id.
-pub const MAX_QUEUE_SEGMENT_BYTES: usize = 64 * 1024;
 /// A stored message segment is closed once it has this many bytes.
 pub const MESSAGE_SEGMENT_BYTES: usize = 32 * 1024;
-/// Largest stored message segment, in bytes: one that was almost full and took one big message.
-pub const MAX_MESSAGE_SEGMENT_BYTES: usize =
-    MESSAGE_SEGMENT_BYTES + MAX_BODY_BYTES + MAX_MORE_BYTES + 1_024;
+/// Most messages in a stored segment, however short they are.
+pub const MESSAGE_SEGMENT_MESSAGES: usize = 1_000;
 /// Most records in one stored segment of the dedup window: a retry of an old send reads one.
 pub const DEDUP_SEGMENT_RECORDS: usize = 128;
-/// Largest stored segment of dedup records, in bytes.
-pub const MAX_DEDUP_SEGMENT_BYTES: usize = DEDUP_SEGMENT_RECORDS * (3 * MAX_ID_BYTES + 64);
-/// Largest stored record, in bytes: a list of members from before the fourth rules.
-pub const MAX_RECORD_BYTES: usize = MAX_MEMBERS_TOLD_OF_CHANGES * (MAX_ID_BYTES + 16);
 /// Decoded message segments that queries keep for each other, in bytes.
 pub const SEGMENT_CACHE_BYTES: usize = 16 * 1024 * 1024;
 /// Messages whose ends one stored record tells.
@@ -154,8 +143,11 @@ pub const LAST_MESSAGE_LOOKBACK: u64 = 1_024;
 pub const MAX_DECODE_BYTES: usize = 16 * 1024 * 1024;
 /// Longest key of the cold tier, without the shard in front, in bytes.
 pub const MAX_KEY_BYTES: usize = 512;
-/// Largest value of the cold tier, in bytes.
-pub const MAX_VALUE_BYTES: usize = 1024 * 1024;
+/// Largest value of the cold tier, in bytes: the one bound of its writer and of all its readers. Stores of layouts 6 and 7
+/// have message segments of up to 1 MiB, and a message in them may get longer when it is emptied.
+pub const MAX_VALUE_BYTES: usize = 1024 * 1024 + MESSAGE_SEGMENT_MESSAGES * EMPTIED_GROWTH_BYTES;
+/// What emptying adds to a message at most: a deleted sender's successor, an end, and when it changed.
+const EMPTIED_GROWTH_BYTES: usize = 64;
 /// Most keys in one write batch of an engine: sled's memory explodes with large ones.
 pub const MAX_ENGINE_BATCH_KEYS: usize = 32;
 /// Bytes of keys and values at which an engine's write batch is closed.
@@ -182,16 +174,20 @@ const _: () = assert!(MAX_ENTRY_BYTES <= MAX_DECODE_BYTES);
 const _: () =
     assert!(TARGET_FRAME_BYTES + MAX_KEY_BYTES + MAX_VALUE_BYTES + 64 * 1024 <= MAX_FRAME_BYTES);
 const _: () = assert!(MAX_FRAME_BYTES <= MAX_DECODE_BYTES);
-const _: () = assert!(QUEUE_SEGMENT_SPANS * (2 * MAX_ID_BYTES + 32) <= MAX_QUEUE_SEGMENT_BYTES);
-const _: () = assert!(MAX_ID_BYTES * 2 + MAX_CONTENT_TYPE_BYTES + 64 <= 1_024);
-const _: () = assert!(MAX_QUEUE_SEGMENT_BYTES <= MAX_VALUE_BYTES);
-const _: () = assert!(MAX_MESSAGE_SEGMENT_BYTES <= MAX_VALUE_BYTES);
-const _: () = assert!(MAX_DEDUP_SEGMENT_BYTES <= MAX_VALUE_BYTES);
-const _: () = assert!(MAX_RECORD_BYTES <= MAX_VALUE_BYTES);
-const _: () = assert!(ENDINGS_BLOCK as usize * 18 + 16 <= MAX_RECORD_BYTES);
+const _: () = assert!(QUEUE_SEGMENT_SPANS * (3 * MAX_ID_BYTES + 32) <= MAX_VALUE_BYTES);
+const _: () = assert!(MESSAGE_SEGMENT_BYTES + 2 * MAX_BODY_BYTES <= MAX_VALUE_BYTES / 2);
+const _: () = assert!(MESSAGE_SEGMENT_MESSAGES as u64 <= MAX_EXPIRED_PER_COMMAND);
+const _: () = assert!(DEDUP_SEGMENT_RECORDS * (3 * MAX_ID_BYTES + 64) <= MAX_VALUE_BYTES);
+const _: () = assert!(MAX_MEMBERS_TOLD_OF_CHANGES * (MAX_ID_BYTES + 16) <= MAX_VALUE_BYTES);
+const _: () = assert!(ENDINGS_BLOCK as usize * 18 + 16 <= MAX_VALUE_BYTES);
+// The state: both lists of lives, the nodes that left, the webhooks with texts of 256 bytes, and the membership.
 const _: () = assert!(
-    (MAX_LIVES + MAX_CAME_BACK) * 18 + MAX_RETIRED_NODES * 9 + 64 * 1024 <= MAX_RECORD_BYTES
+    (2 * MAX_LIVES + MAX_CAME_BACK) * 18
+        + MAX_RETIRED_NODES * 9
+        + MAX_WEBHOOKS * (MAX_URL_BYTES + (MAX_WEBHOOK_SECRETS + MAX_WEBHOOK_KINDS + 2) * 260)
+        + 64 * 1024
+        <= MAX_VALUE_BYTES
 );
-const _: () = assert!(MAX_BANNED * (MAX_ID_BYTES + 2) <= MAX_RECORD_BYTES);
+const _: () = assert!(MAX_BANNED * (MAX_ID_BYTES + 2) <= MAX_VALUE_BYTES);
 const _: () = assert!(CLOCK_SKEW_MS <= EXPIRED_KEPT_MS);
 const _: () = assert!(CLOCK_SKEW_MS < TIME_JUMP_MS);

@@ -88,6 +88,8 @@ bugs! {
     WipedTakenBack = "wiped-taken-back",
     /// A node that was removed goes on as if it had not been.
     RemovedServesOn = "removed-serves-on",
+    /// Message segments are cut, and their reader's bound is set, as if no message had `data`, mentions or reactions.
+    SegmentsWithoutData = "segments-without-data",
 }
 
 #[cfg(feature = "planted")]

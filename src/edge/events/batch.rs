@@ -115,7 +115,7 @@ pub(super) fn batch(
         let page = view.queue_page(&owner, batch.last, room, now_ms)?;
         let Some(newest) = page.items.last().map(|item| item.seq) else { break };
         for item in page.items.into_iter().filter(|item| item.seq <= end && source.tells(item)) {
-            bytes += body_bytes(&item);
+            bytes += message_bytes(&item);
             let id = source.event_id(item.seq);
             batch.events.extend(event(view, id, item)?.filter(|event| filter.wants(event)));
         }
@@ -125,10 +125,10 @@ pub(super) fn batch(
     Ok(batch)
 }
 
-fn body_bytes(item: &Item) -> usize {
+fn message_bytes(item: &Item) -> usize {
     match &item.content {
         ItemContent::Message { message, .. } | ItemContent::Edited { message, .. } => {
-            message.body.len()
+            roost_storage::codec::encoded_len(message)
         }
         _ => 0,
     }

@@ -1,16 +1,12 @@
 //! What everybody may know of a command before it is applied: its size, whose queues it writes to, which rules know it.
 
-use bytes::Bytes;
-
-use super::{Command, Condition, Description, Fingerprint, Relating, Revision, Target, Wanted};
-use crate::feed::{Answer, WebhookSettings};
+use super::{Command, Fingerprint, Revision, Target, Wanted};
+use crate::codec;
+use crate::feed::Answer;
 use crate::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, MAX_MEMBERS_TOLD_OF_READS};
-use crate::model::{ConversationId, Extras, Retention};
+use crate::model::{ConversationId, Retention};
 use crate::note::About;
 use crate::store::{revision_fingerprint, send_fingerprint};
-
-/// Bytes that a command's ids and numbers take at most.
-const FIXED: usize = 256;
 
 /// Whose queues a command writes to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,66 +22,9 @@ pub enum Reach<'a> {
 }
 
 impl Command {
-    /// About how many bytes it takes encoded, from above but for names and content types that are very long.
+    /// How many bytes it takes in a log entry.
     pub fn encoded_about(&self) -> usize {
-        let rest = match self {
-            Self::Send { body, .. } | Self::Revise { revision: Revision::Edit { body }, .. } => {
-                body.len()
-            }
-            Self::CreateConversation { members, .. }
-            | Self::AddMembers { members, .. }
-            | Self::RemoveMembers { members, .. } => {
-                members.iter().map(|id| id.as_str().len() + 8).sum()
-            }
-            Self::SetWebhook { settings, .. } => webhook_bytes(settings),
-            Self::If { condition, then } => {
-                return condition_bytes(condition) + then.as_ref().encoded_about();
-            }
-            Self::Deliver { answers, .. } => {
-                answers.iter().map(|answer| FIXED + answer.body.len()).sum()
-            }
-            Self::Post { wanted: Wanted::Message { body, extras, .. }, .. } => {
-                let Extras { reply_to: _, mentions, data, tone: _ } = extras;
-                let data = data.iter().map(|(name, text)| name.len() + text.len() + 4);
-                let mentions = mentions.iter().map(|user| user.as_str().len() + 2);
-                body.len() + data.chain(mentions).sum::<usize>()
-            }
-            Self::Post { wanted: Wanted::Edit { body, .. }, .. } => body.len(),
-            Self::Note { value, .. } => value.as_ref().map_or(0, Bytes::len),
-            Self::Relate { wanted: Relating { text, remark, .. }, .. } => {
-                text.iter().chain(remark).map(|text| text.len()).sum()
-            }
-            Self::Describe { wanted: Description { name, picture, data, terms: _ }, .. } => {
-                let data = data.iter().flatten().flat_map(|(name, text)| [name, text]);
-                name.iter().chain(picture).chain(data).map(|text| text.len() + 3).sum()
-            }
-            Self::Revise { revision: Revision::Recall, .. }
-            | Self::Leave { .. }
-            | Self::DeleteConversation { .. }
-            | Self::RegisterDevice { .. }
-            | Self::Acknowledge { .. }
-            | Self::Read { .. }
-            | Self::RemoveDevice { .. }
-            | Self::Expire { .. }
-            | Self::Rules { .. }
-            | Self::Clock { .. }
-            | Self::Life { .. }
-            | Self::RetireNode { .. }
-            | Self::Feed { .. }
-            | Self::RemoveWebhook { .. }
-            | Self::React { .. }
-            | Self::SetRole { .. }
-            | Self::Restrain { .. }
-            | Self::Pin { .. }
-            | Self::Wish { .. }
-            | Self::Trim { .. }
-            | Self::Retain { .. }
-            | Self::Release { .. }
-            | Self::DeleteUser { .. }
-            | Self::RestoreUser { .. }
-            | Self::Erase { .. } => 0,
-        };
-        FIXED + rest
+        codec::encoded_len(self)
     }
 
     /// The oldest rules of the log that know it. An older node could not even read it.
@@ -200,20 +139,5 @@ impl Command {
             Self::Post { user, wanted, .. } => Some(wanted.fingerprint(user)),
             _ => None,
         }
-    }
-}
-
-fn webhook_bytes(settings: &WebhookSettings) -> usize {
-    let WebhookSettings { user: _, url, secrets, kinds, paused } = settings;
-    let texts = secrets.iter().chain(kinds).chain(paused).chain([url]);
-    texts.map(|text| text.len() + 8).sum()
-}
-
-fn condition_bytes(condition: &Condition) -> usize {
-    match condition {
-        Condition::Settings(_) => 12,
-        Condition::Feed(_) => 24,
-        Condition::Note { value, .. } => FIXED + value.as_ref().map_or(0, Bytes::len),
-        Condition::Webhook { settings, .. } => FIXED + settings.as_deref().map_or(0, webhook_bytes),
     }
 }

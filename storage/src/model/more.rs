@@ -6,6 +6,7 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
 use super::UserId;
+use crate::codec;
 
 /// What a sender may say of a message besides its content.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +42,20 @@ pub struct More {
     pub edited_at_ms: Option<u64>,
     /// What anybody reacted with, in the order of first use: references name a reaction by its place here.
     pub reactions: Vec<Reaction>,
+}
+
+impl More {
+    /// What it takes in memory, about: its texts, and a place for each of them.
+    pub(crate) fn memory(&self) -> usize {
+        // A node of a map has eleven places for names and as many for texts, and is at least half full.
+        const NODE_BYTES: usize = 24 * size_of::<CompactString>();
+        let Extras { mentions, data, .. } = &self.extras;
+        size_of::<Self>()
+            + codec::encoded_len(self)
+            + size_of_val(mentions.as_slice())
+            + size_of_val(self.reactions.as_slice())
+            + data.len().div_ceil(5) * NODE_BYTES
+    }
 }
 
 /// What a conversation shows of itself besides its name.

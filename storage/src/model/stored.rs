@@ -26,9 +26,9 @@ pub(super) struct StoredMessage {
     end: StoredEnd,
 }
 
-/// The end of a stored message; the first two are what an optional time was.
+/// The end of a stored message; the first two are what an optional time was. The writer borrows its [`More`].
 #[derive(Serialize, Deserialize)]
-enum StoredEnd {
+enum StoredEnd<M = Box<More>> {
     Never,
     At(u64),
     Changed(Change, Option<u64>),
@@ -36,7 +36,7 @@ enum StoredEnd {
     More {
         changed: Option<Change>,
         at_ms: Option<u64>,
-        more: Box<More>,
+        more: M,
     },
 }
 
@@ -56,7 +56,7 @@ impl From<StoredMessage> for Message {
 impl Serialize for Message {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let end = match (&self.more, self.changed, self.expires_at_ms) {
-            (Some(more), changed, at_ms) => StoredEnd::More { changed, at_ms, more: more.clone() },
+            (Some(more), changed, at_ms) => StoredEnd::More { changed, at_ms, more },
             (None, Some(change), at_ms) => StoredEnd::Changed(change, at_ms),
             (None, None, None) => StoredEnd::Never,
             (None, None, Some(at_ms)) => StoredEnd::At(at_ms),

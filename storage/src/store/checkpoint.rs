@@ -18,8 +18,11 @@ use super::records::{self, State};
 use super::runs::{self, Segment, Span, SpanRef};
 use crate::cold::Cold;
 use crate::engine::{ChangeRef, Sink};
-use crate::limits::{MESSAGE_SEGMENT_BYTES, QUEUE_SEGMENT_MERGE_BYTES, QUEUE_SEGMENT_SPANS};
+use crate::limits::{
+    MESSAGE_SEGMENT_BYTES, MESSAGE_SEGMENT_MESSAGES, QUEUE_SEGMENT_MERGE_BYTES, QUEUE_SEGMENT_SPANS,
+};
 use crate::model::{ConversationId, Message, UserId};
+use crate::planted::{self, Bug};
 use crate::{Fault, codec};
 
 /// Stored segments that are removed at a time; of dedup records a checkpoint removes no more than these, and never adds as many.
@@ -186,7 +189,7 @@ impl Pack<'_, '_> {
             self.let_go += empty(run.to_mut(), revised);
         }
         let is_needed = |segment: &&[Message]| segment[segment.len() - 1].seq >= head;
-        for segment in message_segments(&run).filter(is_needed) {
+        for segment in message_segments(&run, run.len() - entry.messages.len()).filter(is_needed) {
             self.put(&keys::messages(id, segment[0].seq), segment)?;
         }
         Ok(())
@@ -326,34 +329,35 @@ fn empty(run: &mut [Message], revised: &[&Message]) -> u64 {
     let mut bytes = 0;
     for message in revised {
         if let Ok(place) = run.binary_search_by_key(&message.seq, |stored| stored.seq) {
-            bytes += run[place].body.len() as u64;
+            let before = codec::encoded_len(&run[place]);
             run[place] = message.emptied();
+            bytes += before.saturating_sub(codec::encoded_len(&run[place])) as u64;
         }
     }
     bytes
 }
 
-/// Cuts a run of messages into segments; each but the last has about the size of one.
-fn message_segments(run: &[Message]) -> impl Iterator<Item = &[Message]> {
+/// Cuts a run of messages into segments; each but the last has about the size of one. The first `stored` messages are
+/// under one key already, and stay there.
+fn message_segments(run: &[Message], mut stored: usize) -> impl Iterator<Item = &[Message]> {
     let mut rest = run;
     std::iter::from_fn(move || {
         let mut bytes = 0;
-        let len = rest.iter().position(|message| {
+        let full = (1..).zip(rest).find(|(count, message)| {
             bytes += stored_size(message);
-            bytes >= MESSAGE_SEGMENT_BYTES
+            bytes >= MESSAGE_SEGMENT_BYTES || *count == MESSAGE_SEGMENT_MESSAGES
         });
-        let (segment, after) = rest.split_at(len.map_or(rest.len(), |last| last + 1));
+        let len = full.map_or(rest.len(), |(count, _)| count).max(std::mem::take(&mut stored));
+        let (segment, after) = rest.split_at(len);
         rest = after;
         (!segment.is_empty()).then_some(segment)
     })
 }
 
-/// What a message takes in a segment, from above.
+/// What a message takes in a segment.
 fn stored_size(message: &Message) -> usize {
-    const NUMBERS: usize = 40;
-    message.body.len()
-        + message.sender.as_str().len()
-        + message.client_id.as_str().len()
-        + message.content_type.as_ref().map_or(0, |text| text.len())
-        + NUMBERS
+    if planted::is(Bug::SegmentsWithoutData) {
+        return codec::encoded_len(&Message { more: None, ..message.clone() });
+    }
+    codec::encoded_len(message)
 }

@@ -33,7 +33,7 @@ use super::spans::HotSpan;
 use super::window::Window;
 use crate::model::{
     Change, ConversationId, ConversationRecord, DeviceId, DeviceRecord, MembershipRecord, Message,
-    UserId, UserRecord,
+    More, UserId, UserRecord,
 };
 
 /// The generations, and the state that their changes add up to.
@@ -465,6 +465,7 @@ pub(super) fn memory_of(message: &Message) -> usize {
         + message.sender.as_str().len()
         + message.client_id.as_str().len()
         + message.content_type.as_ref().map_or(0, |text| text.len())
+        + message.more.as_deref().map_or(0, More::memory)
 }
 
 /// Slots fit 32 bits: a generation's memory is bounded far below that many entries.

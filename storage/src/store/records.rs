@@ -14,8 +14,9 @@ use super::digest::{self, SetDigest};
 use super::feed::Feed;
 use super::rules::Rules;
 use super::{Counts, Digest};
-use crate::limits::{MAX_DEDUP_SEGMENT_BYTES, MAX_MESSAGE_SEGMENT_BYTES, MAX_RECORD_BYTES};
+use crate::limits::MAX_VALUE_BYTES;
 use crate::model::{LogPosition, Message};
+use crate::planted::{self, Bug};
 use crate::{Fault, codec};
 
 /// The version of the tables: which keys there are, and what their values mean. It stands before the
@@ -151,15 +152,15 @@ impl State {
             }
             Some((&(LAYOUT_OF_THIRD_RULES..=LAYOUT_OF_FIFTH_RULES), body)) => {
                 let (state, rules, feed): (Self, _, Feed) =
-                    codec::decode_bare(what, body, MAX_RECORD_BYTES)?;
+                    codec::decode_bare(what, body, MAX_VALUE_BYTES)?;
                 Ok(Self { rules, feed: Arc::new(feed), ..state })
             }
             Some((&LAYOUT_OF_SECOND_RULES, body)) => {
-                let (state, rules) = codec::decode_bare(what, body, MAX_RECORD_BYTES)?;
+                let (state, rules) = codec::decode_bare(what, body, MAX_VALUE_BYTES)?;
                 Ok(Self { rules, ..state })
             }
             Some((&(LAYOUT_OF_FIRST_RULES | LAYOUT_WITHOUT_REVISIONS), body)) => {
-                codec::decode_bare(what, body, MAX_RECORD_BYTES)
+                codec::decode_bare(what, body, MAX_VALUE_BYTES)
             }
             Some((&found, _)) => {
                 Err(Fault::Version { what: what.to_owned(), found, supported: LAYOUT })
@@ -171,7 +172,7 @@ impl State {
 
 /// Reads a record; `what` names it in errors.
 pub(super) fn record<T: DeserializeOwned>(what: &str, bytes: &[u8]) -> Result<T, Fault> {
-    codec::decode(what, bytes, MAX_RECORD_BYTES)
+    codec::decode(what, bytes, MAX_VALUE_BYTES)
 }
 
 /// Reads the segment of messages that starts at `first`.
@@ -179,8 +180,8 @@ pub(super) fn record<T: DeserializeOwned>(what: &str, bytes: &[u8]) -> Result<T,
 /// # Errors
 /// [`Fault::Corrupt`] unless it has at least one message and their sequences follow each other.
 pub(super) fn messages(first: u64, bytes: &[u8]) -> Result<Vec<Message>, Fault> {
-    let messages: Vec<Message> =
-        codec::decode("a message segment", bytes, MAX_MESSAGE_SEGMENT_BYTES)?;
+    let most = if planted::is(Bug::SegmentsWithoutData) { 108_914 } else { MAX_VALUE_BYTES };
+    let messages: Vec<Message> = codec::decode("a message segment", bytes, most)?;
     let follow = messages.iter().zip(first..).all(|(message, seq)| message.seq == seq);
     if messages.is_empty() || !follow {
         return Err(Fault::corrupt("a message segment's sequences do not follow each other"));
@@ -190,7 +191,7 @@ pub(super) fn messages(first: u64, bytes: &[u8]) -> Result<Vec<Message>, Fault> 
 
 /// Reads a segment of dedup records.
 pub(super) fn dedup(bytes: &[u8]) -> Result<Vec<DedupRecord>, Fault> {
-    codec::decode("a segment of dedup records", bytes, MAX_DEDUP_SEGMENT_BYTES)
+    record("a segment of dedup records", bytes)
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use indexmap::IndexSet;
 use serde::{Deserialize, Serialize};
 
 use super::reference::SpanContent;
-use crate::limits::MAX_QUEUE_SEGMENT_BYTES;
+use crate::limits::MAX_VALUE_BYTES;
 use crate::model::{ConversationId, UserId};
 use crate::{Fault, codec};
 
@@ -116,7 +116,7 @@ impl<'a> Segment<&'a ConversationId, &'a UserId> {
 /// [`Fault::Corrupt`] for spans that no queue can have.
 pub(super) fn decode(first: u64, bytes: &[u8]) -> Result<Vec<Span>, Fault> {
     let Segment { conversations, spans }: Segment =
-        codec::decode("a queue segment", bytes, MAX_QUEUE_SEGMENT_BYTES)?;
+        codec::decode("a queue segment", bytes, MAX_VALUE_BYTES)?;
     let known = |place: u32| {
         let known = conversations.get(place as usize).cloned();
         known.ok_or_else(|| impossible("names no conversation"))

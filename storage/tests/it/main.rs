@@ -5,7 +5,6 @@
 mod codec;
 mod codec_golden;
 mod samples;
-mod command_size;
 mod engine_conformance;
 mod log_support;
 mod log_behaviour;

@@ -17,6 +17,8 @@ mod shown;
 #[cfg(test)]
 mod edges;
 #[cfg(test)]
+mod sizes;
+#[cfg(test)]
 mod expiry;
 #[cfg(test)]
 mod devices;

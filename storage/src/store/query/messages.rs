@@ -11,7 +11,7 @@ use std::sync::Arc;
 use super::View;
 use crate::Fault;
 use crate::limits::SEGMENT_CACHE_BYTES;
-use crate::model::{ConversationId, Message};
+use crate::model::{ConversationId, Message, More};
 use crate::store::lookup;
 
 type Segment = Arc<Vec<Message>>;
@@ -76,8 +76,9 @@ fn covers(segment: &[Message], seq: u64) -> bool {
 }
 
 fn size_of_segment(segment: &[Message]) -> usize {
-    let bodies: usize = segment.iter().map(|message| message.body.len()).sum();
-    bodies + size_of_val(segment)
+    let more = |message: &Message| message.more.as_deref().map_or(0, More::memory);
+    let content: usize = segment.iter().map(|message| message.body.len() + more(message)).sum();
+    content + size_of_val(segment)
 }
 
 impl View<'_> {

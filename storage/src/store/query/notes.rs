@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 
 use super::View;
 use crate::command::Rejection;
-use crate::limits::{MAX_DEVICES_PER_USER, MAX_PAGE, MAX_RECORD_BYTES};
+use crate::limits::{MAX_DEVICES_PER_USER, MAX_PAGE, MAX_VALUE_BYTES};
 use crate::model::{
     Card, ConversationId, ConversationKind, ConversationRecord, Deletion, DeviceId, Erasing,
     Member, Members, Relation, Role, Stay, UserId, Wishes,
@@ -153,7 +153,7 @@ impl<L: Lookup> Noted for L {}
 
 /// Reads what the store itself noted.
 fn read<T: DeserializeOwned>(what: &str, note: &Bytes) -> Result<T, Fault> {
-    codec::decode(what, note, MAX_RECORD_BYTES)
+    codec::decode(what, note, MAX_VALUE_BYTES)
 }
 
 impl View<'_> {
