@@ -1,7 +1,7 @@
 //! Batches of commands: what bounds one, and how it fills. Whether it waits for that says [`Linger`].
 
 use roost_raft::Replica;
-use roost_storage::command::{Command, Wanted};
+use roost_storage::command::{Command, Reach, Wanted};
 use roost_storage::limits::{MAX_BATCH_COMMANDS, TARGET_BATCH_BYTES, TARGET_BATCH_REFERENCES};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
@@ -14,44 +14,79 @@ pub(crate) struct Size {
     pub(crate) commands: usize,
     pub(crate) bytes: usize,
     pub(crate) references: usize,
+    /// Members that it adds to conversations. The store does not know them yet when later commands are weighed.
+    joining: usize,
+    /// References that it writes to each further member of its conversations.
+    per_member: usize,
 }
 
 impl Size {
     pub(crate) fn of(replica: &Replica, command: &Command) -> Self {
-        Self {
-            commands: 1,
-            bytes: command.encoded_about(),
-            references: references(replica, command),
-        }
+        let joining = match command.unguarded() {
+            Command::CreateConversation { members, .. } => members.len() + 1,
+            Command::AddMembers { members, .. } => members.len(),
+            _ => 0,
+        };
+        let per_member = match command.reach() {
+            Reach::Users(_) => 0,
+            Reach::Members(_) => 1,
+            Reach::Changes(_, changes) => changes,
+            Reach::Answers(answers) => answers.len(),
+        };
+        let (bytes, references) = (command.encoded_about(), fan_out(replica, command));
+        Self { commands: 1, bytes, references, joining, per_member }
     }
 
-    /// Both together.
-    pub(crate) fn plus(self, other: Self) -> Self {
+    /// Of commands that follow each other.
+    pub(crate) fn of_all(replica: &Replica, commands: &[Command]) -> Self {
+        commands.iter().map(|command| Self::of(replica, command)).fold(Self::default(), Self::plus)
+    }
+
+    /// Both together, this one first. Whoever joins in it counts as a member of every conversation in the other.
+    fn plus(self, other: Self) -> Self {
         Self {
             commands: self.commands + other.commands,
             bytes: self.bytes + other.bytes,
-            references: self.references + other.references,
+            references: self.references + other.references + self.joining * other.per_member,
+            joining: self.joining + other.joining,
+            per_member: self.per_member + other.per_member,
         }
     }
 
-    fn fits(self) -> bool {
+    pub(crate) fn fits(self) -> bool {
         self.commands <= MAX_BATCH_COMMANDS
             && self.bytes <= TARGET_BATCH_BYTES
             && self.references <= TARGET_BATCH_REFERENCES
     }
 }
 
-/// How many references of its own a command appends, about. A send's continue runs that are there,
-/// and so cost next to nothing.
+/// How many of these commands, from the first one on, make one entry: one at least.
+pub(crate) fn fitting(replica: &Replica, commands: &[Command]) -> usize {
+    let mut size = Size::default();
+    let fit = commands.iter().take_while(|command| {
+        size = size.plus(Size::of(replica, command));
+        size.fits()
+    });
+    fit.count().max(1).min(commands.len())
+}
+
+/// How many references a command appends, about.
+fn fan_out(replica: &Replica, command: &Command) -> usize {
+    if let Reach::Users(count) = command.reach() {
+        return count;
+    }
+    // A store that can't tell any more refuses the command itself, and one that is being replaced is
+    // no leader's, who counts again.
+    let seen = replica.store().try_view(|view| view.fan_out(command));
+    seen.map_or(0, |count| count.unwrap_or(0))
+}
+
+/// How many references count against a user's share while a command is under way. A send's do not: a burst of sends
+/// waits for its entries instead of being refused.
 pub(crate) fn references(replica: &Replica, command: &Command) -> usize {
     match command.unguarded() {
         Command::Send { .. } | Command::Post { wanted: Wanted::Message { .. }, .. } => 0,
-        // A store that can't tell any more refuses the command itself, and one that is being replaced is
-        // no leader's, who counts again.
-        command => {
-            let seen = replica.store().try_view(|view| view.fan_out(command));
-            seen.map_or(0, |count| count.unwrap_or(0))
-        }
+        command => fan_out(replica, command),
     }
 }
 
@@ -154,7 +189,7 @@ mod tests {
 
     /// Items are their own sizes, in bytes.
     fn bytes(item: &usize) -> Size {
-        Size { commands: 1, bytes: *item, references: 0 }
+        Size { commands: 1, bytes: *item, ..Size::default() }
     }
 
     fn queue() -> (mpsc::Sender<Queued<usize>>, Batches<usize>) {

@@ -295,7 +295,7 @@ impl Cluster {
         self.inner.route.replica.syncs()
     }
 
-    /// How many references of its own a command would append to queues, about: what it costs besides its bytes.
+    /// How many references count against a user's share while a command is under way: what it costs besides its bytes.
     pub fn references(&self, command: &Command) -> usize {
         batch::references(&self.inner.route.replica, command)
     }

@@ -4,13 +4,16 @@
 //! each disk, a message to each peer, a dozen wake-ups. So one proposal is under way at a time, and
 //! the batches that come meanwhile, this node's own and its peers', make the next one together, in
 //! the order in which they came. Alone, a batch is proposed at once ([`Batches`]).
+//!
+//! A batch is weighed here, once the entry before it is applied: its node may have known fewer members, or run an older
+//! build. One that is too much for an entry becomes several.
 
 use roost_raft::{ProposeError, Proposed, Replica, host};
 use roost_storage::command::Command;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use crate::batch::{Batches, Queued, Size};
+use crate::batch::{Batches, Queued, Size, fitting};
 
 /// Batches that may wait: each node has one under way, and a few late copies may be here too.
 const MAX_WAITING: usize = 256;
@@ -18,7 +21,6 @@ const MAX_WAITING: usize = 256;
 /// One batch, and who waits for its outcomes.
 struct Part {
     commands: Vec<Command>,
-    size: Size,
     deadline: Instant,
     reply: oneshot::Sender<Result<Proposed, ProposeError>>,
 }
@@ -26,7 +28,6 @@ struct Part {
 /// The way in. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Proposer {
-    replica: Replica,
     life: u64,
     queue: mpsc::Sender<Queued<Part>>,
 }
@@ -35,8 +36,8 @@ impl Proposer {
     /// Starts the task; `life` is what the log calls this process if it leads.
     pub(crate) fn start(replica: Replica, life: u64) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING);
-        host::spawn(run(replica.clone(), life, waiting));
-        Self { replica, life, queue }
+        host::spawn(run(replica, life, waiting));
+        Self { life, queue }
     }
 
     /// What the log calls this process if it leads.
@@ -44,18 +45,14 @@ impl Proposer {
         self.life
     }
 
-    /// Proposes a batch; the index is its entry's, the outcomes are its own.
+    /// Proposes a batch; the index is that of its last entry, the outcomes are its own.
     pub(crate) async fn propose(
         &self,
         commands: Vec<Command>,
         deadline: Instant,
     ) -> Result<Proposed, ProposeError> {
-        let size = commands
-            .iter()
-            .map(|command| Size::of(&self.replica, command))
-            .fold(Size::default(), Size::plus);
         let (reply, outcome) = oneshot::channel();
-        let part = Part { commands, size, deadline, reply };
+        let part = Part { commands, deadline, reply };
         match tokio::time::timeout_at(deadline, self.queue.send(Queued::now(part))).await {
             Ok(Ok(())) => {}
             Ok(Err(_)) => return Err(ProposeError::Stopped),
@@ -72,11 +69,17 @@ impl Proposer {
 
 async fn run(replica: Replica, life: u64, queue: mpsc::Receiver<Queued<Part>>) {
     let mut batches = Batches::of(queue);
-    while let Some((mut parts, _)) = batches.next(replica.has_peers(), |part| part.size).await {
+    let size_of = |part: &Part| Size::of_all(&replica, &part.commands);
+    while let Some((mut parts, size)) = batches.next(replica.has_peers(), size_of).await {
         // Whoever waited for it has given up: it must not be proposed behind their back.
         parts.retain(|part| !part.reply.is_closed());
         match begin_life(&replica, life, &parts).await {
-            Ok(()) => entry(&replica, parts).await,
+            Ok(()) if size.fits() => entry(&replica, parts).await,
+            Ok(()) => {
+                for part in parts {
+                    entries(&replica, part).await;
+                }
+            }
             Err(error) => refuse(parts, &error),
         }
     }
@@ -107,16 +110,38 @@ fn refuse(parts: Vec<Part>, error: &ProposeError) {
 /// Proposes parts as one entry, and gives each its own outcomes.
 async fn entry(replica: &Replica, mut parts: Vec<Part>) {
     let Some(deadline) = parts.iter().map(|part| part.deadline).max() else { return };
+    let counts: Vec<usize> = parts.iter().map(|part| part.commands.len()).collect();
     let commands = parts.iter_mut().flat_map(|part| std::mem::take(&mut part.commands)).collect();
     match replica.propose(commands, deadline).await {
         Ok(Proposed { index, outcomes }) => {
             let mut outcomes = outcomes.into_iter();
-            for part in parts {
-                let outcomes = outcomes.by_ref().take(part.size.commands).collect();
+            for (part, count) in parts.into_iter().zip(counts) {
+                let outcomes = outcomes.by_ref().take(count).collect();
                 // Nobody waits any more if the deadline came.
                 let _ = part.reply.send(Ok(Proposed { index, outcomes }));
             }
         }
         Err(error) => refuse(parts, &error),
     }
+}
+
+/// Proposes a part as entries that each keep to the bounds, one after the other.
+async fn entries(replica: &Replica, Part { mut commands, deadline, reply }: Part) {
+    let mut done = Proposed { index: 0, outcomes: Vec::with_capacity(commands.len()) };
+    while !commands.is_empty() && !reply.is_closed() {
+        let next = commands.drain(..fitting(replica, &commands)).collect();
+        match replica.propose(next, deadline).await {
+            Ok(Proposed { index, outcomes }) => {
+                done.index = index;
+                done.outcomes.extend(outcomes);
+            }
+            Err(error) => {
+                // Once some of it is applied, no error may say that nothing was done.
+                let error = if done.outcomes.is_empty() { error } else { ProposeError::Unknown };
+                let _ = reply.send(Err(error));
+                return;
+            }
+        }
+    }
+    let _ = reply.send(Ok(done));
 }

@@ -5,13 +5,15 @@
 
 mod common;
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use common::{Place, Town, send, soon, until, user};
 use roost_cluster::{ClaimTime, Cluster, NodeChange, NodeChangeError, SubmitError};
-use roost_storage::command::{Command, Reply};
-use roost_storage::model::{DeviceId, DeviceKind};
+use roost_storage::command::{Attempt, Command, Reply, Target};
+use roost_storage::limits::TARGET_BATCH_REFERENCES;
+use roost_storage::model::{ConversationKind, DeviceId, DeviceKind, Retention};
 use tokio::time::sleep;
 
 fn leader(nodes: &[&Cluster]) -> Option<usize> {
@@ -218,4 +220,51 @@ async fn where_one_disk_is_full_nothing_is_added_and_all_else_goes_on() {
             node.submit(Command::Acknowledge { user, device, seq: 1 }, soon()).await.unwrap();
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_entry_writes_more_references_than_its_bound_however_sends_arrive() {
+    const MEMBERS: usize = 1_000;
+    let (town, places) = (Town::new(3), Place::three());
+    let nodes = town.start_three(&places).await.map(|(node, _)| node);
+    nodes[0].submit(send("alice", "bob", "first"), soon()).await.unwrap();
+    let follower = nodes.iter().find(|node| node.status().role != "leader").unwrap();
+    let deadline = soon() + Duration::from_secs(120);
+    let create = Command::CreateConversation {
+        owner: user("alice"),
+        kind: ConversationKind::Group,
+        members: (1..MEMBERS).map(|n| user(&format!("u{n}"))).collect(),
+        name: None,
+        retention: Retention::Forever,
+        client_id: "group".parse().unwrap(),
+        attempt: Attempt(1),
+    };
+    let to_group = |n: usize| Command::Send {
+        sender: user("alice"),
+        target: Target::Conversation("g-0-1".parse().unwrap()),
+        client_id: n.to_string().parse().unwrap(),
+        attempt: Attempt(1),
+        body: bytes::Bytes::new(),
+        content_type: None,
+        ttl_ms: None,
+    };
+    // All at once: when the first sends are weighed, no node knows the group yet.
+    let commands = std::iter::once(create).chain((1..=700).map(to_group));
+    let under_way: Vec<_> = commands.map(|command| follower.submit(command, deadline)).collect();
+    let mut entries = BTreeMap::<u64, usize>::new();
+    for (n, outcome) in (0..).zip(under_way) {
+        let committed = outcome.await.unwrap();
+        if let Reply::Sent { seq, .. } = committed.reply {
+            assert_eq!(seq, n);
+        }
+        *entries.entry(committed.index).or_default() += MEMBERS;
+    }
+    // A batch that the leader split is answered with the index of its last entry, so count entries too.
+    let (first, last) = (entries.keys().min().unwrap(), entries.keys().max().unwrap());
+    let written = 701 * MEMBERS;
+    assert!(
+        (last - first + 1) as usize >= written.div_ceil(TARGET_BATCH_REFERENCES),
+        "{entries:?}"
+    );
+    assert_eq!(tail(follower, "u1").await, 701);
 }
