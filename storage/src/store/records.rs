@@ -147,7 +147,7 @@ impl State {
         match bytes.split_first() {
             Some((&LAYOUT, body)) => {
                 let (state, rules, feed, settings_version): (Self, _, Feed, _) =
-                    codec::decode_bare(what, body, MAX_RECORD_BYTES)?;
+                    codec::decode_bare(what, body, MAX_VALUE_BYTES)?;
                 Ok(Self { rules, feed: Arc::new(feed), settings_version, ..state })
             }
             Some((&(LAYOUT_OF_THIRD_RULES..=LAYOUT_OF_FIFTH_RULES), body)) => {
