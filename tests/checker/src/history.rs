@@ -5,9 +5,10 @@
 //! order in which they happened, so "A ended before B began" is a comparison of places. What nobody
 //! asked for, a push or a fault's beginning, is an event of its own that carries its `op`.
 
+use std::collections::BTreeMap;
 use std::io::{self, BufRead, Write};
 
-use roost_protocol::{Item, Message};
+use roost_protocol::{Item, Message, Retention};
 use serde::{Deserialize, Serialize};
 
 /// What an event says of its call.
@@ -65,6 +66,9 @@ pub enum Op {
         /// Whether it keeps messages only until all devices of all members have them.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         until_delivered: bool,
+        /// Or for how long it keeps them, in milliseconds.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        ttl_ms: Option<u64>,
     },
     /// Sends, to a conversation or directly to a user.
     Send {
@@ -83,6 +87,9 @@ pub enum Op {
         /// For how long it is to be shown, in milliseconds; for ever if none.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         ttl_ms: Option<u64>,
+        /// Its other fields, if it has any.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        extras: Option<Box<Extras>>,
     },
     /// Adds members to a group.
     AddMembers {
@@ -177,6 +184,142 @@ pub enum Op {
         /// The nodes that it hits.
         nodes: Vec<u64>,
     },
+    /// Replaces a message's body.
+    Edit {
+        /// Who.
+        user: String,
+        /// Which conversation.
+        conversation: String,
+        /// Which message.
+        seq: u64,
+        /// The same in every repetition.
+        client_id: String,
+        /// The new body's text.
+        body: String,
+    },
+    /// Recalls a message.
+    Recall {
+        /// Who.
+        user: String,
+        /// Which conversation.
+        conversation: String,
+        /// Which message.
+        seq: u64,
+    },
+    /// Adds or removes a reaction.
+    React {
+        /// Who.
+        user: String,
+        /// Which conversation.
+        conversation: String,
+        /// Which message.
+        seq: u64,
+        /// The reaction's text.
+        reaction: String,
+        /// Whether it is added.
+        on: bool,
+    },
+    /// Changes how long a conversation keeps its messages.
+    SetRetention {
+        /// Which conversation.
+        conversation: String,
+        /// The new retention.
+        retention: Retention,
+    },
+    /// Bans a user from a conversation, which ends the membership.
+    Ban {
+        /// Which conversation.
+        conversation: String,
+        /// Whom.
+        member: String,
+    },
+    /// Clears a conversation's history for one user.
+    Clear {
+        /// Who.
+        user: String,
+        /// Which conversation.
+        conversation: String,
+        /// Up to which message.
+        to: u64,
+    },
+    /// Hides from new members what was sent before they joined.
+    HidePast {
+        /// Which conversation.
+        conversation: String,
+    },
+    /// Limits how much queues keep.
+    LimitQueue {
+        /// Whose; all queues if none.
+        user: Option<String>,
+        /// The number of items.
+        items: Option<u64>,
+        /// Their age, in milliseconds.
+        ms: Option<u64>,
+    },
+    /// Deletes a conversation.
+    DeleteConversation {
+        /// Which conversation.
+        conversation: String,
+    },
+    /// Starts the deletion of a user, which goes on after the answer.
+    DeleteUser {
+        /// Whom.
+        user: String,
+        /// Whether the user's messages stay, under another name.
+        keeps_messages: bool,
+    },
+    /// Removes a device with its cursor.
+    RemoveDevice {
+        /// Whose.
+        user: String,
+        /// Which.
+        device: String,
+    },
+    /// Sets up a webhook that is told of every message.
+    SetWebhook {
+        /// Its name.
+        name: String,
+        /// Or only of those in this user's queue.
+        user: Option<String>,
+    },
+    /// Removes, pauses or changes a webhook: messages no longer wait for it.
+    RemoveWebhook {
+        /// Its name.
+        name: String,
+    },
+    /// A webhook's receiver was called; an event of its own, with `heard` as its answer.
+    Webhook {
+        /// Its name.
+        name: String,
+    },
+    /// Eviction may happen from the `invoke` on. Messages that are sent after the `ok` stay.
+    Evict {},
+    /// An event of its own, by which the checker knows that a lifetime has not ended yet.
+    Clock {
+        /// No node's clock has shown a later time so far, in milliseconds since the Unix epoch.
+        latest_ms: u64,
+    },
+    /// A call that changes neither messages nor who gets them.
+    Other {
+        /// The operation.
+        name: String,
+    },
+}
+
+/// What a send says besides its body.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Extras {
+    /// The body's media type.
+    pub content_type: Option<String>,
+    /// The message that it replies to.
+    pub reply_to: Option<u64>,
+    /// Whom it mentions.
+    pub mentions: Vec<String>,
+    /// The application's own data.
+    pub data: BTreeMap<String, String>,
+    /// Whether it is silent.
+    pub silent: bool,
 }
 
 /// What a node answers.
@@ -243,8 +386,11 @@ pub enum Answer {
         messages: Vec<Message>,
         /// Whether more is above.
         more: bool,
+        /// The index that the node had applied; 0 if unknown.
+        #[serde(default)]
+        applied: u64,
     },
-    /// To `follow`.
+    /// To `follow` and `webhook`.
     Heard {
         /// The messages that it told of, in order: conversation and sequence.
         messages: Vec<(String, u64)>,
@@ -268,6 +414,11 @@ pub enum Answer {
     },
     /// To `fault`: it has ended.
     Ended {},
+    /// To all others.
+    Done {
+        /// From which applied index on it shows; 0 if unknown.
+        applied: u64,
+    },
 }
 
 /// A line that is no event.

@@ -11,9 +11,11 @@
 //! look at each observation once. Only the small registers, a device's cursor and a dedup key, are
 //! searched for a linear order ([`registers`]).
 //!
-//! Reading order: [`history`], [`report`], `index`, `promises`, [`linear`], [`registers`], [`svg`].
+//! Reading order: [`history`], `recording`, [`report`], `index`, `promises`, [`linear`], [`registers`], [`svg`].
 
 pub mod history;
+
+mod recording;
 
 pub mod report;
 

@@ -109,7 +109,7 @@ impl Report {
         // Writing into a string cannot fail.
         let _ = writeln!(out, "calls (ok / failed / unknown):");
         for (name, (ok, failed, unknown)) in &self.calls {
-            let _ = writeln!(out, "  {name:<8} {ok:>8} / {failed} / {unknown}");
+            let _ = writeln!(out, "  {name:<19} {ok:>8} / {failed} / {unknown}");
         }
         let _ = writeln!(out, "acknowledged references looked for: {}", self.looked_for);
         let _ = writeln!(out, "unseen: {}, undecided: {}", self.unseen, self.undecided);
@@ -147,6 +147,23 @@ impl Op {
             Self::Follow { .. } => "follow",
             Self::Status { .. } => "status",
             Self::Fault { .. } => "fault",
+            Self::Edit { .. } => "edit",
+            Self::Recall { .. } => "recall",
+            Self::React { .. } => "react",
+            Self::SetRetention { .. } => "set_retention",
+            Self::Ban { .. } => "ban",
+            Self::Clear { .. } => "clear",
+            Self::HidePast { .. } => "hide_past",
+            Self::LimitQueue { .. } => "limit_queue",
+            Self::DeleteConversation { .. } => "delete_conversation",
+            Self::DeleteUser { .. } => "delete_user",
+            Self::RemoveDevice { .. } => "remove_device",
+            Self::SetWebhook { .. } => "set_webhook",
+            Self::RemoveWebhook { .. } => "remove_webhook",
+            Self::Webhook { .. } => "webhook",
+            Self::Evict { .. } => "evict",
+            Self::Clock { .. } => "clock",
+            Self::Other { .. } => "other",
         }
     }
 }

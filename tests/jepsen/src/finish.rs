@@ -94,7 +94,10 @@ async fn read_groups(shared: &Shared, node: u64) -> anyhow::Result<()> {
             brief_messages(page.messages.iter_mut());
             let last = page.messages.last().map(|message: &Message| message.seq);
             let more = page.more;
-            shared.recorder.ok(ticket, Answer::Messages { messages: page.messages, more });
+            shared.recorder.ok(
+                ticket,
+                Answer::Messages { messages: page.messages, more, applied: page.applied },
+            );
             match last {
                 Some(last) if more => after = last,
                 _ => break,

@@ -304,6 +304,7 @@ impl Client {
             conversation: letter.to.clone().ok(),
             to: letter.to.clone().err(),
             ttl_ms: letter.ttl_ms,
+            extras: None,
         };
         let target = match &letter.to {
             Ok(conversation) => Target::Conversation(CompactString::new(conversation)),
@@ -418,8 +419,8 @@ impl Client {
             History { conversation, before: None, after: Some(0), limit: Some(100), applied };
         match connection.call(Operation::History(request)).await {
             Ok(OkBody::History(page)) => {
-                let (messages, more) = (page.messages, page.more);
-                self.all.record.ok(who, call, Answer::Messages { messages, more });
+                let (messages, more, applied) = (page.messages, page.more, page.applied);
+                self.all.record.ok(who, call, Answer::Messages { messages, more, applied });
                 true
             }
             result => self.failed(who, call, result),
@@ -455,6 +456,7 @@ impl Client {
             client_id,
             members: members.clone(),
             until_delivered,
+            ttl_ms: None,
         };
         let call = self.all.record.begin(who, op);
         match connection.call(Operation::CreateConversation(request)).await {

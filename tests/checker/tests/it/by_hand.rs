@@ -131,7 +131,7 @@ fn a_hole_in_a_conversation_is_a_gap() {
         ItemContent::Message { message, .. } => message,
         _ => unreachable!(),
     });
-    script.call(2, op, Answer::Messages { messages: messages.into(), more: false });
+    script.call(2, op, Answer::Messages { messages: messages.into(), more: false, applied: 2 });
     breaks(&script, 4, "gap");
     breaks(&script, 10, "dangling reference");
 }

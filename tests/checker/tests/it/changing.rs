@@ -11,7 +11,7 @@ use crate::support::{Script, ack, connected, item, item_with, page, pull, send, 
 fn brief_send(client_id: &str, ttl_ms: u64) -> Op {
     match send(client_id) {
         Op::Send { user, client_id, body, conversation, to, .. } => {
-            Op::Send { user, client_id, body, conversation, to, ttl_ms: Some(ttl_ms) }
+            Op::Send { user, client_id, body, conversation, to, ttl_ms: Some(ttl_ms), extras: None }
         }
         _ => unreachable!(),
     }
@@ -129,7 +129,7 @@ fn group_send(client_id: &str) -> Op {
     match send(client_id) {
         Op::Send { user, client_id, body, .. } => {
             let conversation = Some("d".to_owned());
-            Op::Send { user, client_id, body, conversation, to: None, ttl_ms: None }
+            Op::Send { user, client_id, body, conversation, to: None, ttl_ms: None, extras: None }
         }
         _ => unreachable!(),
     }
@@ -145,8 +145,13 @@ fn removed(bobs: Vec<Item>) -> Script {
     use MemberChange::{Joined, Removed};
     let mut script = Script::default();
     let members = vec!["alice".to_owned(), "bob".to_owned()];
-    let op =
-        Op::Create { user: "alice".into(), client_id: "g".into(), members, until_delivered: false };
+    let op = Op::Create {
+        user: "alice".into(),
+        client_id: "g".into(),
+        members,
+        until_delivered: false,
+        ttl_ms: None,
+    };
     script.call(1, op, Answer::Created { conversation: "d".into() });
     script.call(1, group_send("a"), sent(1));
     let op = Op::RemoveMembers {
@@ -182,8 +187,13 @@ fn a_member_misses_nothing() {
     use MemberChange::Joined;
     let mut script = Script::default();
     let members = vec!["alice".to_owned(), "bob".to_owned()];
-    let op =
-        Op::Create { user: "alice".into(), client_id: "g".into(), members, until_delivered: false };
+    let op = Op::Create {
+        user: "alice".into(),
+        client_id: "g".into(),
+        members,
+        until_delivered: false,
+        ttl_ms: None,
+    };
     script.call(1, op, Answer::Created { conversation: "d".into() });
     for (at, name) in ["a", "b", "c"].iter().enumerate() {
         script.call(1, group_send(name), sent(at as u64 + 1));
@@ -204,6 +214,7 @@ fn a_send_beside_a_change_of_members_may_reach_them_or_not() {
             client_id: "g".into(),
             members,
             until_delivered: false,
+            ttl_ms: None,
         };
         script.call(1, op, Answer::Created { conversation: "d".into() });
         let op = Op::Leave { user: "bob".into(), conversation: "d".into() };

@@ -57,8 +57,13 @@ pub(crate) fn history(seed: u64, steps: usize) -> History {
         calls: 0,
     };
     let members = USERS.map(str::to_owned).to_vec();
-    let op =
-        Op::Create { user: "u0".into(), client_id: "g".into(), members, until_delivered: false };
+    let op = Op::Create {
+        user: "u0".into(),
+        client_id: "g".into(),
+        members,
+        until_delivered: false,
+        ttl_ms: None,
+    };
     service.whole(op, 1, Answer::Created { conversation: GROUP.into() });
     for _ in 0..steps {
         service.step();
@@ -156,6 +161,7 @@ impl Service {
                     conversation: (!direct).then(|| GROUP.into()),
                     to: direct.then(|| USERS[(client + 1) % USERS.len()].into()),
                     ttl_ms: None,
+                    extras: None,
                 }
             }
             5..=7 => Op::Pull {

@@ -97,6 +97,7 @@ pub(crate) fn send_body(client_id: &str, body: &str) -> Op {
         conversation: None,
         to: Some("bob".into()),
         ttl_ms: None,
+        extras: None,
     }
 }
 

@@ -165,6 +165,7 @@ async fn make_groups(shared: &Shared) -> anyhow::Result<Vec<Group>> {
             client_id: format!("group{n}"),
             members: members.clone(),
             until_delivered: false,
+            ttl_ms: None,
         };
         let ticket = shared.recorder.invoke(0, 1, op);
         let request = CreateConversation {

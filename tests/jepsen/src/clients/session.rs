@@ -142,6 +142,7 @@ impl Session {
             conversation,
             to,
             ttl_ms: None,
+            extras: None,
         };
         let request = SendMessage {
             target,
@@ -221,7 +222,7 @@ fn answer(ok: &OkBody) -> Option<(Answer, u64)> {
         OkBody::History(page) => {
             let mut messages = page.messages.clone();
             brief_messages(messages.iter_mut());
-            (Answer::Messages { messages, more: page.more }, page.applied)
+            (Answer::Messages { messages, more: page.more, applied: page.applied }, page.applied)
         }
         _ => return None,
     })
