@@ -5,7 +5,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use roost_cluster::Room;
+use roost_cluster::{DiskUsage, Room};
+use roost_storage::store::Store;
 use rustix::fs::statvfs;
 use rustix::io::Errno;
 
@@ -35,18 +36,32 @@ impl From<&NodeConfig> for DiskLimits {
 }
 
 impl DiskLimits {
-    /// Measures it. A tenth of what the folder may take is left for what frees room.
+    /// Whether the folder may grow.
     pub(crate) fn room(&self) -> Room {
-        let used = allocated_bytes(&self.data);
-        let by_limit = self.max_disk.map_or(u64::MAX, |most| most - most / 10);
+        self.measure().room()
+    }
+
+    /// What takes the space on the disk, with the log in this subfolder. Files that the engine has replaced or is
+    /// still writing are not the store's.
+    pub(crate) fn usage(&self, store: &Store, log: &Path) -> DiskUsage {
+        let all = self.measure();
+        let log = allocated_bytes(&self.data.join(log)).min(all.other);
+        let store = store.tier_stats().cold_bytes.min(all.other - log);
+        DiskUsage { store, log, other: all.other - log - store, ..all }
+    }
+
+    /// Measures the folder as a whole. A tenth of what it may take is left for what frees space.
+    fn measure(&self) -> DiskUsage {
+        let other = allocated_bytes(&self.data);
+        let limit = self.max_disk.map_or(u64::MAX, |most| most - most / 10);
         // A disk that can't be asked says so when it is written to.
-        let by_disk = statvfs(&self.data).map_or(u64::MAX, |disk| {
-            let size = disk.f_blocks.saturating_mul(disk.f_frsize);
-            let free = disk.f_bavail.saturating_mul(disk.f_frsize);
-            let stays = self.min_free.unwrap_or_else(|| MIN_FREE.min(size / 20));
-            used.saturating_add(free).saturating_sub(stays)
+        let (capacity, foreign) = statvfs(&self.data).map_or((u64::MAX, 0), |disk| {
+            let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
+            let taken = bytes(disk.f_blocks.saturating_sub(disk.f_bfree)).max(other);
+            let stays = self.min_free.unwrap_or_else(|| MIN_FREE.min(bytes(disk.f_blocks) / 20));
+            (taken.saturating_add(bytes(disk.f_bavail)).saturating_sub(stays), taken - other)
         });
-        Room { used, most: by_limit.min(by_disk) }
+        DiskUsage { store: 0, log: 0, other, foreign, capacity, limit }
     }
 }
 

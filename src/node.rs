@@ -158,7 +158,7 @@ impl Node {
             expire_every: EXPIRE_EVERY,
             measure_room: Some(Arc::new({
                 let limits = DiskLimits::from(config);
-                move || limits.room()
+                move |store| limits.usage(store, &shard_folder().join("log"))
             })),
             authority: Some(Arc::new(KeyFolder(config.keys_folder()))),
             tls: PeerTls::new(keys.ca.clone(), keys.chain.clone(), keys.key.clone_key())?,

@@ -10,11 +10,12 @@ use std::time::Duration;
 use roost_raft::host;
 use roost_storage::Fault;
 use roost_storage::command::Command;
+use roost_storage::eviction::EvictStep;
 use roost_storage::limits::MAX_TRIMS;
 use roost_storage::store::{ExpirySearch, ReleaseSearch, TrimSearch, View};
 use tokio::time::{Instant, sleep};
 
-use crate::{Cluster, Inner, upkeep};
+use crate::{Cluster, Inner, eviction, upkeep};
 
 /// How long after one look for expired messages the next one begins, at least.
 pub const EXPIRE_EVERY: Duration = Duration::from_secs(10 * 60);
@@ -33,12 +34,15 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 /// How long a proposal may take. What is not done is found again.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Conversations per step in a simulation, which has few.
+const SIMULATED_STEP: usize = 16;
+
 /// Looks through all that is stored, in steps, again and again.
 struct Search<S> {
     every: Duration,
     /// What it finds, in the log.
     found: &'static str,
-    begin: fn(&Cluster) -> S,
+    begin: fn() -> S,
     /// Takes the next step: what has to be proposed at this time.
     step: fn(&View<'_>, &mut S, u64) -> Result<Vec<Command>, Fault>,
     /// Whether it has seen everything.
@@ -50,28 +54,31 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     let expired = Search {
         every: expire_every,
         found: "took expired messages out of the store",
-        begin: |_| ExpirySearch::default(),
+        begin: || ExpirySearch::default(),
         step: |view, search, now_ms| view.expired(search, now_ms),
         has_ended: ExpirySearch::has_ended,
     };
     let needless = Search {
         every: expire_every.min(TRIM_EVERY),
         found: "let go of messages that nobody needs any more",
-        begin: |cluster| ReleaseSearch::for_room(wanted_room(cluster)),
+        begin: || match host::is_simulated() {
+            true => ReleaseSearch::in_steps_of(SIMULATED_STEP),
+            false => ReleaseSearch::default(),
+        },
         step: |view, search, now_ms| view.needless(search, now_ms),
         has_ended: ReleaseSearch::has_ended,
     };
     let overfull = Search {
         every: expire_every.min(TRIM_EVERY),
         found: "let go of the oldest items of queues",
-        begin: |_| TrimSearch::default(),
+        begin: || TrimSearch::default(),
         step: |view, search, now_ms| view.overfull(search, now_ms),
         has_ended: TrimSearch::has_ended,
     };
     let deleted = Search {
         every: expire_every.min(ERASE_EVERY),
         found: "took deleted users out of what they were part of",
-        begin: |_| false,
+        begin: || false,
         step: |view, is_done, _| {
             let users = view.being_deleted(MAX_TRIMS)?;
             *is_done = users.is_empty();
@@ -80,17 +87,59 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
         },
         has_ended: |is_done| *is_done,
     };
+    let evicted = Search {
+        every: expire_every.min(STEP_EVERY),
+        found: "evicted the oldest messages and queue items",
+        begin: Sweep::new,
+        step: |view, sweep, now_ms| sweep.step(view, now_ms),
+        has_ended: |sweep| sweep.has_ended,
+    };
+    host::spawn(eviction::run(node()));
+    host::spawn(run(node(), evicted));
     host::spawn(run(node(), expired));
     host::spawn(run(node(), needless));
     host::spawn(run(node(), overfull));
     host::spawn(run(node(), deleted));
 }
 
-/// How much of all has to go so that the fullest disk has room, in thousandths. What was let go of already counts as
-/// gone.
-fn wanted_room(cluster: &Cluster) -> u64 {
-    let letting_go = cluster.store().letting_go_bytes();
-    cluster.inner.route.upkeep.rooms.wanted(letting_go)
+/// One pass over all conversations and queues for the running eviction round. A pass that finds nothing finishes it.
+struct Sweep {
+    /// The version of the eviction state that the pass is for.
+    version: Option<u64>,
+    messages: ReleaseSearch,
+    queues: TrimSearch,
+    has_found: bool,
+    has_ended: bool,
+}
+
+impl Sweep {
+    fn new() -> Self {
+        let (messages, queues) = (ReleaseSearch::for_eviction(), TrimSearch::for_eviction());
+        Self { version: None, messages, queues, has_found: false, has_ended: false }
+    }
+
+    fn step(&mut self, view: &View<'_>, now_ms: u64) -> Result<Vec<Command>, Fault> {
+        let eviction = view.eviction()?;
+        let version = *self.version.get_or_insert(eviction.version);
+        let mut found = Vec::new();
+        if !eviction.is_running() || version != eviction.version {
+            self.has_ended = true;
+            return Ok(found);
+        }
+        // Queues first: their items still have the exact times of their messages.
+        if !self.queues.has_ended() {
+            found.extend(view.overfull(&mut self.queues, now_ms)?);
+        }
+        if self.queues.has_ended() {
+            found.extend(view.needless(&mut self.messages, now_ms)?);
+        }
+        self.has_found |= !found.is_empty();
+        self.has_ended = self.messages.has_ended();
+        if self.has_ended && !self.has_found {
+            found.push(Command::Evict { version, step: EvictStep::Finish });
+        }
+        Ok(found)
+    }
 }
 
 /// Looks again and again, until the node is gone.
@@ -100,7 +149,7 @@ async fn run<S: Send + 'static>(node: Weak<Inner>, search: Search<S>) {
         sleep(rest).await;
         let began = Instant::now();
         let Some(mut inner) = node.upgrade() else { return };
-        let mut looked = (search.begin)(&Cluster { inner: inner.clone() });
+        let mut looked = (search.begin)();
         let (mut all, mut is_whole) = (0, false);
         while let Some((further, found)) = step(&Cluster { inner }, &search, looked).await {
             (looked, all) = (further, all + found);
@@ -151,8 +200,17 @@ async fn step<S: Send + 'static>(
     if count > 0 && cluster.store().rules() >= 2 && !upkeep::tell_clock(route).await {
         return None;
     }
-    for command in found {
+    for mut command in found {
         let began = Instant::now();
+        // Under older rules nothing checks the reason later, so only a leader that has just done so proposes.
+        if matches!(command, Command::Release { .. } | Command::Trim { .. }) {
+            let store = cluster.store().clone();
+            let recheck = move || store.view(|view| view.rechecked(command, now_ms));
+            command = host::blocking(recheck).await.ok()?;
+            if route.replica.leader() != Some(route.node_id) {
+                return None;
+            }
+        }
         cluster.submit(command, began + TIMEOUT).await.ok()?;
         // Sends come between them.
         sleep((REST * began.elapsed()).min(LONGEST_PAUSE)).await;

@@ -14,6 +14,7 @@
 //! | [`agreement`], [`upkeep`] | whose clock and state are right, and what the leader does for all |
 //! | [`scrub`], [`mending`], [`succession`] | finding damage on the disk; taking a neighbour's state, or a new number |
 //! | [`letting_go`], [`room`] | what leaves the disks; whether they are full |
+//! | [`shortage`], [`eviction`] | whether deleting the oldest messages is the answer to a full disk, and how many |
 //! | [`nodes`], [`removal`] | who belongs to the cluster and leads it; who does no more |
 //! | [`news`] | what of all that the log says |
 //! | [`traces`] | what each node did for a request |
@@ -30,6 +31,8 @@ mod agreement;
 mod barrier;
 mod batch;
 mod letting_go;
+mod shortage;
+mod eviction;
 mod forward;
 mod linger;
 mod member;
@@ -48,6 +51,7 @@ mod traces;
 mod upkeep;
 
 pub use agreement::ClockTrust;
+pub use eviction::Forecast;
 pub use letting_go::EXPIRE_EVERY;
 pub use mending::{fetch_state, state_part};
 pub use nodes::{NodeChange, NodeChangeError, NodeChanged};
@@ -58,6 +62,7 @@ pub use roost_raft::{
     LOG_KEEP_ENTRIES, MemberNode, ReplicaOptions, TransportError, checkpoints, host, recovery,
     replay,
 };
+pub use shortage::{DiskUsage, EvictionBlocked};
 pub use start::{ClusterOptions, NodeOptions, StartError};
 pub use succession::{Authority, CertificateRequest, name_successor, successor_store};
 pub use traces::{Traced, TracedStep};
@@ -166,6 +171,8 @@ pub struct ClusterStatus {
     pub time: TimeStatus,
     /// How much this node's disk holds, where that is measured.
     pub room: Option<Room>,
+    /// Why this node evicts nothing although eviction is enabled and its disk is nearly full.
+    pub eviction_blocked: Option<EvictionBlocked>,
     /// Why somebody has to look after the cluster: states of nodes differ, and nobody can tell who is right.
     pub alarm: Option<String>,
 }
@@ -392,6 +399,7 @@ impl Cluster {
             rules: self.store().rules(),
             time: self.time(),
             room: self.inner.route.upkeep.rooms.of(self.node_id()),
+            eviction_blocked: self.inner.route.upkeep.rooms.blocked(),
             alarm: self.inner.route.upkeep.alarm(),
         }
     }

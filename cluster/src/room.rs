@@ -9,10 +9,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use roost_raft::NodeId;
+use roost_storage::store::Store;
 use serde::{Deserialize, Serialize};
 
+use crate::shortage::{DiskUsage, EvictionBlocked, Gauge};
+
 /// Measures this node's. It may read a folder for that.
-pub type MeasureRoom = Arc<dyn Fn() -> Room + Send + Sync>;
+pub type MeasureRoom = Arc<dyn Fn(&Store) -> DiskUsage + Send + Sync>;
 
 /// How much a node holds, log and store together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +44,10 @@ pub(crate) struct Rooms {
     known: Mutex<BTreeMap<NodeId, Room>>,
     /// A node that is full; 0 if none is.
     full: AtomicU64,
+    /// This node's own disk in detail.
+    gauge: Mutex<Option<Gauge>>,
+    /// Why this node evicts nothing although it is short of space.
+    blocked: Mutex<Option<EvictionBlocked>>,
 }
 
 impl Rooms {
@@ -77,17 +84,29 @@ impl Rooms {
         Some(self.full.load(Ordering::Relaxed)).filter(|node| *node > 0)
     }
 
-    /// How much of what the fullest member holds is to go, in thousandths: from nine tenths on, so much that three
-    /// quarters stay. So many bytes are on their way already.
-    pub(crate) fn wanted(&self, letting_go: u64) -> u64 {
-        let known = self.known.lock();
-        let wanted = known.values().map(|Room { used, most }| {
-            let left = used.saturating_sub(letting_go);
-            let is_due = left >= most - most / 10;
-            let too_much = if is_due { left - (most - most / 4) } else { 0 };
-            (u128::from(too_much) * 1_000 / u128::from(left.max(1))) as u64
-        });
-        wanted.max().unwrap_or(0)
+    /// Takes in a measurement of this node's disk.
+    pub(crate) fn measured(&self, usage: DiskUsage) -> Gauge {
+        let mut gauge = self.gauge.lock();
+        let before = *gauge;
+        *gauge.insert(Gauge::after(before, usage))
+    }
+
+    /// The newest measurement of this node's disk.
+    pub(crate) fn gauge(&self) -> Option<Gauge> {
+        *self.gauge.lock()
+    }
+
+    /// Notes why this node evicts nothing although it is short of space, if so.
+    pub(crate) fn note_blocked(&self, node: NodeId, blocked: Option<EvictionBlocked>) {
+        let before = std::mem::replace(&mut *self.blocked.lock(), blocked);
+        if let Some(why) = blocked.filter(|_| blocked != before) {
+            tracing::warn!(node, "this node's disk is nearly full, and nothing is evicted: {why}");
+        }
+    }
+
+    /// What was noted so last.
+    pub(crate) fn blocked(&self) -> Option<EvictionBlocked> {
+        *self.blocked.lock()
     }
 
     /// What is known of a node.
@@ -99,20 +118,6 @@ impl Rooms {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn room_is_wanted_before_a_disk_is_full_and_once() {
-        let rooms = Rooms::default();
-        let looked = |used| {
-            rooms.looked([(1, Room { used: 10, most: 100 }), (2, Room { used, most: 100 })].into());
-        };
-        looked(89);
-        assert_eq!(rooms.wanted(0), 0);
-        looked(90);
-        assert_eq!((rooms.wanted(0), rooms.wanted(1)), (166, 0), "15 of 90");
-        looked(200);
-        assert_eq!(rooms.wanted(0), 625);
-    }
 
     #[test]
     fn the_fullest_member_counts_as_long_as_it_is_there() {

@@ -14,8 +14,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
-use std::sync::Weak;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -34,6 +34,7 @@ use crate::news::Peers;
 use crate::nodes;
 use crate::presence::others;
 use crate::room::{MeasureRoom, Room, Rooms};
+use crate::shortage::Gauge;
 use crate::wire::{Answer, Call, millis};
 use crate::{Inner, PeerStatus};
 
@@ -111,6 +112,13 @@ impl Upkeep {
     /// That of a node whose disk is measured like this.
     pub(crate) fn new(measure: Option<MeasureRoom>) -> Self {
         Self { measure, ..Self::default() }
+    }
+
+    /// Measures this node's disk, if it has a way to.
+    pub(crate) async fn measure(&self, store: &Arc<Store>) -> Option<Gauge> {
+        let (measure, store) = (self.measure.clone()?, store.clone());
+        let usage = host::blocking(move || Ok::<_, io::Error>(measure(&store))).await;
+        Some(self.rooms.measured(usage.ok()?))
     }
 
     /// Takes a digest after some entries. Called on the apply path.
@@ -236,10 +244,8 @@ async fn look(route: &Route) -> Duration {
 async fn look_at_rooms(route: &Route, standings: &BTreeMap<NodeId, Standing>) -> bool {
     let theirs = standings.iter().filter_map(|(id, standing)| Some((*id, standing.room?)));
     let mut rooms: BTreeMap<NodeId, Room> = theirs.gather();
-    if let Some(measure) = route.upkeep.measure.clone() {
-        let measured = host::blocking(move || Ok::<_, io::Error>(measure())).await;
-        rooms.extend(measured.ok().map(|room| (route.node_id, room)));
-    }
+    let own = route.upkeep.measure(route.replica.store()).await;
+    rooms.extend(own.map(|gauge| (route.node_id, gauge.usage.room())));
     route.upkeep.rooms.looked(rooms)
 }
 

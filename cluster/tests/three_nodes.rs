@@ -6,7 +6,6 @@
 mod common;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use common::{Place, Town, send, soon, until, user};
@@ -188,7 +187,7 @@ async fn a_node_comes_back_with_its_disk_but_not_with_an_empty_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn where_one_disk_is_full_nothing_is_added_and_all_else_goes_on() {
     let (town, places) = (Town::new(3), Place::three());
-    let used = |percent| places[1].used.store(percent, Ordering::Relaxed);
+    let used = |percent| places[1].space.lock().other = common::DISK_BYTES / 100 * percent;
     used(90);
     let [(one, _), (two, _), (three, _)] = town.start_three(&places).await;
     one.submit(send("a", "b", "first"), soon()).await.unwrap();

@@ -18,7 +18,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use openraft::RaftMetrics;
@@ -82,6 +82,8 @@ pub(crate) struct Purge {
     unsaved: Unsaved,
     /// Bytes of log files that are kept for each follower at most.
     allowances: BTreeMap<NodeId, u64>,
+    /// While set, only what followers and backups need is kept: the disk is short of space.
+    pub(crate) is_short: Arc<AtomicBool>,
 }
 
 impl Purge {
@@ -92,7 +94,8 @@ impl Purge {
         options: ReplicaOptions,
         unsaved: Unsaved,
     ) -> Self {
-        Self { log, store, source, options, unsaved, allowances: BTreeMap::new() }
+        let (allowances, is_short) = (BTreeMap::new(), Arc::default());
+        Self { log, store, source, options, unsaved, allowances, is_short }
     }
 
     /// The newest entry that may go now, if any that is still there may.
@@ -100,7 +103,9 @@ impl Purge {
         let needed = self.first_needed(metrics).min(self.first_unsaved());
         let newest = metrics.snapshot.as_ref()?.index;
         let by_entries = newest.checked_sub(self.options.log_keep_entries);
-        let wanted = by_entries.max(self.log.surplus(self.options.log_keep_bytes))?;
+        let is_short = self.is_short.load(Ordering::Relaxed);
+        let keep_bytes = if is_short { 1 } else { self.options.log_keep_bytes };
+        let wanted = by_entries.max(self.log.surplus(keep_bytes))?;
         let upto = wanted.min(newest).min(needed.checked_sub(1)?);
         (Some(upto) > purged(metrics)).then_some(upto)
     }

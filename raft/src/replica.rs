@@ -6,6 +6,7 @@ mod election;
 mod nodes;
 mod options;
 mod saving;
+mod shortening;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -163,6 +164,7 @@ pub struct Replica {
     stopper: Stopper,
     standing: Arc<Mutex<election::Standing>>,
     unsaved: Unsaved,
+    is_short: Arc<std::sync::atomic::AtomicBool>,
     timeline: Timeline,
 }
 
@@ -198,6 +200,7 @@ impl Replica {
             let unsaved = Unsaved::default();
             let purge =
                 Purge::new(log.clone(), store.clone(), source, options.clone(), unsaved.clone());
+            let is_short = purge.is_short.clone();
             let due_entries = options.checkpoint_entries;
             host::spawn(checkpoints::run(
                 store.clone(),
@@ -220,6 +223,7 @@ impl Replica {
                 stopper,
                 standing,
                 unsaved,
+                is_short,
                 timeline,
             })
         })

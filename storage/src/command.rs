@@ -22,6 +22,7 @@ pub use self::parts::{
     Actor, Attempt, Description, Fingerprint, Relating, Restraint, Revision, Target, Wanted,
     Wanting,
 };
+use crate::eviction::EvictStep;
 use crate::feed::{Answer, FeedKept, WebhookSettings};
 use crate::model::{
     ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, Retention, Role, UserId,
@@ -363,5 +364,36 @@ pub enum Command {
         condition: Condition,
         /// What is applied then. Its outcome is this command's.
         then: Guarded,
+    },
+    /// [`Command::Release`], as far as the conversation's retention or the running eviction round allows it when it is
+    /// applied: the nodes' own, since the sixth rules.
+    ReleaseDue {
+        /// Which.
+        conversation: ConversationId,
+        /// The last message that may go.
+        to: u64,
+    },
+    /// [`Command::Trim`], as far as the queue's limits or the running eviction round allow it when it is applied: the
+    /// nodes' own, since the sixth rules. Items go for their age only if the one before `head` is a message.
+    TrimDue {
+        /// Whose.
+        user: UserId,
+        /// The furthest that its head may move.
+        head: u64,
+    },
+    /// Changes the settings of [eviction](crate::eviction), since the sixth rules; what is not named stays. A change
+    /// ends the running round.
+    SetEviction {
+        /// Whether the oldest messages go when they fill a disk.
+        enabled: Option<bool>,
+        /// Nothing younger goes, in milliseconds; 0 for no minimum.
+        min_age_ms: Option<u64>,
+    },
+    /// Takes a step of eviction: the nodes' own, since the sixth rules.
+    Evict {
+        /// The [version](crate::eviction::Eviction::version) on which it was decided.
+        version: u64,
+        /// The step.
+        step: EvictStep,
     },
 }

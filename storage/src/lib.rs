@@ -7,7 +7,7 @@
 //! Read the modules in this order:
 //!
 //! 1. [`limits`]: every bound, by name;
-//! 2. [`model`]: ids, records and the items of a queue;
+//! 2. [`model`]: ids, records and the items of a queue; [`eviction`]: its replicated state;
 //! 3. [`command`]: what can be asked of the store, what it answers, which effects it reports;
 //! 4. [`codec`]: how all of it becomes versioned, checked bytes;
 //! 5. [`fs`]: the file trait below the log, the journal and the snapshots, real and simulated;
@@ -18,6 +18,7 @@
 
 pub mod limits;
 pub mod model;
+pub mod eviction;
 pub mod feed;
 pub mod note;
 pub mod command;

@@ -142,6 +142,18 @@ impl UserId {
     }
 }
 
+impl DeviceId {
+    /// The device of command-line calls that do not read the queue.
+    pub const CALLER: &str = "cli-send";
+    /// The device of command-line calls that read the queue and never acknowledge.
+    pub const VIEWER: &str = "cli-view";
+
+    /// Whether it is one of these two. No message waits for such a device, unless it has acknowledged something.
+    pub fn is_passive(&self) -> bool {
+        [Self::CALLER, Self::VIEWER].contains(&self.as_str())
+    }
+}
+
 impl ConversationId {
     /// The direct conversation of two users, the same for either order.
     pub fn direct(a: &UserId, b: &UserId) -> Self {

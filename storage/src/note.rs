@@ -1,4 +1,4 @@
-//! Notes: small values that the cluster keeps for its nodes. What they say is theirs alone: no command depends on it.
+//! Notes: small values that the cluster keeps for its nodes. Only the commands that trim queues and evict depend on what they say.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -29,16 +29,11 @@ pub enum About {
 pub struct Oldest {
     /// Whether it goes. Else nothing more is taken in.
     pub goes: bool,
-    /// What came before this time is gone, in milliseconds since the Unix epoch; 0 as long as all could stay.
+    /// The cutoff of the furthest eviction round, in milliseconds since the Unix epoch; 0 as long as all could stay.
     pub before_ms: u64,
 }
 
 impl Oldest {
-    /// The newest time from which nothing is left.
-    pub(crate) fn gone_to_ms(self) -> Option<u64> {
-        self.before_ms.checked_sub(1)
-    }
-
     /// What a note about it says.
     pub fn note(self) -> Bytes {
         codec::encode(&self).into()

@@ -90,6 +90,10 @@ bugs! {
     RemovedServesOn = "removed-serves-on",
     /// Message segments are cut, and their reader's bound is set, as if no message had `data`, mentions or reactions.
     SegmentsWithoutData = "segments-without-data",
+    /// Messages that are newer than the evidence of their delivery are released, and nothing checks that again.
+    StaleRelease = "stale-release",
+    /// Messages are evicted when other programs' files fill a disk, whether or not that helps.
+    EvictsForForeignFiles = "evicts-for-foreign-files",
 }
 
 #[cfg(feature = "planted")]

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use roost_cluster::{
-    ClaimTime, Cluster, ClusterOptions, NodeId, Observer, OnlineUser, PeerTls, Room,
+    ClaimTime, Cluster, ClusterOptions, DiskUsage, NodeId, Observer, OnlineUser, PeerTls,
 };
 use roost_storage::command::{Attempt, Command, Effect, Target};
 use roost_storage::engine::Engine as _;
@@ -20,6 +19,9 @@ use roost_storage::log::{Log, LogOptions};
 use roost_storage::model::{ClientId, ConversationId, DeviceId, Members, ShardId, UserId};
 use roost_storage::store::{Store, StoreOptions};
 use tokio::time::Instant;
+
+/// The size of a node's disk.
+pub(crate) const DISK_BYTES: u64 = 1_000_000_000;
 
 /// What one node was told.
 #[derive(Default)]
@@ -52,14 +54,15 @@ pub(crate) struct Place {
     pub(crate) disk: SimDisk,
     pub(crate) engine: Arc<MemoryEngine>,
     pub(crate) store_id: u64,
-    /// Percent of its disk that are taken.
-    pub(crate) used: Arc<AtomicU64>,
+    /// What its disk holds besides the store.
+    pub(crate) space: Arc<Mutex<DiskUsage>>,
 }
 
 impl Place {
     pub(crate) fn new(store_id: u64) -> Self {
         let (disk, engine) = (SimDisk::new(), Arc::new(MemoryEngine::new()));
-        Self { disk, engine, store_id, used: Arc::default() }
+        let space = DiskUsage { capacity: DISK_BYTES, limit: u64::MAX, ..DiskUsage::default() };
+        Self { disk, engine, store_id, space: Arc::new(Mutex::new(space)) }
     }
 
     /// Whether the engine has a text anywhere.
@@ -121,8 +124,8 @@ impl Town {
             expire_every: Duration::from_millis(100),
             authority: None,
             measure_room: Some(Arc::new({
-                let used = place.used.clone();
-                move || Room { used: used.load(Ordering::Relaxed), most: 100 }
+                let disk = place.space.clone();
+                move |store| DiskUsage { store: store.tier_stats().cold_bytes, ..*disk.lock() }
             })),
             tls: self.tls(id),
         };

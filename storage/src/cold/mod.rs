@@ -187,6 +187,11 @@ impl Cold {
         self.engine.reclaim()
     }
 
+    /// About how many bytes a value takes on disk.
+    pub(crate) fn stored_bytes(&self, value: &[u8]) -> usize {
+        self.engine.stored_bytes(value)
+    }
+
     /// Has the engine remove files that it has replaced.
     pub(crate) fn tidy(&self) -> Result<(), Fault> {
         self.engine.tidy()

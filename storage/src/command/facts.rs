@@ -52,6 +52,10 @@ impl Command {
             | Self::SetWebhook { .. }
             | Self::RemoveWebhook { .. }
             | Self::Deliver { .. } => 3,
+            Self::ReleaseDue { .. }
+            | Self::TrimDue { .. }
+            | Self::SetEviction { .. }
+            | Self::Evict { .. } => 6,
             _ => 1,
         }
     }
@@ -83,6 +87,8 @@ impl Command {
             | Self::Describe { conversation, .. }
             | Self::SetRole { conversation, .. }
             | Self::Pin { conversation, .. }
+            // It only reads their queues, at a similar cost.
+            | Self::ReleaseDue { conversation, .. }
             | Self::Retain { conversation, .. } => Reach::Members(conversation),
             Self::Relate { .. } => Reach::Users(2),
             Self::Read { .. } | Self::Wish { .. } => Reach::Users(MAX_MEMBERS_TOLD_OF_READS),
@@ -99,6 +105,9 @@ impl Command {
             | Self::SetWebhook { .. }
             | Self::RemoveWebhook { .. }
             | Self::Note { .. }
+            | Self::TrimDue { .. }
+            | Self::SetEviction { .. }
+            | Self::Evict { .. }
             | Self::Trim { .. }
             | Self::Release { .. }
             | Self::DeleteUser { .. }

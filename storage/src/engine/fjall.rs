@@ -146,10 +146,12 @@ impl FjallEngine {
 }
 
 fn options() -> KeyspaceCreateOptions {
-    // A merge writes anew whichever of those files it finds outdated by a quarter. By default it takes only the
-    // oldest quarter of them: of three none, and what was taken back would stay.
-    let separated =
-        KvSeparationOptions::default().separation_threshold(SEPARATE_FROM_BYTES).age_cutoff(1.0);
+    // A merge writes anew whichever of those files it finds outdated by a tenth, which is less than an eviction round
+    // deletes. By default it takes only the oldest quarter of them: of three none, and what was taken back would stay.
+    let separated = KvSeparationOptions::default()
+        .separation_threshold(SEPARATE_FROM_BYTES)
+        .staleness_threshold(0.1)
+        .age_cutoff(1.0);
     KeyspaceCreateOptions::default()
         .with_kv_separation(Some(separated))
         // By parts of a few KiB. A large table's filter is one block of megabytes else, that no cache
@@ -238,6 +240,10 @@ impl Engine for FjallEngine {
         // One version before the newest one always stays.
         let is_tidy = self.keyspace().tree.version_free_list_len() <= 1;
         if is_tidy || self.db.active_compactions() > 0 { Ok(()) } else { self.remove_replaced() }
+    }
+
+    fn stored_bytes(&self, value: &[u8]) -> usize {
+        lz4_flex::block::compress(value).len()
     }
 
     fn disk_bytes(&self) -> Result<u64, Fault> {

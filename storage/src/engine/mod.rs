@@ -225,6 +225,10 @@ pub trait Engine: Send + Sync + std::fmt::Debug + 'static {
     fn tidy(&self) -> Result<(), Fault> {
         Ok(())
     }
+    /// About how many bytes a value takes on disk.
+    fn stored_bytes(&self, value: &[u8]) -> usize {
+        value.len()
+    }
     /// Bytes on disk, as far as the engine knows.
     fn disk_bytes(&self) -> Result<u64, Fault>;
 

@@ -75,6 +75,10 @@ impl Feed {
         self.webhooks.get(id).map(|hook| &hook.settings)
     }
 
+    pub(super) fn webhooks(&self) -> impl Iterator<Item = &Webhook> {
+        self.webhooks.values()
+    }
+
     /// What everybody may know.
     pub(super) fn status(&self) -> FeedStatus {
         let webhooks = self.webhooks.iter().map(|(id, hook)| (id.clone(), hook.clone()));

@@ -242,7 +242,7 @@ pub(super) fn members_of_all() -> (Vec<u8>, Vec<u8>) {
     (vec![Table::Note as u8, 12], vec![Table::Note as u8, 13])
 }
 
-fn noted(kind: u8, owner: &str, id: &str) -> Vec<u8> {
+pub(super) fn noted(kind: u8, owner: &str, id: &str) -> Vec<u8> {
     let mut key = start(Table::Note);
     key.push(kind);
     push_id(&mut key, owner);

@@ -1,13 +1,13 @@
-//! Looking for queues that hold more than is to be kept of them.
+//! Searching for queues that hold more than their limits allow.
 //!
-//! How much that is stands in notes, which no command reads: whoever proposes [`Command::Trim`] looks through all queues
-//! now and then, some users at a time.
+//! The leader looks through all queues in steps, and proposes a command for whatever is [due](super::due).
 
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
+use super::ages::{self, SentBy};
+use super::due::{self, Due, Reasons};
 use super::keys;
-use super::lasting::Lasting as _;
 use super::lookup::Lookup;
 use super::query::View;
 use super::query::notes::named;
@@ -15,7 +15,7 @@ use super::reference::SpanContent;
 use crate::Fault;
 use crate::command::Command;
 use crate::limits::{MAX_PAGE, MAX_TRIMS, TRIM_STEP, TRIM_STEP_USERS};
-use crate::model::{UserId, UserRecord};
+use crate::model::UserId;
 use crate::note::{About, Kept};
 
 /// How far one search through all queues has come.
@@ -24,9 +24,15 @@ pub struct TrimSearch {
     /// The user whose queue was looked at last.
     after: Option<UserId>,
     ended: bool,
+    reasons: Reasons,
 }
 
 impl TrimSearch {
+    /// One for the items that the running eviction round covers. The default one goes by the queues' limits.
+    pub fn for_eviction() -> Self {
+        Self { reasons: Reasons::Eviction, ..Self::default() }
+    }
+
     /// Whether it has seen all queues.
     pub fn has_ended(&self) -> bool {
         self.ended
@@ -39,9 +45,7 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn kept(&self, user: &UserId) -> Result<Kept, Fault> {
-        let own = self.note(&About::Queue(user.clone()))?;
-        let note = if own.is_some() { own } else { self.note(&About::Queues)? };
-        Ok(note.map(|note| Kept::read(&note)).unwrap_or_default())
+        due::kept(self, user)
     }
 
     /// Looks at the next queues; returns what has to be proposed so that they hold no more than is to be kept at
@@ -50,8 +54,10 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn overfull(&self, search: &mut TrimSearch, now_ms: u64) -> Result<Vec<Command>, Fault> {
+        let state = self.state();
+        let due = Due::new(self, &state, search.reasons, now_ms)?;
         let after = search.after.as_ref();
-        let all = self.note(&About::Queues)?.is_some() || self.oldest()?.gone_to_ms().is_some();
+        let all = search.reasons == Reasons::Eviction || self.note(&About::Queues)?.is_some();
         let users = match all {
             true => self.users_after(after, TRIM_STEP_USERS)?,
             false => self.users_kept_otherwise(after, TRIM_STEP_USERS)?,
@@ -59,20 +65,54 @@ impl View<'_> {
         search.ended = users.len() < TRIM_STEP_USERS;
         let mut found = Vec::new();
         for user in users {
-            let first = self.first_kept(&user, now_ms)?;
-            let mut head = self.queue_bounds(&user)?.head;
-            while head < first {
+            let (first, head) = self.surplus(&due, &user, self.kept(&user)?)?;
+            for _ in 0..(head - first).div_ceil(TRIM_STEP) {
                 if found.len() == MAX_TRIMS {
                     // The next step goes on with this user.
                     search.ended = false;
                     return Ok(found);
                 }
-                head = first.min(head + TRIM_STEP);
-                found.push(Command::Trim { user: user.clone(), head });
+                let user = user.clone();
+                found.push(match state.since(6) {
+                    true => Command::TrimDue { user, head },
+                    false => Command::Trim { user, head },
+                });
             }
             search.after = Some(user);
         }
         Ok(found)
+    }
+
+    /// How many items a user's queue would lose at `now_ms` under these limits.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn would_trim(&self, user: &UserId, kept: Kept, now_ms: u64) -> Result<u64, Fault> {
+        let state = self.state();
+        let due = Due::new(self, &state, Reasons::Settings, now_ms)?;
+        self.surplus(&due, user, kept).map(|(first, head)| head - first)
+    }
+
+    /// The same for each of the next queues that have no limits of their own.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn would_trim_next(
+        &self,
+        search: &mut TrimSearch,
+        kept: Kept,
+        now_ms: u64,
+    ) -> Result<Vec<u64>, Fault> {
+        let mut users = self.users_after(search.after.as_ref(), TRIM_STEP_USERS)?;
+        search.ended = users.len() < TRIM_STEP_USERS;
+        let mut counts = Vec::new();
+        for user in &users {
+            if self.note(&About::Queue(user.clone()))?.is_none() {
+                counts.push(self.would_trim(user, kept, now_ms)?);
+            }
+        }
+        search.after = users.pop();
+        Ok(counts)
     }
 
     /// The next users, in the order of their ids.
@@ -111,74 +151,43 @@ impl View<'_> {
         notes.into_iter().map(|note| Ok(named(note)?.0)).collect()
     }
 
-    /// The first item of a queue that is to be kept.
-    fn first_kept(&self, user: &UserId, now_ms: u64) -> Result<u64, Fault> {
-        let Some(UserRecord { head, tail, .. }) = self.user(user)?.filter(|_| !user.is_feed())
-        else {
-            return Ok(0);
-        };
-        let Kept { items, ms } = self.kept(user)?;
-        let mut low = items.map_or(head, |items| (tail + 1).saturating_sub(items)).max(head);
-        if self.oldest()?.gone_to_ms().is_some() {
-            low = self.first_there(user, low, tail)?;
-        }
-        let Some(past_ms) = ms.map(|ms| now_ms.saturating_sub(ms)) else { return Ok(low) };
-        // The oldest one is mostly new enough.
-        let mut high = if self.came_by(user, low, tail, past_ms)? { tail + 1 } else { low };
+    /// A queue's head, and the one that it may have under these limits.
+    fn surplus(&self, due: &Due<'_, Self>, user: &UserId, kept: Kept) -> Result<(u64, u64), Fault> {
+        let Some(record) = self.user(user)?.filter(|_| !user.is_feed()) else { return Ok((0, 0)) };
+        let (mut low, past_ms) = due.queue_limits(record, kept);
+        let Some(past_ms) = past_ms else { return Ok((record.head, low)) };
+        // The oldest item is usually new enough.
+        let (mut middle, mut high, mut is_first) = (low, record.tail + 1, true);
         while low < high {
-            let middle = low + (high - low) / 2;
-            if self.came_by(user, middle, tail, past_ms)? {
-                low = middle + 1;
-            } else {
-                high = middle;
+            match self.next_message(due, user, middle, high - 1)? {
+                Some((seq, sent)) if sent.at_ms <= past_ms => low = seq + 1,
+                // Its time is only an upper bound: a later item may prove that it is old enough.
+                Some((_, sent)) if !sent.is_exact && is_first => {}
+                _ => high = middle,
             }
+            (middle, is_first) = (low.midpoint(high), false);
         }
-        Ok(low)
+        Ok((record.head, low))
     }
 
-    /// The first item from `low` on that no message comes before which is gone, as far as there are only such.
-    fn first_there(&self, user: &UserId, low: u64, tail: u64) -> Result<u64, Fault> {
-        let (mut first, mut seq) = (low, low);
-        while seq <= tail {
-            let last = tail.min(seq + TRIM_STEP - 1);
-            for span in self.spans(user, seq, last)? {
-                let SpanContent::Messages { conversation, first_seq, count } = &span.content else {
-                    continue;
-                };
-                let gone_to =
-                    Lookup::conversation(self, conversation)?.map_or(0, |it| it.gone_to());
-                let gone = (gone_to + 1).saturating_sub(*first_seq).min(*count);
-                if gone > 0 {
-                    first = span.first + gone;
-                }
-                if gone < *count {
-                    return Ok(first);
+    /// The first item in `from..=to` that is a message, and when that was sent. Items without a time of their own, such
+    /// as who joined, go with the next message.
+    fn next_message(
+        &self,
+        due: &Due<'_, Self>,
+        user: &UserId,
+        mut from: u64,
+        to: u64,
+    ) -> Result<Option<(u64, SentBy)>, Fault> {
+        while from <= to {
+            let last = to.min(from + MAX_PAGE as u64 - 1);
+            for span in due.spans_left(user, from, last)? {
+                if let SpanContent::Messages { conversation, first_seq, .. } = &span.content {
+                    return Ok(Some((span.first, ages::sent_by(self, conversation, *first_seq)?)));
                 }
             }
-            seq = last + 1;
+            from = last + 1;
         }
-        Ok(first)
-    }
-
-    /// Whether an item came by then. One without a time of its own, such as who joined, came with the next message.
-    fn came_by(&self, user: &UserId, mut seq: u64, tail: u64, past_ms: u64) -> Result<bool, Fault> {
-        while seq <= tail {
-            let last = tail.min(seq + MAX_PAGE as u64 - 1);
-            for span in self.spans(user, seq, last)? {
-                if let SpanContent::Messages { conversation, first_seq, count } = &span.content {
-                    // Of a run whose first messages were let go of, the last one may still be there.
-                    let last_seq = first_seq + (count - 1);
-                    let record = Lookup::conversation(self, conversation)?;
-                    let there = record.map_or(1, |record| record.head()).max(*first_seq);
-                    if there <= last_seq
-                        && let Some(message) = self.messages_left(conversation, there, there)?.pop()
-                    {
-                        return Ok(message.at_ms <= past_ms);
-                    }
-                }
-            }
-            seq = last + 1;
-        }
-        Ok(false)
+        Ok(None)
     }
 }

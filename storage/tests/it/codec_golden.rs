@@ -14,6 +14,7 @@ use roost_storage::command::{
     Restraint, Revision, Target, Wanted, Wanting,
 };
 use roost_storage::engine::Change;
+use roost_storage::eviction::{EvictStep, Eviction, Shortage};
 use roost_storage::feed::FeedKept;
 use roost_storage::model::{
     Card, Contact, ConversationId, ConversationKind, ConversationRecord, Deletion, DeviceKind,
@@ -189,6 +190,10 @@ fn commands(vectors: &mut Vectors) {
             DeleteUser: Command::DeleteUser { user: user("bob"), keeps_messages: true },
             RestoreUser: Command::RestoreUser { user: user("bob") },
             Erase: Command::Erase { user: user("bob") },
+            ReleaseDue: Command::ReleaseDue { conversation: group(), to: 300 },
+            TrimDue: Command::TrimDue { user: user("bob"), head: 300 },
+            SetEviction: Command::SetEviction { enabled: Some(true), min_age_ms: Some(60_000) },
+            Evict: Command::Evict { version: 7, step: EvictStep::Finish },
             Wish: Command::Wish {
                 user: user("bob"),
                 conversation: group(),
@@ -255,6 +260,17 @@ fn commands(vectors: &mut Vectors) {
             Recall: Revision::Recall,
         }
     );
+    variants!(
+        vectors,
+        EvictStep {
+            Begin: EvictStep::Begin { before_ms: 1_760_000_000_000, node: 2, held: 300 },
+            Finish: EvictStep::Finish,
+            Recovered: EvictStep::Recovered,
+        }
+    );
+    let waiting = Some(Shortage { node: 2, held: 300 });
+    vectors
+        .add("Eviction", &Eviction { version: 7, rounds: 3, min_age_ms: 9, cutoff_ms: 8, waiting });
     variants!(vectors, Actor { User: Actor::User(user("alice")), Admin: Actor::Admin });
     variants!(
         vectors,

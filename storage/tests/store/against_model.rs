@@ -161,6 +161,7 @@ impl Trio {
             let (_, card) = model.shown_of(id);
             assert_eq!(store.view(|view| view.card(id)).unwrap(), card);
         }
+        assert_eq!(store.view(|view| view.eviction()).unwrap(), model.eviction());
         for (about, value) in model.notes() {
             assert_eq!(store.view(|view| view.note(about)).unwrap().as_ref(), Some(value));
         }

@@ -29,6 +29,10 @@ mod trimming;
 #[cfg(test)]
 mod releasing;
 #[cfg(test)]
+mod due;
+#[cfg(test)]
+mod evicting;
+#[cfg(test)]
 mod erasing;
 #[cfg(test)]
 mod year;

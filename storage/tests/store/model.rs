@@ -7,6 +7,7 @@
 mod clocks;
 mod conditions;
 mod describe;
+mod due;
 mod erasing;
 mod feed;
 mod members;
@@ -129,6 +130,7 @@ pub(crate) struct Model {
     remembered: BTreeMap<(UserId, ClientId), Remembered>,
     relations: BTreeMap<(UserId, UserId), Relation>,
     deletions: Deletions,
+    due: due::Due,
 }
 
 /// One conversation in a list, as the model knows it.
@@ -349,6 +351,7 @@ impl Model {
                 self.feed.is_known |= version >= 3;
                 self.notes.raise_rules(version);
                 self.lets_go |= version >= 5;
+                self.due.is_known |= version >= 6;
                 self.second_rules()
             }
             Command::Clock { shared, ran_ms } => self.hear_clock(shared, ran_ms),
@@ -372,6 +375,10 @@ impl Model {
                 self.retain(&actor, &conversation, retention)
             }
             Command::Release { conversation, to } => self.release(&conversation, to),
+            Command::ReleaseDue { conversation, to } => self.release_due(&conversation, to),
+            Command::TrimDue { user, head } => self.trim_due(&user, head),
+            Command::SetEviction { enabled, min_age_ms } => self.set_eviction(enabled, min_age_ms),
+            Command::Evict { version, step } => self.evict(version, step),
             Command::DeleteUser { user, keeps_messages } => self.delete_user(user, keeps_messages),
             Command::RestoreUser { user } => self.restore_user(&user),
             Command::Erase { user } => self.erase(&user),

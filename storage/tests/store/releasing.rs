@@ -1,4 +1,4 @@
-//! Conversations that let go of messages: past their lifetime, delivered to all, or the oldest for lack of room.
+//! Conversations that let go of messages: past their lifetime, or delivered to all.
 
 use std::sync::Arc;
 
@@ -7,9 +7,9 @@ use roost_storage::engine::Engine;
 use roost_storage::engine::fjall::FjallEngine;
 use roost_storage::limits::{EXPIRED_KEPT_MS, RELEASED_PER_COMMAND};
 use roost_storage::model::{ItemContent, Retention};
-use roost_storage::note::{About, Oldest};
 use roost_storage::store::{HistoryRange, NEWEST_RULES, ReleaseSearch, StoreOptions};
 
+use crate::due::propose;
 use crate::support::*;
 
 const DAY: u64 = 24 * 60 * 60 * 1_000;
@@ -29,20 +29,14 @@ fn until_delivered(id: &str) -> Command {
 }
 
 /// Looks through all conversations, and applies what that finds, as the leader does.
-fn release_for(node: &mut Node, share: u64, now_ms: u64) -> usize {
-    let (mut search, mut all) = (ReleaseSearch::for_room(share), 0);
+fn release(node: &mut Node, now_ms: u64) -> usize {
+    let (mut search, mut all) = (ReleaseSearch::default(), 0);
     while !search.has_ended() {
         let found = node.store.view(|view| view.needless(&mut search, now_ms)).unwrap();
         all += found.len();
-        for command in found {
-            assert_eq!(node.run_at(now_ms, command), Ok(Reply::Done));
-        }
+        propose(node, now_ms, found);
     }
     all
-}
-
-fn release(node: &mut Node, now_ms: u64) -> usize {
-    release_for(node, 0, now_ms)
 }
 
 /// The messages that are still shown, by their sequences.
@@ -138,30 +132,6 @@ fn another_lifetime_holds_for_what_is_there() {
         retention: Retention::Forever,
     });
     assert!(matches!(refused, Err(Rejection::Forbidden(_))));
-    assert_whole(&node);
-}
-
-#[test]
-fn the_oldest_goes_until_there_is_room() {
-    let mut node = new_node();
-    let ids = [node.group("alice", &["bob"]), node.group("bob", &["alice"])];
-    for n in 1..=100 {
-        let id = &ids[n as usize % 2];
-        node.run_at(n * DAY, send("alice", id, &n.to_string(), "hi")).unwrap();
-    }
-    let now_ms = 101 * DAY;
-    assert_eq!(release_for(&mut node, 250, now_ms), 0, "nobody said so");
-    let value = Some(Oldest { goes: true, before_ms: 0 }.note());
-    node.run_at(now_ms, Command::Note { about: About::Oldest, value }).unwrap();
-    assert_eq!(release_for(&mut node, 0, now_ms), 0, "there is room");
-    assert_eq!(release_for(&mut node, 250, now_ms), 1, "the time is said first");
-    assert_eq!(release_for(&mut node, 250, now_ms), 2, "one for each conversation");
-    let first = |id: &str| left(&node, id, now_ms)[0];
-    assert_eq!([first(&ids[0]), first(&ids[1])], [13, 14], "of 50 in each");
-    // It goes on from there.
-    assert_eq!(release_for(&mut node, 500, now_ms), 1);
-    assert_eq!(release_for(&mut node, 0, now_ms), 2);
-    assert_eq!(left(&node, &ids[0], now_ms)[0], 32);
     assert_whole(&node);
 }
 

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use roost_storage::command::{Command, Rejection, Reply};
+use roost_storage::command::{Command, Rejection};
 use roost_storage::engine::Engine;
 use roost_storage::limits::TRIM_STEP;
 use roost_storage::note::{About, Kept};
 use roost_storage::store::{HistoryRange, NEWEST_RULES, QueueBounds, StoreOptions, TrimSearch};
 
+use crate::due::propose;
 use crate::support::*;
 
 const DAY: u64 = 24 * 60 * 60 * 1_000;
@@ -33,9 +34,7 @@ fn trim(node: &mut Node, now_ms: u64) -> usize {
     while !search.has_ended() {
         let found = node.store.view(|view| view.overfull(&mut search, now_ms)).unwrap();
         all += found.len();
-        for command in found {
-            assert_eq!(node.run_at(now_ms, command), Ok(Reply::Done));
-        }
+        propose(node, now_ms, found);
     }
     all
 }

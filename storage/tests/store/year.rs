@@ -9,18 +9,16 @@ use std::time::{Duration, Instant};
 use roost_storage::codec;
 use roost_storage::command::{Batch, Command};
 use roost_storage::engine::fjall::FjallEngine;
+use roost_storage::eviction::EvictStep;
 use roost_storage::fs::real::RealDisk;
 use roost_storage::model::{ItemContent, LogPosition};
-use roost_storage::note::{About, Oldest};
-use roost_storage::store::{
-    HistoryRange, NEWEST_RULES, Payload, ReleaseSearch, Store, StoreOptions, TrimSearch,
-};
+use roost_storage::note::Oldest;
+use roost_storage::store::{HistoryRange, NEWEST_RULES, Payload, Store, StoreOptions, TrimSearch};
 
+use crate::evicting::{begin, covered, plan, set, step};
 use crate::support::*;
 
 const HOUR: u64 = 60 * 60 * 1_000;
-/// How often what is too old goes.
-const LOOK_HOURS: u64 = 8;
 
 /// Who writes how much, and on what disk.
 struct Year {
@@ -44,23 +42,23 @@ impl Site {
         self.index += 1;
     }
 
-    /// What the leader does: looks for what goes, and proposes that.
-    fn let_go(&mut self, at_ms: u64, share: u64) {
-        let mut messages = ReleaseSearch::for_room(share);
-        let mut queues = TrimSearch::default();
-        while !messages.has_ended() || !queues.has_ended() {
-            let found = self.store.view(|view| {
-                let mut found = Vec::new();
-                if !messages.has_ended() {
-                    found.extend(view.needless(&mut messages, at_ms)?);
-                }
-                if !queues.has_ended() {
-                    found.extend(view.overfull(&mut queues, at_ms)?);
-                }
-                Ok(found)
-            });
+    /// One round of eviction that is to free so many bytes.
+    fn evict(&mut self, at_ms: u64, bytes: u64) {
+        let planned = plan(&self.store, bytes, at_ms).unwrap();
+        self.apply(at_ms, vec![begin(&self.store, planned.before_ms)]);
+        let mut queues = TrimSearch::for_eviction();
+        while !queues.has_ended() {
+            let found = self.store.view(|view| view.overfull(&mut queues, at_ms));
             found.unwrap().into_iter().for_each(|command| self.apply(at_ms, vec![command]));
         }
+        while let found = covered(&self.store, at_ms)
+            && !found.is_empty()
+        {
+            found.into_iter().for_each(|command| self.apply(at_ms, vec![command]));
+        }
+        self.apply(at_ms, vec![step(&self.store, EvictStep::Finish)]);
+        self.store.checkpoint().unwrap();
+        self.store.reclaim().unwrap();
     }
 
     fn oldest(&self) -> Oldest {
@@ -77,8 +75,7 @@ fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
     let mut site = Site { store, index: 0 };
     let name = |n: u64| format!("u{n}");
     site.apply(HOUR, vec![Command::Rules { version: NEWEST_RULES }]);
-    let value = Some(Oldest { goes: true, before_ms: 0 }.note());
-    site.apply(HOUR, vec![Command::Note { about: About::Oldest, value }]);
+    site.apply(HOUR, vec![set(Some(true), None)]);
     let groups = users / 10;
     for n in 0..groups {
         let members: Vec<String> = (0..10).map(|m| name(n * 10 + m)).collect();
@@ -124,16 +121,12 @@ fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
         }
         peak = peak.max(used);
         assert!(used <= disk_bytes, "{used} bytes in hour {hour}, after {sent} messages");
-        let to_stay = used.saturating_sub(site.store.letting_go_bytes());
-        let too_much = to_stay.saturating_sub(disk_bytes * 6 / 10);
-        let is_due = to_stay >= disk_bytes * 7 / 10;
-        // Each look goes through all queues.
-        if is_due || hour % LOOK_HOURS == 0 {
-            site.let_go(at_ms, if is_due { too_much * 1_000 / to_stay } else { 0 });
+        let stored = site.store.tier_stats().cold_bytes;
+        if stored >= disk_bytes * 7 / 10 {
+            site.evict(at_ms, stored - disk_bytes * 55 / 100);
         }
     }
     let now_ms = (1 + days * 24) * HOUR;
-    site.let_go(now_ms, 0);
     let before_ms = site.oldest().before_ms;
     println!(
         "{sent} messages, {peak} bytes at most, {} at the end; the last {} hours are there",

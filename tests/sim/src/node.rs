@@ -15,7 +15,7 @@ use roost::auth::Auth;
 use roost::edge::{EdgeOptions, Hub, LocalEdge};
 use roost::keys::TokenKeys;
 use roost::node::GRACE;
-use roost_cluster::{Cluster, NodeChange, NodeOptions, ReplicaOptions, Room, host};
+use roost_cluster::{Cluster, DiskUsage, NodeChange, NodeOptions, ReplicaOptions, host};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::Disk;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk, Trouble};
@@ -307,9 +307,9 @@ impl Node {
             },
             expire_every: EXPIRE_EVERY,
             authority: None,
-            measure_room: Some(Arc::new(move || {
+            measure_room: Some(Arc::new(move |_| {
                 let used = if is_full.load(Ordering::Relaxed) { 100 } else { 10 };
-                Room { used, most: 100 }
+                DiskUsage { other: used, capacity: 100, limit: 100, ..DiskUsage::default() }
             })),
         }
     }

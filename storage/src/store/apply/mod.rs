@@ -10,6 +10,7 @@ mod create;
 mod describe;
 mod devices;
 mod erase;
+mod evict;
 mod expire;
 mod members;
 mod note;
@@ -211,6 +212,10 @@ fn handle(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
         Command::RestoreUser { user } => erase::restore(tx, &user),
         Command::Erase { user } => erase::step(tx, &user),
         Command::Release { conversation, to } => release::release(tx, &conversation, to),
+        Command::ReleaseDue { conversation, to } => release::release_due(tx, &conversation, to),
+        Command::TrimDue { user, head } => trim::trim_due(tx, &user, head),
+        Command::SetEviction { enabled, min_age_ms } => evict::set(tx, enabled, min_age_ms),
+        Command::Evict { version, step } => evict::step(tx, version, step),
         Command::Wish { user, conversation, wanted } => {
             wish::wish(tx, &user, &conversation, wanted)
         }

@@ -7,6 +7,9 @@ use super::{check_size, check_ttl, note};
 use crate::command::{Actor, Rejection, Reply};
 use crate::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, RELEASED_PER_COMMAND};
 use crate::model::{ConversationId, ConversationKind, LetGo, Retention};
+use crate::planted::{self, Bug};
+use crate::store::ages;
+use crate::store::due::{Due, Reasons};
 use crate::store::lasting::Lasting as _;
 use crate::store::lookup::Lookup;
 use crate::store::tx::{Refusal, Tx};
@@ -63,6 +66,33 @@ pub(super) fn check_crowd(retention: Retention, members: usize) -> Result<(), Re
         members,
         most,
     )
+}
+
+/// Releases a conversation's messages up to this one, as far as its retention or the running eviction round allows
+/// it now, and notes when they were sent.
+pub(super) fn release_due(
+    tx: &mut Tx<'_>,
+    conversation: &ConversationId,
+    to: u64,
+) -> Result<Reply, Refusal> {
+    let state = &tx.ledger.state;
+    state.require(6)?;
+    let missing = || Rejection::NotFound("conversation".to_owned());
+    let record = tx.conversation(conversation)?.ok_or_else(missing)?;
+    let last = to.min(record.tail).min(record.head() + (RELEASED_PER_COMMAND - 1));
+    let due = Due::new(&*tx, state, Reasons::All, state.settled_ms())?;
+    let to = match record.retention {
+        Retention::UntilDelivered { .. } if planted::is(Bug::StaleRelease) => last,
+        _ => due.messages_to(conversation, &record, last, None)?,
+    };
+    // The newest message keeps its place, and with it its time.
+    let unplaced = to.min(record.tail.saturating_sub(1));
+    if unplaced >= record.head() {
+        let released = tx.messages(conversation, record.head(), unplaced)?;
+        let marks = ages::with_released(&*tx, conversation, &released)?;
+        note::put(tx, ages::key(conversation), Some(marks))?;
+    }
+    release(tx, conversation, to)
 }
 
 /// Lets go of a conversation's messages up to this one, or as far on the way there as one command goes: of their

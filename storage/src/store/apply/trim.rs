@@ -4,6 +4,7 @@ use crate::Fault;
 use crate::command::{Rejection, Reply};
 use crate::limits::TRIM_STEP;
 use crate::model::UserId;
+use crate::store::due::{Due, Reasons};
 use crate::store::lookup::Lookup;
 use crate::store::tx::{Refusal, Tx};
 
@@ -16,6 +17,14 @@ pub(super) fn trim(tx: &mut Tx<'_>, user: &UserId, head: u64) -> Result<Reply, R
         let_go(tx, user, record.head, first)?;
     }
     Ok(Reply::Done)
+}
+
+/// The same, as far as the queue's limits or the running eviction round allow it now.
+pub(super) fn trim_due(tx: &mut Tx<'_>, user: &UserId, head: u64) -> Result<Reply, Refusal> {
+    let state = &tx.ledger.state;
+    state.require(6)?;
+    let head = Due::new(&*tx, state, Reasons::All, state.settled_ms())?.queue_head(user, head)?;
+    trim(tx, user, head)
 }
 
 /// Takes the references before `first` out of a queue that begins at `head`.

@@ -90,6 +90,10 @@ impl Model {
         if self.clocks.second { self.clocks.settled_ms } else { self.now_ms }
     }
 
+    pub(super) fn peak_ms(&self) -> u64 {
+        self.clocks.peak_ms
+    }
+
     /// Whether the order of stamps tells nothing of messages that are younger than this.
     pub(super) fn is_out_of_order(&self, age_ms: u64) -> bool {
         self.clocks.peak_ms + age_ms > self.shown_ms()

@@ -1,0 +1,231 @@
+//! A node's part in [eviction](roost_storage::eviction): it returns space to its disk, and begins a round if that is
+//! not enough.
+//!
+//! Before each round, and so also after each restart, the node reclaims what was already deleted and measures again.
+//! Only the log says whether a round runs and whose space is awaited. The leader does the deleting
+//! ([`letting_go`](crate::letting_go)).
+
+use std::io;
+use std::sync::Weak;
+use std::time::Duration;
+
+use roost_raft::host;
+use roost_storage::Fault;
+use roost_storage::command::Command;
+use roost_storage::eviction::{EvictStep, Eviction};
+use roost_storage::log::LogOptions;
+use roost_storage::store::{EvictionPlan, EvictionSurvey};
+use tokio::time::{Instant, sleep};
+
+use crate::forward::Route;
+use crate::shortage::{EvictionBlocked, Gauge, Need};
+use crate::{Cluster, Inner};
+
+/// The rules of the log that know eviction rounds.
+const RULES: u32 = 6;
+/// Between two looks at the newest measurement.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How long a node that could not evict waits before it tries again, at least.
+const RETRY_AFTER: Duration = Duration::from_secs(10);
+/// It also waits this many times as long as the attempt took.
+const REST: u32 = 9;
+/// How long a step may take to be committed.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What a node remembers between two looks. Losing it costs one more compaction, and no message.
+#[derive(Default)]
+struct Evictor {
+    /// The number of rounds whose space this process has reclaimed, or that were over before it started.
+    reclaimed_rounds: Option<u64>,
+    /// Whether this process has had the engine reclaim space. An earlier one may have left some.
+    has_reclaimed: bool,
+    /// The last attempt that was blocked: on which version of the state, why, and when it is repeated.
+    blocked: Option<(u64, EvictionBlocked, Instant)>,
+}
+
+/// Looks again and again, until the node is gone or has stopped.
+pub(crate) async fn run(node: Weak<Inner>) {
+    let mut evictor = Evictor::default();
+    loop {
+        sleep(LOOK_EVERY).await;
+        let Some(inner) = node.upgrade() else { return };
+        let cluster = Cluster { inner };
+        // A fault has stopped the store, which says so itself.
+        let Ok(blocked) = evictor.look(&cluster).await else { return };
+        cluster.inner.route.upkeep.rooms.note_blocked(cluster.node_id(), blocked);
+    }
+}
+
+impl Evictor {
+    /// Does what is due; returns what keeps this node from evicting although it is short of space.
+    async fn look(&mut self, cluster: &Cluster) -> io::Result<Option<EvictionBlocked>> {
+        let route = &cluster.inner.route;
+        let Some(gauge) = route.upkeep.rooms.gauge() else { return Ok(None) };
+        let store = cluster.store().clone();
+        let read = move || store.view(|view| Ok((view.oldest()?.goes, view.eviction()?)));
+        let (enabled, eviction) = host::blocking(read).await?;
+        let is_awaited = eviction.waiting.is_some_and(|it| it.node == route.node_id);
+        let unfinished = u64::from(eviction.is_running() || is_awaited);
+        let reclaimed = *self.reclaimed_rounds.get_or_insert(eviction.rounds - unfinished);
+        if eviction.is_running() {
+            if is_awaited && gauge.is_relieved() {
+                submit(cluster, eviction, EvictStep::Recovered).await;
+            }
+            return Ok(None);
+        }
+        let is_owed = reclaimed != eviction.rounds;
+        let need = if enabled { gauge.need() } else { Need::Nothing };
+        if !is_owed && !is_awaited {
+            let blocked = match need {
+                Need::Nothing => Some(None),
+                Need::OtherFiles => Some(Some(EvictionBlocked::OtherFiles)),
+                Need::Evict { .. } if cluster.store().rules() < RULES => {
+                    Some(Some(EvictionBlocked::Upgrading))
+                }
+                Need::Evict { .. } => None,
+            };
+            if let Some(blocked) = blocked {
+                self.blocked = None;
+                return Ok(blocked);
+            }
+        }
+        if let Some((version, why, until)) = self.blocked
+            && version == eviction.version
+            && gauge.is_short()
+            && Instant::now() < until
+        {
+            return Ok(Some(why).filter(|_| enabled));
+        }
+        let began = Instant::now();
+        let returned =
+            self.reclaim(route, gauge, is_owed || is_awaited && gauge.is_short()).await?;
+        self.reclaimed_rounds = Some(eviction.rounds);
+        let blocked = decide(cluster, eviction, enabled, returned).await?;
+        let until = Instant::now() + RETRY_AFTER.max(REST * began.elapsed());
+        self.blocked = blocked.map(|why| (eviction.version, why, until));
+        Ok(blocked.filter(|_| enabled))
+    }
+
+    /// Returns to the disk whatever needs no deletion; tells by how many bytes the store shrank.
+    async fn reclaim(&mut self, route: &Route, gauge: Gauge, is_owed: bool) -> io::Result<u64> {
+        let store = route.replica.store().clone();
+        let compacts =
+            is_owed || !self.has_reclaimed || gauge.is_progress(store.letting_go_bytes());
+        let work = move || {
+            let before = store.tier_stats().cold_bytes;
+            store.checkpoint()?;
+            let before = before.max(store.tier_stats().cold_bytes);
+            if compacts {
+                store.reclaim()?;
+            }
+            Ok::<_, Fault>(before.saturating_sub(store.tier_stats().cold_bytes))
+        };
+        let returned = host::blocking(work).await?;
+        self.has_reclaimed = true;
+        if gauge.is_short() && gauge.is_progress(spare_log_bytes(gauge)) {
+            route.replica.shorten_log().await;
+        }
+        Ok(returned)
+    }
+}
+
+/// What the log takes beyond the file that it writes and the one that it has prepared.
+fn spare_log_bytes(gauge: Gauge) -> u64 {
+    gauge.usage.log.saturating_sub(2 * LogOptions::default().segment_bytes)
+}
+
+/// Measures again after space was reclaimed, and takes the next step. `eviction` was read before that, so the step is
+/// refused if anything was evicted in between.
+async fn decide(
+    cluster: &Cluster,
+    eviction: Eviction,
+    enabled: bool,
+    returned: u64,
+) -> io::Result<Option<EvictionBlocked>> {
+    let route = &cluster.inner.route;
+    let Some(gauge) = route.upkeep.measure(route.replica.store()).await else { return Ok(None) };
+    let held = gauge.usage.own();
+    if let Some(awaited) = eviction.waiting.filter(|awaited| awaited.node == route.node_id) {
+        let returned = returned.max(awaited.held.saturating_sub(held));
+        if gauge.is_short() && !gauge.is_progress(returned) {
+            return Ok(Some(EvictionBlocked::SpaceNotBack));
+        }
+        submit(cluster, eviction, EvictStep::Recovered).await;
+        return Ok(None);
+    }
+    if !enabled {
+        return Ok(None);
+    }
+    // A node that does not answer is not waited for: this one has reclaimed its own share of that round.
+    let awaited = eviction.waiting.and_then(|awaited| route.upkeep.rooms.of(awaited.node));
+    if awaited.is_some() && gauge.is_short() {
+        return Ok(Some(EvictionBlocked::SpaceNotBack));
+    }
+    match plan(route, gauge, eviction).await? {
+        Ok(Some(EvictionPlan { before_ms, messages, bytes })) => {
+            let begin = EvictStep::Begin { before_ms, node: route.node_id, held };
+            if submit(cluster, eviction, begin).await {
+                tracing::warn!(
+                    messages,
+                    bytes,
+                    before_ms,
+                    "this node's disk is nearly full: the oldest messages are evicted on all nodes"
+                );
+            }
+            Ok(None)
+        }
+        Ok(None) => Ok(None),
+        Err(blocked) => Ok(Some(blocked)),
+    }
+}
+
+/// The round that a node needs, if it needs one, or why there can be none.
+pub type Forecast = Result<Option<EvictionPlan>, EvictionBlocked>;
+
+async fn plan(route: &Route, gauge: Gauge, eviction: Eviction) -> io::Result<Forecast> {
+    let (wanted, least) = match gauge.need() {
+        Need::Nothing => return Ok(Ok(None)),
+        Need::OtherFiles => return Ok(Err(EvictionBlocked::OtherFiles)),
+        Need::Evict { wanted, least } => (wanted, least),
+    };
+    let store = route.replica.store().clone();
+    let Some(newest_ms) = eviction.old_enough_ms(route.upkeep.settles_at_ms(&store)) else {
+        return Ok(Err(EvictionBlocked::TooFewMessages));
+    };
+    let survey = move || {
+        let mut survey = EvictionSurvey::new(wanted, newest_ms.min(store.now_ms()));
+        while !survey.has_ended() {
+            store.view(|view| view.survey(&mut survey))?;
+        }
+        Ok::<_, Fault>(survey.plan(wanted).or_else(|| survey.plan(least)))
+    };
+    Ok(host::blocking(survey).await?.map(Some).ok_or(EvictionBlocked::TooFewMessages))
+}
+
+/// Whether the step was taken. If not, the next look decides again.
+async fn submit(cluster: &Cluster, eviction: Eviction, step: EvictStep) -> bool {
+    let command = Command::Evict { version: eviction.version, step };
+    cluster.submit(command, Instant::now() + TIMEOUT).await.is_ok()
+}
+
+impl Cluster {
+    /// What this node would have evicted now if eviction were enabled with this minimum age, in milliseconds. Writes a
+    /// checkpoint if the disk is nearly full, and changes nothing else.
+    ///
+    /// # Errors
+    /// A fault of the store.
+    pub async fn would_evict(&self, min_age_ms: u64) -> io::Result<Forecast> {
+        let (route, store) = (&self.inner.route, self.store().clone());
+        if route.upkeep.measure(&store).await.is_some_and(|it| it.usage.room().is_scarce()) {
+            host::blocking(move || store.checkpoint()).await?;
+        }
+        let Some(mut gauge) = route.upkeep.measure(self.store()).await else { return Ok(Ok(None)) };
+        // A real round would reclaim these first.
+        let (spare, garbage) = (spare_log_bytes(gauge), self.store().letting_go_bytes());
+        if gauge.is_short() && gauge.is_progress(spare) {
+            gauge.usage.log -= spare;
+        }
+        gauge.usage.store = gauge.usage.store.saturating_sub(garbage);
+        plan(route, gauge, Eviction { min_age_ms, ..Eviction::default() }).await
+    }
+}

@@ -1,0 +1,194 @@
+//! Whether a node's shortage of disk space is one that eviction may answer, and by how many bytes.
+//!
+//! Pure logic over what a node measures; [`eviction`](crate::eviction) acts on it.
+
+use std::fmt;
+
+use roost_storage::planted::{self, Bug};
+use serde::{Deserialize, Serialize};
+
+use crate::room::Room;
+
+/// Eviction begins when store and log take this much of the allowance, in percent.
+const EVICT_FROM: u64 = 90;
+/// It deletes until this much is left.
+const EVICT_TO: u64 = 75;
+/// With too few messages for that, it settles for this. Less than that is not worth deleting for.
+const EVICT_AT_LEAST_TO: u64 = 85;
+/// Below this, other programs' files count as part of the disk as the operator gave it to Roost.
+const CALM_BELOW: u64 = 80;
+
+/// What takes the space on a node's disk, in bytes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct DiskUsage {
+    /// The store's current files.
+    pub store: u64,
+    /// The log.
+    pub log: u64,
+    /// Everything else in the data folder: backups and snapshots under way, replaced files, what somebody put there.
+    pub other: u64,
+    /// Files outside the data folder.
+    pub foreign: u64,
+    /// The size of the disk, less what has to stay free.
+    pub capacity: u64,
+    /// What the data folder may take by its settings; `u64::MAX` without a limit.
+    pub limit: u64,
+}
+
+impl DiskUsage {
+    /// What decides whether writes are refused: here every file counts.
+    pub fn room(self) -> Room {
+        Room { used: self.own().saturating_add(self.other), most: self.allowance(self.foreign) }
+    }
+
+    pub(crate) fn own(self) -> u64 {
+        self.store.saturating_add(self.log)
+    }
+
+    fn allowance(self, foreign: u64) -> u64 {
+        self.limit.min(self.capacity.saturating_sub(foreign))
+    }
+}
+
+/// Why a node that is short of disk space evicts nothing, although eviction is enabled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum EvictionBlocked {
+    /// Files other than the store and the log cause the shortage.
+    OtherFiles,
+    /// The messages that are old enough take too little space.
+    TooFewMessages,
+    /// The space of the last round is not back.
+    SpaceNotBack,
+    /// Not all nodes run this version yet.
+    Upgrading,
+}
+
+impl fmt::Display for EvictionBlocked {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::OtherFiles => {
+                "other files fill the disk; remove them, or set max_disk to what Roost may keep there"
+            }
+            Self::TooFewMessages => {
+                "the messages that are old enough take too little space; add disk space or lower the minimum age"
+            }
+            Self::SpaceNotBack => "the space of the last eviction has not come back yet",
+            Self::Upgrading => "eviction pauses until all nodes are upgraded",
+        })
+    }
+}
+
+/// What a node's disk asks for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Need {
+    /// It has enough space.
+    Nothing,
+    /// It is short of space, and evicting is not the answer.
+    OtherFiles,
+    /// Store and log fill it: `wanted` bytes should go, and fewer than `least` do not help.
+    Evict { wanted: u64, least: u64 },
+}
+
+/// A node's newest measurement, with what it remembers of earlier ones.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Gauge {
+    pub(crate) usage: DiskUsage,
+    /// The foreign bytes when the node last had plenty of space. Whatever came since is not Roost's to make up for.
+    usual_foreign: u64,
+}
+
+impl Gauge {
+    /// Takes in a measurement. A node that starts on a nearly full disk cannot tell who filled it, so there all foreign
+    /// files count as new.
+    pub(crate) fn after(before: Option<Self>, usage: DiskUsage) -> Self {
+        let calm_below = if before.is_some() { CALM_BELOW } else { EVICT_FROM };
+        let is_calm = usage.own() < percent(usage.allowance(usage.foreign), calm_below);
+        let known = before.map_or(0, |before| before.usual_foreign);
+        Self { usage, usual_foreign: if is_calm { usage.foreign } else { known } }
+    }
+
+    /// What store and log may take, had no other files been added.
+    pub(crate) fn allowance(self) -> u64 {
+        self.usage.allowance(self.usage.foreign.min(self.usual_foreign))
+    }
+
+    /// Whether store and log take no more than eviction aims for.
+    pub(crate) fn is_relieved(self) -> bool {
+        self.usage.own() <= percent(self.allowance(), EVICT_TO)
+    }
+
+    /// Whether store and log take enough for eviction to begin.
+    pub(crate) fn is_short(self) -> bool {
+        self.usage.own() >= percent(self.allowance(), EVICT_FROM)
+    }
+
+    /// Whether this many bytes count as space that came back: half of the smallest round.
+    pub(crate) fn is_progress(self, bytes: u64) -> bool {
+        bytes > percent(self.allowance(), EVICT_FROM - EVICT_AT_LEAST_TO) / 2
+    }
+
+    pub(crate) fn need(self) -> Need {
+        let Room { used, most } = self.usage.room();
+        let is_nearly_full = used >= percent(most, EVICT_FROM);
+        if planted::is(Bug::EvictsForForeignFiles) && is_nearly_full {
+            return Need::Evict { wanted: used - percent(most, EVICT_TO), least: 1 };
+        }
+        if !self.is_short() {
+            return if is_nearly_full { Need::OtherFiles } else { Need::Nothing };
+        }
+        let above = |share| self.usage.own() - percent(self.allowance(), share);
+        // It helps only if writes are accepted afterwards.
+        let least = above(EVICT_AT_LEAST_TO).max(used.saturating_add(1).saturating_sub(most));
+        let wanted = above(EVICT_TO);
+        if least <= wanted { Need::Evict { wanted, least } } else { Need::OtherFiles }
+    }
+}
+
+fn percent(bytes: u64, share: u64) -> u64 {
+    (u128::from(bytes) * u128::from(share) / 100) as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The need after these measurements of store, other and foreign bytes, on a disk of 1,000.
+    fn need(measured: &[(u64, u64, u64)]) -> Need {
+        let gauge = measured.iter().fold(None, |before, &(store, other, foreign)| {
+            let usage =
+                DiskUsage { store, log: 0, other, foreign, capacity: 1_000, limit: u64::MAX };
+            Some(Gauge::after(before, usage))
+        });
+        gauge.unwrap().need()
+    }
+
+    #[test]
+    fn own_data_is_evicted_from_nine_tenths_down_to_three_quarters() {
+        assert_eq!(need(&[(899, 0, 0)]), Need::Nothing);
+        assert_eq!(need(&[(900, 0, 0)]), Need::Evict { wanted: 150, least: 50 });
+        assert_eq!(need(&[(2_000, 0, 0)]), Need::Evict { wanted: 1_250, least: 1_150 });
+    }
+
+    #[test]
+    fn files_that_were_there_before_only_make_the_disk_smaller() {
+        assert_eq!(need(&[(0, 0, 600), (360, 0, 600)]), Need::Evict { wanted: 60, least: 20 });
+        assert_eq!(need(&[(0, 0, 600), (360, 0, 0)]), Need::Nothing, "they are gone");
+    }
+
+    #[test]
+    fn files_that_are_added_never_cause_eviction() {
+        for added in [(860, 100, 0), (860, 900, 0), (860, 0, 100), (500, 0, 480), (10, 0, 999)] {
+            assert_eq!(need(&[(added.0, 0, 0), added]), Need::OtherFiles, "{added:?}");
+            assert_eq!(need(&[added]), Need::OtherFiles, "{added:?} after a restart");
+        }
+        let slowly: Vec<_> = (0..=600).map(|foreign| (400, 0, foreign)).collect();
+        assert_eq!(need(&slowly), Need::OtherFiles);
+    }
+
+    #[test]
+    fn nothing_is_evicted_if_the_disk_would_stay_full() {
+        assert_eq!(need(&[(0, 0, 0), (900, 0, 200)]), Need::Evict { wanted: 150, least: 101 });
+        assert_eq!(need(&[(0, 0, 0), (900, 0, 250)]), Need::OtherFiles);
+    }
+}

@@ -1,0 +1,224 @@
+//! Planning an [eviction](crate::eviction) round: how far the cutoff must go to free a number of bytes on disk.
+
+use std::collections::BTreeMap;
+
+use super::lookup::{self, Lookup};
+use super::query::View;
+use super::query::notes::Noted;
+use super::{keys, records};
+use crate::Fault;
+use crate::eviction::Eviction;
+use crate::limits::EXPIRY_STEP_SEGMENTS;
+use crate::model::{ConversationId, UserId};
+use crate::note::{About, Oldest};
+
+/// Most time buckets of a survey. With more, they become twice as wide.
+const MAX_BUCKETS: usize = 16_384;
+
+/// The key of the note that holds the [`Eviction`].
+pub(super) fn key() -> Vec<u8> {
+    keys::noted(30, "", "")
+}
+
+/// Reads the settings and the state of eviction, for handlers and queries.
+pub(super) trait Evictions: Noted {
+    fn oldest(&self) -> Result<Oldest, Fault> {
+        let note = self.note_at(&keys::note(&About::Oldest))?;
+        Ok(note.map(|note| Oldest::read(&note)).unwrap_or_default())
+    }
+
+    fn eviction(&self) -> Result<Eviction, Fault> {
+        self.noted("the state of eviction", &key())
+    }
+}
+
+impl<L: Lookup> Evictions for L {}
+
+/// What a round would delete.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct EvictionPlan {
+    /// Its cutoff, in milliseconds since the Unix epoch.
+    pub before_ms: u64,
+    /// The messages that were sent before.
+    pub messages: u64,
+    /// About how many bytes they take on disk.
+    pub bytes: u64,
+}
+
+/// Adds up the disk space of the oldest checkpointed messages and their queue items, by their send time.
+#[derive(Debug)]
+pub struct EvictionSurvey {
+    /// Newer messages are left out once older ones take this many bytes.
+    wanted: u64,
+    /// The newest send time that still counts.
+    newest_ms: u64,
+    /// The bytes of the queues seen so far. They are read first, and shared evenly among all messages.
+    queue_bytes: u64,
+    has_read_queues: bool,
+    /// The key to go on at.
+    next: Option<Vec<u8>>,
+    /// The current conversation, with the highest stamp seen in it: a message goes only with all before it.
+    current: Option<(ConversationId, u64)>,
+    /// Messages and bytes, by send time shifted right by `shift`.
+    buckets: BTreeMap<u64, (u64, u64)>,
+    shift: u32,
+    bytes: u64,
+    ended: bool,
+}
+
+impl EvictionSurvey {
+    /// Looks for up to `wanted` bytes among the messages that were sent at or before `newest_ms`.
+    pub fn new(wanted: u64, newest_ms: u64) -> Self {
+        Self {
+            wanted,
+            newest_ms,
+            queue_bytes: 0,
+            has_read_queues: false,
+            next: None,
+            current: None,
+            buckets: BTreeMap::new(),
+            shift: 0,
+            bytes: 0,
+            ended: false,
+        }
+    }
+
+    /// Whether it has seen all conversations.
+    pub fn has_ended(&self) -> bool {
+        self.ended
+    }
+
+    /// The smallest plan that frees `bytes`; `None` if the messages that may go take less.
+    pub fn plan(&self, bytes: u64) -> Option<EvictionPlan> {
+        let mut plan = EvictionPlan::default();
+        self.buckets.iter().find_map(|(bucket, (messages, held))| {
+            plan.before_ms = self.end_of(*bucket).saturating_add(1);
+            plan.messages += messages;
+            plan.bytes += held;
+            (plan.bytes >= bytes).then_some(plan)
+        })
+    }
+
+    /// The newest time that counts in a bucket.
+    fn end_of(&self, bucket: u64) -> u64 {
+        (bucket << self.shift | ((1 << self.shift) - 1)).min(self.newest_ms)
+    }
+
+    fn add(&mut self, at_ms: u64, bytes: u64) {
+        let bucket = self.buckets.entry(at_ms >> self.shift).or_default();
+        *bucket = (bucket.0 + 1, bucket.1 + bytes);
+        self.bytes += bytes;
+        while let Some((&last, &(_, held))) = self.buckets.last_key_value()
+            && self.bytes >= self.wanted
+        {
+            if self.bytes - held < self.wanted {
+                self.newest_ms = self.end_of(last);
+                break;
+            }
+            self.buckets.pop_last();
+            self.bytes -= held;
+        }
+        while self.buckets.len() > MAX_BUCKETS {
+            self.shift += 1;
+            for (narrow, (messages, held)) in std::mem::take(&mut self.buckets) {
+                let wide = self.buckets.entry(narrow >> 1).or_default();
+                *wide = (wide.0 + messages, wide.1 + held);
+            }
+        }
+    }
+}
+
+impl View<'_> {
+    /// Whether eviction is enabled, and how far it has gone.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn oldest(&self) -> Result<Oldest, Fault> {
+        Evictions::oldest(self)
+    }
+
+    /// Where eviction stands.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn eviction(&self) -> Result<Eviction, Fault> {
+        Evictions::eviction(self)
+    }
+
+    /// Takes the next stored segments into a survey.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn survey(&self, survey: &mut EvictionSurvey) -> Result<(), Fault> {
+        let table = if survey.has_read_queues { keys::Table::Messages } else { keys::Table::Queue };
+        let (first, end) = keys::table(table);
+        let start = survey.next.take().unwrap_or(first);
+        let mut segments = self.cold().scan(&start, &end, EXPIRY_STEP_SEGMENTS)?;
+        let is_last = segments.len() < EXPIRY_STEP_SEGMENTS;
+        if !survey.has_read_queues {
+            for (key, value) in &segments {
+                if !keys::Parts::of(key)?.id::<UserId>()?.is_feed() {
+                    survey.queue_bytes += (key.len() + self.cold().stored_bytes(value)) as u64;
+                }
+            }
+            survey.has_read_queues = is_last;
+            survey.next = segments.pop().filter(|_| !is_last).map(|(key, _)| keys::after(key));
+            return Ok(());
+        }
+        survey.ended = is_last;
+        let in_queues = survey.queue_bytes / self.in_hot(|hot| hot.state.counts.messages).max(1);
+        for (key, value) in segments {
+            let mut parts = keys::Parts::of(&key)?;
+            let id: ConversationId = parts.id()?;
+            let first = parts.last_number()?;
+            let current = survey.current.take().filter(|(current, _)| *current == id);
+            let mut at_ms = current.map_or(0, |(_, at_ms)| at_ms);
+            if at_ms <= survey.newest_ms {
+                let mut messages = records::messages(first, &value)?;
+                lookup::overlay(self.cold(), &id, first, &mut messages)?;
+                let record = Lookup::conversation(self, &id)?;
+                let gone_to = record.map_or(u64::MAX, |record| record.gone_to());
+                let stored = key.len() + self.cold().stored_bytes(&value);
+                let share = stored.div_ceil(messages.len());
+                for message in messages.iter().filter(|message| message.seq > gone_to) {
+                    at_ms = at_ms.max(message.at_ms);
+                    if at_ms > survey.newest_ms {
+                        break;
+                    }
+                    // A changed message's content is stored beside its segment.
+                    let beside = match message.has_changed() {
+                        true => self.cold().stored_bytes(&crate::codec::encode(message)),
+                        false => 0,
+                    };
+                    survey.add(at_ms, (share + beside) as u64 + in_queues);
+                }
+            }
+            let is_done = at_ms > survey.newest_ms;
+            survey.next =
+                Some(keys::after(if is_done { keys::messages(&id, u64::MAX) } else { key }));
+            survey.current = Some((id, at_ms));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plan_takes_the_oldest_bytes_in_whatever_order_they_are_found() {
+        let mut survey = EvictionSurvey::new(500_000, u64::MAX);
+        for at_ms in (0..100_000).map(|n| n * 7_919 % 100_000) {
+            if at_ms <= survey.newest_ms {
+                survey.add(at_ms, 10);
+            }
+        }
+        assert!(survey.buckets.len() <= MAX_BUCKETS);
+        let plan = survey.plan(500_000).unwrap();
+        assert!((50_000..50_020).contains(&plan.before_ms), "{plan:?}");
+        assert_eq!((plan.messages, plan.bytes), (plan.before_ms, plan.before_ms * 10));
+        assert!((100..120).contains(&survey.plan(1_000).unwrap().before_ms));
+        assert_eq!(survey.plan(600_000), None);
+    }
+}

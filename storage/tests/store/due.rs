@@ -1,0 +1,314 @@
+//! Releasing, trimming and expiry stay right whatever is written between their steps, or between a search and its apply.
+
+use roost_storage::command::{Actor, Command, Reply};
+use roost_storage::feed::WebhookSettings;
+use roost_storage::limits::{EXPIRED_KEPT_MS, MAX_TRIMS, TRIM_STEP};
+use roost_storage::model::{DeviceId, Retention, UserId};
+use roost_storage::note::{About, Kept};
+use roost_storage::store::{ExpirySearch, HistoryRange, NEWEST_RULES, ReleaseSearch, TrimSearch};
+
+use crate::support::*;
+
+pub(crate) const DAY: u64 = 24 * 60 * 60 * 1_000;
+const DELIVERED: Retention = Retention::UntilDelivered { ttl_ms: 30 * DAY };
+/// The rules of a half-upgraded cluster, and the newest.
+const BOTH_RULES: [u32; 2] = [5, NEWEST_RULES];
+
+pub(crate) fn node_under(version: u32) -> Node {
+    let mut node = Node::new();
+    node.run(Command::Rules { version }).unwrap();
+    node
+}
+
+fn retain(id: &str, retention: Retention) -> Command {
+    Command::Retain { actor: Actor::Admin, conversation: conversation(id), retention }
+}
+
+fn limit(about: About, items: Option<u64>, ms: Option<u64>) -> Command {
+    Command::Note { about, value: Some(Kept { items, ms }.note()) }
+}
+
+fn hook(name: &str, of: Option<&str>, paused: bool, after: Option<u64>) -> Command {
+    let settings = WebhookSettings {
+        user: of.map(user),
+        url: "http://127.0.0.1/".to_owned(),
+        secrets: Vec::new(),
+        kinds: Vec::new(),
+        paused: paused.then(|| "by hand".to_owned()),
+    };
+    Command::SetWebhook { id: name.parse().unwrap(), settings, after }
+}
+
+/// Proposes commands as the leader does: it tells the time, and checks again what `apply` will not check.
+pub(crate) fn propose(node: &mut Node, now_ms: u64, found: Vec<Command>) {
+    node.run_at(now_ms, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
+    for command in found {
+        let command = node.store.view(|view| view.rechecked(command, now_ms)).unwrap();
+        assert_eq!(node.run_at(now_ms, command), Ok(Reply::Done));
+    }
+}
+
+fn needless(node: &Node, now_ms: u64) -> Vec<Command> {
+    node.store.view(|view| view.needless(&mut ReleaseSearch::default(), now_ms)).unwrap()
+}
+
+fn overfull(node: &Node, now_ms: u64) -> Vec<Command> {
+    node.store.view(|view| view.overfull(&mut TrimSearch::default(), now_ms)).unwrap()
+}
+
+fn release(node: &mut Node, now_ms: u64) {
+    let found = needless(node, now_ms);
+    propose(node, now_ms, found);
+}
+
+/// The sequences of the messages that are still shown.
+pub(crate) fn shown(node: &Node, id: &str) -> Vec<u64> {
+    let now_ms = node.store.now_ms();
+    let page = node.store.history(&conversation(id), HistoryRange::Newest, 500, now_ms).unwrap();
+    page.messages.iter().map(|message| message.seq).collect()
+}
+
+pub(crate) fn head(node: &Node, who: &str) -> u64 {
+    node.store.queue_bounds(&user(who)).unwrap().head
+}
+
+fn acknowledge_all(node: &mut Node, users: &[&str]) {
+    for who in users {
+        let tail = node.store.queue_bounds(&user(who)).unwrap().tail;
+        node.run(register(who, "phone")).unwrap();
+        node.run(acknowledge(who, "phone", tail)).unwrap();
+    }
+}
+
+/// A group of alice and bob, with one message that both have acknowledged. Carol has left it unread.
+fn delivered(node: &mut Node) -> String {
+    let id = node.group("alice", &["bob", "carol"]);
+    node.run(retain(&id, DELIVERED)).unwrap();
+    node.run(send("alice", &id, &id, "hi")).unwrap();
+    node.run(leave("carol", &id)).unwrap();
+    acknowledge_all(node, &["alice", "bob"]);
+    id
+}
+
+#[test]
+fn a_message_sent_between_two_steps_of_a_search_stays() {
+    for rules in BOTH_RULES {
+        let mut node = node_under(rules);
+        let ids: Vec<_> = (0..2 * MAX_TRIMS).map(|_| delivered(&mut node)).collect();
+        let mut search = ReleaseSearch::default();
+        let mut found = node.store.view(|view| view.needless(&mut search, 0)).unwrap();
+        for id in &ids {
+            node.run(send("alice", id, &format!("new {id}"), "hi")).unwrap();
+        }
+        assert!(!search.has_ended());
+        while !search.has_ended() {
+            found.extend(node.store.view(|view| view.needless(&mut search, 0)).unwrap());
+        }
+        for command in found {
+            node.run(command).unwrap();
+        }
+        assert!(ids.iter().all(|id| shown(&node, id) == [2]), "rules {rules}");
+    }
+}
+
+#[test]
+fn what_is_written_after_the_search_keeps_a_delivered_message() {
+    let changes: [fn(&str) -> Command; 8] = [
+        |_| register("bob", "tablet"),
+        |id| edit("alice", id, 1, "edit", "ho"),
+        |id| add(by("alice"), id, &["carol"]),
+        |id| retain(id, Retention::Forever),
+        |id| retain(id, Retention::Ttl { ttl_ms: DAY }),
+        |_| hook("archive", None, false, Some(0)),
+        |_| hook("bot", Some("bob"), false, Some(0)),
+        |id| {
+            let (user, conversation) = (user("bob"), conversation(id));
+            Command::React { user, conversation, seq: 1, reaction: "+1".into(), on: true }
+        },
+    ];
+    for rules in BOTH_RULES {
+        for change in changes.map(Some).into_iter().chain([None]) {
+            let mut node = node_under(rules);
+            node.run(hook("archive", None, true, None)).unwrap();
+            let id = delivered(&mut node);
+            let found = needless(&node, 0);
+            assert_eq!(found.len(), 1);
+            let change = change.map(|change| change(&id));
+            if let Some(change) = &change {
+                node.run(change.clone()).unwrap();
+            }
+            propose(&mut node, 0, found);
+            assert_eq!(shown(&node, &id).len(), usize::from(change.is_some()), "{change:?}");
+            assert_whole(&node);
+        }
+    }
+}
+
+#[test]
+fn a_direct_conversation_that_began_anew_keeps_its_new_messages() {
+    let mut node = node_under(NEWEST_RULES);
+    let Ok(Reply::Sent { conversation: id, .. }) = node.run(send_to("alice", "bob", "1", "hi"))
+    else {
+        panic!("not sent")
+    };
+    node.run(retain(id.as_str(), DELIVERED)).unwrap();
+    node.run(delete(id.as_str())).unwrap();
+    node.run(send_to("alice", "bob", "2", "again")).unwrap();
+    acknowledge_all(&mut node, &["alice", "bob"]);
+    node.run(Command::ReleaseDue { conversation: id.clone(), to: u64::MAX }).unwrap();
+    assert_eq!((shown(&node, id.as_str()), node.store.counts().messages), (vec![2], 1));
+}
+
+#[test]
+fn a_lifetime_that_is_lengthened_after_the_search_holds() {
+    for rules in BOTH_RULES {
+        let mut node = node_under(rules);
+        let id = node.group("alice", &["bob"]);
+        node.run(retain(&id, Retention::Ttl { ttl_ms: DAY })).unwrap();
+        node.run_at(1, send("alice", &id, "1", "hi")).unwrap();
+        node.store.checkpoint().unwrap();
+        // A leader whose clock is ahead.
+        let ahead_ms = 2 * DAY + EXPIRED_KEPT_MS;
+        let found = needless(&node, ahead_ms);
+        assert_eq!(found.len(), 1);
+        let mut search = ExpirySearch::default();
+        assert_eq!(node.store.view(|view| view.expired(&mut search, ahead_ms)).unwrap(), []);
+        node.run_at(2, retain(&id, Retention::Ttl { ttl_ms: 9 * DAY })).unwrap();
+        propose(&mut node, ahead_ms, found);
+        let expire = Command::Expire { conversation: conversation(&id), first: 1, last: 1 };
+        node.run_at(ahead_ms, expire).unwrap();
+        assert!(node.queue("bob").iter().any(|item| item.ends_with("alice: hi")));
+    }
+}
+
+#[test]
+fn a_delivered_message_waits_for_active_webhooks() {
+    for rules in BOTH_RULES {
+        let mut node = node_under(rules);
+        node.run(hook("archive", None, false, None)).unwrap();
+        node.run(hook("paused", None, true, None)).unwrap();
+        let id = delivered(&mut node);
+        release(&mut node, 0);
+        assert_eq!(shown(&node, &id), [1]);
+        let tail = node.store.queue_bounds(&UserId::feed()).unwrap().tail;
+        for taken in [0, tail] {
+            let id = "archive".parse().unwrap();
+            node.run(Command::Deliver { id, taken, next: tail, answers: Vec::new() }).unwrap();
+        }
+        release(&mut node, 0);
+        assert_eq!(shown(&node, &id), [0; 0]);
+    }
+}
+
+#[test]
+fn the_command_lines_devices_are_not_waited_for_unless_they_acknowledge() {
+    for rules in BOTH_RULES {
+        let mut node = node_under(rules);
+        node.run(register("alice", DeviceId::CALLER)).unwrap();
+        node.run(register("bob", DeviceId::VIEWER)).unwrap();
+        let id = delivered(&mut node);
+        release(&mut node, 0);
+        assert_eq!(shown(&node, &id), [0; 0]);
+        node.run(acknowledge("alice", DeviceId::CALLER, 1)).unwrap();
+        let id = delivered(&mut node);
+        release(&mut node, 0);
+        assert_eq!(shown(&node, &id), [1]);
+    }
+}
+
+#[test]
+fn behind_a_long_backlog_new_messages_and_edits_are_awaited() {
+    let mut node = node_under(NEWEST_RULES);
+    let (id, other) = (delivered(&mut node), delivered(&mut node));
+    let busy = node.group("alice", &["bob"]);
+    for n in 0..=TRIM_STEP / 512 {
+        let sends = (0..512).map(|m| send("alice", &busy, &format!("{n}-{m}"), "hi")).collect();
+        node.apply_at(1 + n, sends);
+    }
+    node.run(send("alice", &id, "new", "hi")).unwrap();
+    node.run(edit("alice", &other, 1, "edit", "ho")).unwrap();
+    acknowledge_all(&mut node, &["alice"]);
+    release(&mut node, 100);
+    assert_eq!((shown(&node, &id), shown(&node, &other)), (vec![2], vec![1]));
+}
+
+#[test]
+fn a_queue_limit_that_is_lifted_after_the_search_trims_nothing() {
+    let lifted = [
+        Command::Note { about: About::Queues, value: None },
+        limit(About::Queues, Some(100), Some(100 * DAY)),
+        limit(About::Queue(user("bob")), None, None),
+    ];
+    for rules in BOTH_RULES {
+        for (items, ms) in [(Some(2), None), (None, Some(DAY))] {
+            for change in lifted.iter().map(Some).chain([None]) {
+                let mut node = node_under(rules);
+                for n in 1..=5 {
+                    node.run_at(n, send_to("alice", "bob", &n.to_string(), "hi")).unwrap();
+                }
+                node.run(limit(About::Queues, items, ms)).unwrap();
+                let found = overfull(&node, 2 * DAY);
+                if let Some(change) = change {
+                    node.run(change.clone()).unwrap();
+                }
+                propose(&mut node, 2 * DAY, found);
+                assert_eq!(head(&node, "bob") == 1, change.is_some(), "{change:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn items_of_released_messages_go_at_their_own_age() {
+    let mut node = node_under(NEWEST_RULES);
+    let id = node.group("alice", &["bob"]);
+    node.run(retain(&id, DELIVERED)).unwrap();
+    node.run(limit(About::Queues, None, Some(16 * DAY))).unwrap();
+    let before = node.store.queue_bounds(&user("bob")).unwrap().tail;
+    for day in 1..=60 {
+        node.run_at(day * DAY, send("alice", &id, &day.to_string(), "hi")).unwrap();
+        acknowledge_all(&mut node, &["alice", "bob"]);
+        release(&mut node, day * DAY);
+        assert_eq!(shown(&node, &id), [0; 0]);
+        if day % 7 == 0 {
+            node.store.checkpoint().unwrap();
+            node.reopen();
+        }
+        let found = overfull(&node, day * DAY);
+        propose(&mut node, day * DAY, found);
+        let kept = day.min(before + day + 1 - head(&node, "bob"));
+        assert!((day.min(16)..=18).contains(&kept), "{kept} messages on day {day}");
+    }
+    assert_whole(&node);
+}
+
+#[test]
+fn a_dry_run_counts_what_the_setting_then_deletes() {
+    let mut node = node_under(NEWEST_RULES);
+    let id = node.group("alice", &["bob"]);
+    for day in 1..=10 {
+        node.run_at(day * DAY, send("alice", &id, &day.to_string(), "hi")).unwrap();
+        if day == 4 {
+            acknowledge_all(&mut node, &["alice", "bob"]);
+        }
+    }
+    let (now_ms, week) = (10 * DAY, Retention::Ttl { ttl_ms: 7 * DAY });
+    let count = |node: &Node, retention| {
+        node.store.view(|view| view.would_release(&conversation(&id), retention, now_ms)).unwrap()
+    };
+    assert_eq!(
+        [Retention::Forever, week, DELIVERED].map(|it| count(&node, it)),
+        [0, 3, 4].map(Some)
+    );
+    node.run(retain(&id, week)).unwrap();
+    assert_eq!((shown(&node, &id).len(), count(&node, DELIVERED)), (7, Some(1)));
+
+    let kept = Kept { items: None, ms: Some(2 * DAY) };
+    node.run(limit(About::Queue(user("alice")), None, None)).unwrap();
+    let mut search = TrimSearch::default();
+    let counts = node.store.view(|view| view.would_trim_next(&mut search, kept, now_ms)).unwrap();
+    node.run(limit(About::Queues, kept.items, kept.ms)).unwrap();
+    let found = overfull(&node, now_ms);
+    propose(&mut node, now_ms, found);
+    assert_eq!((counts, head(&node, "bob"), head(&node, "alice")), (vec![9], 10, 1));
+}

@@ -1,0 +1,218 @@
+//! The model's commands that delete only what is due, and its state of eviction.
+
+use std::collections::BTreeMap;
+
+use roost_storage::command::{Outcome, Rejection, Reply};
+use roost_storage::eviction::{EvictStep, Eviction, Shortage};
+use roost_storage::limits::{
+    EXPIRED_KEPT_MS, MAX_FAN_OUT, MAX_TTL_MS, RELEASED_PER_COMMAND, TRIM_STEP,
+};
+use roost_storage::model::{ConversationId, Message, Retention, UserId};
+use roost_storage::note::{About, Kept, Oldest};
+
+use super::{Model, Reference, bad, no_conversation, not_yet};
+
+#[derive(Debug, Default)]
+pub(super) struct Due {
+    /// Whether the sixth rules are in force.
+    pub(super) is_known: bool,
+    eviction: Eviction,
+    /// Of each conversation: up to which place its released messages were sent by which time.
+    marks: BTreeMap<ConversationId, Vec<(usize, u64)>>,
+}
+
+impl Model {
+    pub(crate) fn eviction(&self) -> Eviction {
+        self.due.eviction
+    }
+
+    fn due_known(&self) -> Result<(), Rejection> {
+        if self.due.is_known { Ok(()) } else { Err(not_yet()) }
+    }
+
+    fn oldest(&self) -> Oldest {
+        self.notes().get(&About::Oldest).map(|note| Oldest::read(note)).unwrap_or_default()
+    }
+
+    pub(super) fn set_eviction(
+        &mut self,
+        enabled: Option<bool>,
+        min_age_ms: Option<u64>,
+    ) -> Outcome {
+        self.due_known()?;
+        if min_age_ms > Some(MAX_TTL_MS) {
+            return Err(bad());
+        }
+        let before = self.oldest();
+        let (goes, eviction) = (enabled.unwrap_or(before.goes), &mut self.due.eviction);
+        let min_age_ms = min_age_ms.unwrap_or(eviction.min_age_ms);
+        if (goes, min_age_ms) != (before.goes, eviction.min_age_ms) {
+            (eviction.min_age_ms, eviction.cutoff_ms, eviction.waiting) = (min_age_ms, 0, None);
+        }
+        eviction.version += 1;
+        self.note(About::Oldest, Some(Oldest { goes, ..before }.note()))
+    }
+
+    pub(super) fn evict(&mut self, version: u64, step: EvictStep) -> Outcome {
+        self.due_known()?;
+        let (oldest, mut eviction) = (self.oldest(), self.due.eviction);
+        if version != eviction.version {
+            return Err(bad());
+        }
+        match step {
+            EvictStep::Begin { .. } if !oldest.goes || eviction.cutoff_ms > 0 => return Err(bad()),
+            EvictStep::Begin { before_ms, node, held } => {
+                eviction.cutoff_ms = before_ms.min(self.now_ms);
+                eviction.rounds += 1;
+                eviction.waiting = Some(Shortage { node, held });
+                let before_ms = oldest.before_ms.max(eviction.cutoff_ms);
+                self.note(About::Oldest, Some(Oldest { before_ms, ..oldest }.note()))?;
+            }
+            EvictStep::Finish => eviction.cutoff_ms = 0,
+            EvictStep::Recovered => (eviction.cutoff_ms, eviction.waiting) = (0, None),
+        }
+        self.due.eviction = Eviction { version: version + 1, ..eviction };
+        Ok(Reply::Done)
+    }
+
+    /// Whether the running round covers what was sent then.
+    fn is_evicted(&self, at_ms: u64) -> bool {
+        let Eviction { cutoff_ms, min_age_ms, .. } = self.due.eviction;
+        let is_old_enough = min_age_ms == 0 || at_ms + min_age_ms <= self.settled_ms();
+        self.oldest().goes && at_ms < cutoff_ms && cutoff_ms <= self.now_ms && is_old_enough
+    }
+
+    pub(super) fn release_due(&mut self, id: &ConversationId, to: u64) -> Outcome {
+        self.due_known()?;
+        let known = self.conversations.get(id).ok_or_else(no_conversation)?;
+        let most = known.messages.len().min(known.released + RELEASED_PER_COMMAND as usize);
+        let last = most.min(to as usize);
+        let is_over = |message: &Message| {
+            let ends_ms = known.retention.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
+            ends_ms.is_some_and(|ends_ms| ends_ms + EXPIRED_KEPT_MS <= self.settled_ms())
+                || self.is_evicted(message.at_ms)
+        };
+        let mut to = known.gone.min(last);
+        to += known.messages[to..last].iter().take_while(|message| is_over(message)).count();
+        if matches!(known.retention, Retention::UntilDelivered { .. }) {
+            let share = (MAX_FAN_OUT / known.members.len().max(1)).min(TRIM_STEP as usize);
+            let mut delivered = last;
+            for user in known.members.keys() {
+                delivered = self.delivered(id, to..delivered, &self.backlog(user), share);
+            }
+            to = self.delivered(id, to..delivered, &self.feed_backlog(), TRIM_STEP as usize);
+        }
+        let unplaced = known.released..to.min(known.messages.len().saturating_sub(1));
+        let sent: Vec<_> = unplaced.map(|place| (place, known.messages[place].at_ms)).collect();
+        mark(self.due.marks.entry(id.clone()).or_default(), sent);
+        self.release(id, to as u64)
+    }
+
+    /// What some reader of a user's queue has not acknowledged.
+    fn backlog(&self, user: &UserId) -> Vec<Option<&Reference>> {
+        let known = &self.users[user];
+        let devices = known.devices.iter().map(|(id, device)| (id.as_str(), device.1));
+        let readers = devices.filter(|device| !matches!(device, ("cli-send" | "cli-view", 0)));
+        let cursor = readers.map(|(_, cursor)| cursor).chain(self.bot_cursors(user)).min();
+        let from = known.trimmed.max(cursor.unwrap_or(0) as usize);
+        known.queue.iter().skip(from).map(Some).collect()
+    }
+
+    /// Where the run of these places ends that a reader with this backlog does not await. Of a long backlog, only the
+    /// first items are inspected, and the rest is judged by time.
+    fn delivered(
+        &self,
+        id: &ConversationId,
+        places: std::ops::Range<usize>,
+        backlog: &[Option<&Reference>],
+        inspected: usize,
+    ) -> usize {
+        let seen = backlog.iter().take(inspected).flatten();
+        let awaited = seen.clone().filter_map(|reference| match reference {
+            Reference::Message(of, place)
+            | Reference::Revision(of, place)
+            | Reference::Reaction(of, place, ..) => (of == id).then_some(*place),
+            _ => None,
+        });
+        let end = awaited.fold(places.end, usize::min).max(places.start);
+        if backlog.len() <= inspected {
+            return end;
+        }
+        let messages = seen.filter_map(|reference| match reference {
+            Reference::Message(of, place) => Some((&self.conversations[of], *place)),
+            _ => None,
+        });
+        let newest = messages.last().filter(|(of, place)| *place >= of.released);
+        let newest_ms = newest.map(|(of, place)| of.messages[place].at_ms);
+        let from_ms = newest_ms.filter(|at_ms| self.peak_ms() < *at_ms).unwrap_or(0);
+        let known = &self.conversations[id];
+        let may_be_awaited = |place: &usize| {
+            let message = &known.messages[*place];
+            let has_reactions = message.more.as_ref().is_some_and(|it| !it.reactions.is_empty());
+            message.at_ms >= from_ms || known.changes.contains_key(place) || has_reactions
+        };
+        (places.start..end).find(may_be_awaited).unwrap_or(end)
+    }
+
+    pub(super) fn trim_due(&mut self, user: &UserId, head: u64) -> Outcome {
+        self.due_known()?;
+        let known = self.users.get(user).ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
+        let note =
+            self.notes().get(&About::Queue(user.clone())).or(self.notes().get(&About::Queues));
+        let Kept { items, ms } = note.map(|note| Kept::read(note)).unwrap_or_default();
+        let wanted = (head as usize).saturating_sub(1).min(known.queue.len());
+        let is_old = match known.queue[..wanted].last() {
+            Some(Reference::Message(id, place)) => {
+                let at_ms = self.sent_by_ms(id, *place);
+                ms.is_some_and(|ms| ms <= self.settled_ms() && at_ms <= self.settled_ms() - ms)
+                    || self.is_evicted(at_ms)
+            }
+            _ => false,
+        };
+        let surplus = items.map_or(0, |items| known.queue.len().saturating_sub(items as usize));
+        let to = if is_old { wanted } else { wanted.min(surplus) };
+        let known = self.users.get_mut(user).unwrap();
+        known.trimmed = to.clamp(known.trimmed, known.trimmed + TRIM_STEP as usize);
+        Ok(Reply::Done)
+    }
+
+    /// When a message was sent at the latest, as far as that is still known.
+    fn sent_by_ms(&self, id: &ConversationId, place: usize) -> u64 {
+        let known = &self.conversations[id];
+        let mark = self.due.marks.get(id).into_iter().flatten().find(|(to, _)| place <= *to);
+        mark.map_or(known.messages[place.max(known.released)].at_ms, |(_, at_ms)| *at_ms)
+    }
+}
+
+/// Adds the times of released messages, and forgets those that are within a second or an eighth of their age.
+fn mark(marks: &mut Vec<(usize, u64)>, sent: Vec<(usize, u64)>) {
+    if sent.is_empty() {
+        return;
+    }
+    for (place, at_ms) in sent {
+        marks.retain(|(_, earlier_ms)| *earlier_ms < at_ms);
+        marks.push((place, at_ms));
+    }
+    let newest_ms = marks[marks.len() - 1].1;
+    let mut middle = 1;
+    while middle + 1 < marks.len() {
+        let (before_ms, after_ms) = (marks[middle - 1].1, marks[middle + 1].1);
+        if after_ms - before_ms <= ((newest_ms - after_ms) / 8).max(1_000) {
+            marks.remove(middle);
+        } else {
+            middle += 1;
+        }
+    }
+}
+
+impl Model {
+    /// How far the webhooks have come that read a user's queue.
+    fn bot_cursors(&self, _user: &UserId) -> Vec<u64> {
+        Vec::new()
+    }
+
+    /// What some active webhook has not taken of the feed.
+    fn feed_backlog(&self) -> Vec<Option<&Reference>> {
+        Vec::new()
+    }
+}
