@@ -62,6 +62,18 @@ tests:
               to_do: 'Make room, or keep less: roost check says where the space goes. Near the end sends are refused'
   - interval: 30s
     input_series:
+      - {series: 'roost_eviction_blocked{instance="a"}', values: '1x40'}
+      - {series: 'roost_eviction_blocked{instance="b"}', values: '0x40'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: RoostEvictionBlocked
+        exp_alerts:
+          - exp_labels: {instance: 'a', severity: 'critical'}
+            exp_annotations:
+              summary: 'a is short of disk space, and eviction cannot help'
+              to_do: 'roost status says why. Free or add space on that node: once it is full, all nodes refuse sends'
+  - interval: 30s
+    input_series:
       - {series: 'roost_fsync_seconds_bucket{instance="a", le="1"}', values: '0+60x40'}
       - {series: 'roost_fsync_seconds_bucket{instance="a", le="2"}', values: '0+120x40'}
       - {series: 'roost_fsync_seconds_bucket{instance="a", le="+Inf"}', values: '0+120x40'}

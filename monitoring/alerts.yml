@@ -38,6 +38,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its disk"
           to_do: "Make room, or keep less: roost check says where the space goes. Near the end sends are refused"
+      - alert: RoostEvictionBlocked
+        expr: roost_eviction_blocked > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is short of disk space, and eviction cannot help"
+          to_do: "roost status says why. Free or add space on that node: once it is full, all nodes refuse sends"
       - alert: RoostSlowDisk
         expr: histogram_quantile(0.99, rate(roost_fsync_seconds_bucket[5m])) > 0.5
         for: 5m

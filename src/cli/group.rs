@@ -126,6 +126,9 @@ struct Keep {
     /// A time such as 30d, `forever`, or `until-delivered`: until all devices of all members have them, 30 days at most
     #[arg(value_parser = how_long)]
     time: Retention,
+    /// Count the messages that this would delete now, and change nothing
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -134,12 +137,10 @@ fn how_long(text: &str) -> Result<Retention, String> {
     match text.trim().to_lowercase().replace('_', "-").as_str() {
         "forever" => Ok(Retention::Forever),
         "until-delivered" => Ok(Retention::UntilDelivered),
-        time => {
-            let time = humantime::parse_duration(time)
-                .map_err(|_| "say a time such as 30d, forever, or until-delivered".to_owned())?;
-            let ttl_ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-            Ok(Retention::Ttl { ttl_ms })
-        }
+        _ => match super::duration::millis(text) {
+            Ok(ttl_ms) => Ok(Retention::Ttl { ttl_ms }),
+            Err(why) => Err(format!("{why}; or say forever, or until-delivered")),
+        },
     }
 }
 
@@ -266,11 +267,23 @@ impl ShowMembers {
     }
 }
 
+#[derive(Deserialize)]
+struct Released {
+    messages: u64,
+}
+
 impl Keep {
     async fn run(self) -> anyhow::Result<()> {
         let id = self.conversation.as_str();
         let path = format!("/v1/conversations/{}/retention", path_segment(id));
         let wanted = serde_json::json!({ "retention": self.time });
+        if self.dry_run {
+            let path = format!("{path}/dry-run");
+            let answer = ask(&self.target.api()?, Method::POST, &path, Some(wanted)).await?;
+            let Released { messages } = serde_json::from_slice(&answer)?;
+            say!("would delete {messages} messages now; nothing was changed");
+            return Ok(());
+        }
         ask(&self.target.api()?, Method::PUT, &path, Some(wanted)).await?;
         say!("{} is changed", name(id));
         Ok(())

@@ -16,6 +16,7 @@ use futures_util::future::LocalBoxFuture;
 
 mod output;
 mod exit;
+mod duration;
 mod folder;
 mod target;
 mod connect;

@@ -5,6 +5,7 @@ use clap::Args;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 
+use super::duration;
 use super::output::say;
 use super::target::Target;
 use super::webhook::ask;
@@ -20,6 +21,7 @@ const PATH: &str = "/v1/queues";
 Examples:
   roost queue                            what holds for all
   roost queue items=100000 time=90d      the newest 100,000 items, of the last 90 days
+  roost queue time=30d --dry-run         count what that would delete
   roost queue --user shop time=none      one user's, kept otherwise
   roost queue --user shop default        like all others again")]
 pub(crate) struct Queue {
@@ -29,6 +31,9 @@ pub(crate) struct Queue {
     /// Whose queue, instead of all
     #[arg(long)]
     user: Option<String>,
+    /// Count what these limits would delete now, and change nothing
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -38,6 +43,12 @@ pub(crate) struct Queue {
 struct Kept {
     items: Option<u64>,
     ms: Option<u64>,
+}
+
+#[derive(Deserialize)]
+struct Trimmed {
+    items: u64,
+    queues: u64,
 }
 
 impl Queue {
@@ -54,13 +65,25 @@ impl Queue {
         let read =
             |answer: &[u8]| serde_json::from_slice::<Kept>(answer).context("the node's answer");
         let mut kept = read(&ask(&api, Method::GET, &shown, None).await?)?;
-        if self.changes == ["default"] && self.user.is_some() {
+        let is_default = self.changes == ["default"] && self.user.is_some();
+        if !is_default {
+            self.changes.iter().try_for_each(|change| kept.change(change))?;
+        }
+        if self.dry_run {
+            if is_default {
+                kept = read(&ask(&api, Method::GET, PATH, None).await?)?;
+            }
+            let (path, wanted) = (format!("{set}/dry-run"), serde_json::to_value(kept)?);
+            let answer = ask(&api, Method::POST, &path, Some(wanted)).await?;
+            let Trimmed { items, queues } =
+                serde_json::from_slice(&answer).context("the node's answer")?;
+            say!("would delete {items} items from {queues} queues now; nothing was changed");
+            return Ok(());
+        }
+        if is_default {
             ask(&api, Method::DELETE, &set, None).await?;
             kept = read(&ask(&api, Method::GET, &shown, None).await?)?;
         } else if !self.changes.is_empty() {
-            for change in &self.changes {
-                kept.change(change)?;
-            }
             kept = read(&ask(&api, Method::PUT, &set, Some(serde_json::to_value(kept)?)).await?)?;
         }
         let shown = |bound: Option<String>| bound.unwrap_or_else(|| "none".to_owned());
@@ -73,8 +96,8 @@ impl Queue {
 impl Kept {
     fn change(&mut self, change: &str) -> anyhow::Result<()> {
         let (name, value) = change.split_once('=').unwrap_or((change, ""));
-        let (name, value) = (name.trim().to_lowercase(), value.trim().to_lowercase());
-        let is_none = value == "none";
+        let (name, value) = (name.trim().to_lowercase(), value.trim());
+        let is_none = value.eq_ignore_ascii_case("none");
         match name.as_str() {
             "items" if is_none => self.items = None,
             "items" => {
@@ -83,9 +106,7 @@ impl Kept {
             }
             "time" if is_none => self.ms = None,
             "time" => {
-                let time = humantime::parse_duration(&value);
-                let time = time.with_context(|| format!("`{change}`: say it like 90d or 12h"))?;
-                self.ms = Some(u64::try_from(time.as_millis())?);
+                self.ms = Some(duration::millis(value).with_context(|| format!("`{change}`"))?)
             }
             _ => bail!("`{change}` is no change: say items=NUMBER or time=DURATION"),
         }
@@ -115,7 +136,7 @@ mod tests {
         assert_eq!([90 * 86_400_000, 5_400_000, 1_001].map(time), ["90d", "90m", "1001ms"]);
         kept.change("items=none").unwrap();
         assert_eq!(kept.items, None);
-        for wrong in ["item=3", "items", "items=many", "time=5", "default"] {
+        for wrong in ["item=3", "items", "items=many", "time=5", "time=1M", "default"] {
             let why = format!("{:#}", kept.change(wrong).unwrap_err());
             assert!(why.contains(wrong), "{why}");
         }

@@ -86,17 +86,13 @@ fn change(kept: &mut Kept, wish: &str) -> anyhow::Result<()> {
         "no" | "false" | "off" | "none" => Ok(false),
         _ => bail!("`{wish}`: say yes or no"),
     };
-    let ms = |like: &str| {
-        let length = humantime::parse_duration(&word);
-        let length = length.with_context(|| format!("`{wish}`: say it like {like}"))?;
-        anyhow::Ok(u64::try_from(length.as_millis())?)
-    };
+    let ms = || super::duration::millis(value).with_context(|| format!("`{wish}`"));
     match name.as_str() {
         "to" if word == "none" => kept.to = None,
         "to" if !value.is_empty() => kept.to = Some(value.to_owned()),
-        "every" => kept.every_ms = ms("1d or 6h")?,
+        "every" => kept.every_ms = ms()?,
         "log" if word == "none" => kept.log_ms = None,
-        "log" => kept.log_ms = Some(ms("1m")?),
+        "log" => kept.log_ms = Some(ms()?),
         "keep" => kept.keep = word.parse().with_context(|| format!("`{wish}`"))?,
         "encrypt" => kept.encrypt = yes()?,
         "paused" => kept.paused = yes()?.then(|| "somebody said so".to_owned()),

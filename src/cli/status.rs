@@ -204,6 +204,10 @@ fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
                 room.most >> 20
             ),
         };
+        let what = match status.eviction_blocked {
+            Some(why) => format!("{what}, and nothing is evicted: {why}"),
+            None => what,
+        };
         trouble(what, "Make room there, or keep less: roost check says where the space goes")
     });
     let alarm = status.alarm.as_ref().map(|alarm| {
@@ -281,5 +285,7 @@ mod tests {
         let told: Vec<_> = warnings(&status).map(|trouble| trouble.what).collect();
         assert!(told[0].contains("90 s behind") && told[2] == "states differ", "{told:?}");
         assert!(told[1].contains("nearly full, with 90 of 100 MiB"), "{told:?}");
+        status.eviction_blocked = Some(roost_cluster::EvictionBlocked::OtherFiles);
+        assert!(warnings(&status).any(|it| it.what.contains("nothing is evicted: other files")));
     }
 }

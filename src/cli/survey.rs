@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use reqwest::Method;
-use roost_cluster::{PeerStatus, Room, TimeStatus};
+use roost_cluster::{EvictionBlocked, PeerStatus, Room, TimeStatus};
 use roost_protocol::ErrorCode;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -74,6 +74,9 @@ pub(crate) struct NodeStatus {
     /// How full its disk is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) room: Option<Room>,
+    /// Why it evicts nothing although it is short of space.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) eviction_blocked: Option<EvictionBlocked>,
     /// Why somebody has to look after the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) alarm: Option<String>,

@@ -58,11 +58,12 @@ pub(crate) struct Tail {
     /// Print each item as one line of JSON
     #[arg(long)]
     json: bool,
-    /// The device to be; it has one connection at a time
+    /// The device to be; it has one connection at a time. With --last, the default is cli-view, for which no message waits
     #[arg(
         long,
         value_name = "ID",
         default_value = "cli",
+        default_value_if("last", clap::builder::ArgPredicate::IsPresent, DeviceId::VIEWER),
         allow_hyphen_values = true,
         value_parser = dashed::<DeviceId>
     )]

@@ -28,9 +28,6 @@ use crate::keys::{ClusterKeys, TokenKeys, is_retired};
 
 /// How long a token lives that a command mints for itself, in seconds.
 const OWN_TOKEN_TTL_S: u64 = 7 * 24 * 60 * 60;
-/// The device of commands that make calls: not the one of `roost tail`, which would lose its
-/// connection to them.
-const CALLER: &str = "cli-send";
 /// The settings of a node that a package installed.
 const INSTALLED: &str = "/etc/roost/roost.toml";
 /// The user that an administrator's token names if nobody else is meant.
@@ -155,9 +152,10 @@ impl Actor {
         self.target.client_options(&self.link, &user, device)
     }
 
-    /// How to connect for calls alone, without the queue.
+    /// How to connect for calls alone, without the queue. The device is not that of `roost tail`, which would lose its
+    /// connection to them.
     pub(crate) fn caller(&self) -> anyhow::Result<ClientOptions> {
-        let mut options = self.client_options(&DeviceId::new(CALLER)?)?;
+        let mut options = self.client_options(&DeviceId::new(DeviceId::CALLER)?)?;
         (options.window, options.auto_ack) = (Some(0), None);
         options.call_timeout = PATIENCE;
         Ok(options)

@@ -197,7 +197,7 @@ pub(crate) fn create(
     })
 }
 
-fn retention(asked: protocol::Retention) -> Result<Retention, ErrorBody> {
+pub(crate) fn retention(asked: protocol::Retention) -> Result<Retention, ErrorBody> {
     match asked {
         protocol::Retention::Forever => Ok(Retention::Forever),
         protocol::Retention::Ttl { ttl_ms } => {

@@ -101,6 +101,7 @@ pub(crate) struct Metrics {
     settled_ms: Gauge64,
     alarm: Gauge64,
     data_limit: Gauge64,
+    eviction_blocked: Gauge64,
     reached: Family<PeerLabels, Gauge64>,
     clock_ahead_ms: Family<PeerLabels, Gauge>,
     acknowledged: Timed,
@@ -139,6 +140,7 @@ impl Metrics {
             settled_ms: Gauge64::default(),
             alarm: Gauge64::default(),
             data_limit: Gauge64::default(),
+            eviction_blocked: Gauge64::default(),
             reached: Family::default(),
             clock_ahead_ms: Family::default(),
             acknowledged: Timed::default(),
@@ -199,6 +201,11 @@ impl Metrics {
             "data_limit_bytes",
             "Space that the data folder may take before sends are refused",
             self.data_limit.clone(),
+        );
+        r.register(
+            "eviction_blocked",
+            "1 while this node is short of disk space and eviction, though enabled, cannot help",
+            self.eviction_blocked.clone(),
         );
         r.register("peer_reached", "1 while another node answers this one", self.reached.clone());
         r.register(
@@ -318,6 +325,7 @@ impl Metrics {
         self.settled_ms.set(status.time.settled_ms);
         self.alarm.set(u64::from(status.alarm.is_some()));
         self.data_limit.set(status.room.map_or(0, |room| room.most));
+        self.eviction_blocked.set(u64::from(status.eviction_blocked.is_some()));
         self.reached.clear();
         self.clock_ahead_ms.clear();
         for (peer, status) in status.peers {

@@ -61,6 +61,7 @@ pub(super) async fn show(State(context): State<Arc<Context>>) -> Result<Json<Val
         "rules": status.rules,
         "time": status.time,
         "room": status.room,
+        "eviction_blocked": status.eviction_blocked,
         "alarm": status.alarm,
     })))
 }

@@ -20,6 +20,7 @@ mod conversations;
 mod users;
 mod accounts;
 mod disk;
+mod dry_runs;
 mod requests;
 mod cluster;
 mod events;
@@ -193,6 +194,15 @@ fn routes() -> Vec<Route> {
         route(Method::PUT, "/v1/queues", Some(Admin), queues::set),
         route(Method::GET, "/v1/disk", Some(Admin), disk::show),
         route(Method::PUT, "/v1/disk", Some(Admin), disk::set),
+        route(Method::POST, "/v1/disk/dry-run", Some(Admin), disk::dry_run),
+        route(Method::POST, "/v1/queues/dry-run", Some(Admin), dry_runs::queues),
+        route(Method::POST, "/v1/users/{user}/queue/dry-run", Some(Admin), dry_runs::queue),
+        route(
+            Method::POST,
+            "/v1/conversations/{id}/retention/dry-run",
+            Some(Backend),
+            dry_runs::retention,
+        ),
         route(Method::GET, "/v1/check", Some(Admin), check::show),
         route(Method::GET, "/v1/backup", Some(Admin), backup::show),
         route(Method::GET, "/v1/backups", Some(Admin), backup::schedule),

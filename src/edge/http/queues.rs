@@ -27,6 +27,17 @@ pub(super) struct Bounds {
     ms: Option<u64>,
 }
 
+impl Bounds {
+    pub(super) fn checked(self) -> Result<Kept, ApiError> {
+        let Self { items, ms } = self;
+        if [items, ms].contains(&Some(0)) {
+            let why = "a queue keeps something: `items` and `ms` are at least 1";
+            return Err(bad_request(why).into());
+        }
+        Ok(Kept { items, ms })
+    }
+}
+
 impl From<Kept> for Bounds {
     fn from(Kept { items, ms }: Kept) -> Self {
         Self { items, ms }
@@ -86,12 +97,9 @@ async fn keep(
     context: &Context,
     by: &Identity,
     about: About,
-    Bounds { items, ms }: Bounds,
+    wanted: Bounds,
 ) -> Result<Json<Bounds>, ApiError> {
-    if [items, ms].contains(&Some(0)) {
-        return Err(bad_request("a queue keeps something: `items` and `ms` are at least 1").into());
-    }
-    let kept = Kept { items, ms };
+    let kept = wanted.checked()?;
     submit(context, Command::Note { about: about.clone(), value: Some(kept.note()) }).await?;
     tracing::info!(by = by.user.as_str(), ?about, ?kept, "changed how much of queues is kept");
     Ok(Json(kept.into()))

@@ -142,6 +142,9 @@ fn the_cluster_is_for_administrators_and_the_rest_of_v1_for_back_ends() {
             "/v1/ws" | "/v1/session" | "/v1/authority" | "/v1/join" => None,
             "/v1/links" | "/v1/feed" | "/v1/policies" | "/v1/queues" | "/v1/disk" | "/v1/check"
             | "/v1/backup" | "/v1/backups" => Some(Rights::Admin),
+            "/v1/disk/dry-run" | "/v1/queues/dry-run" | "/v1/users/{user}/queue/dry-run" => {
+                Some(Rights::Admin)
+            }
             "/v1/users/{user}/queue" if route.method != Method::GET => Some(Rights::Admin),
             path if ["/v1/webhooks", "/v1/filter"].iter().any(|own| path.starts_with(own)) => {
                 Some(Rights::Admin)
