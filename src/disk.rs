@@ -95,6 +95,12 @@ pub(crate) fn allocated_bytes(folder: &Path) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use roost_storage::engine::memory::MemoryEngine;
+    use roost_storage::fs::sim::SimDisk;
+    use roost_storage::store::StoreOptions;
+
     use super::*;
 
     #[test]
@@ -104,6 +110,21 @@ mod tests {
             assert!(is_full_disk(&anyhow::anyhow!("the node stopped: {said}")), "{said}");
         }
         assert!(!is_full_disk(&anyhow::anyhow!("the node stopped: its clock is wrong")));
+    }
+
+    #[test]
+    fn only_the_store_and_the_log_count_as_the_nodes_own_data() {
+        let folder = tempfile::tempdir().unwrap();
+        for (name, bytes) in [("log", 100_000), ("backup.tmp", 900_000)] {
+            fs::create_dir(folder.path().join(name)).unwrap();
+            fs::write(folder.path().join(name).join("file"), vec![7; bytes]).unwrap();
+        }
+        let (disk, engine) = (Arc::new(SimDisk::new()), Arc::new(MemoryEngine::new()));
+        let store = Store::open(disk, Path::new("state"), engine, StoreOptions::default()).unwrap();
+        let limits = DiskLimits { data: folder.path().to_owned(), max_disk: None, min_free: None };
+        let usage = limits.usage(&store, Path::new("log"));
+        assert!((100_000..120_000).contains(&(usage.store + usage.log)), "{usage:?}");
+        assert!(usage.other >= 900_000 && usage.room().used == limits.room().used, "{usage:?}");
     }
 
     #[test]

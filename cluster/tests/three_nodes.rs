@@ -4,6 +4,8 @@
 #![expect(clippy::unwrap_used, reason = "a failed helper is a failed test")]
 
 mod common;
+#[path = "three_nodes/eviction.rs"]
+mod eviction;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

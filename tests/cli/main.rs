@@ -20,6 +20,7 @@ mod webhook;
 mod backup;
 mod policy;
 mod queue;
+mod retention;
 mod disk;
 #[cfg(target_os = "linux")]
 mod verify;

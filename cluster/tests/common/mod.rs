@@ -54,7 +54,7 @@ pub(crate) struct Place {
     pub(crate) disk: SimDisk,
     pub(crate) engine: Arc<MemoryEngine>,
     pub(crate) store_id: u64,
-    /// What its disk holds besides the store.
+    /// What its disk holds. The store takes what its engine says, if that is more.
     pub(crate) space: Arc<Mutex<DiskUsage>>,
 }
 
@@ -125,7 +125,10 @@ impl Town {
             authority: None,
             measure_room: Some(Arc::new({
                 let disk = place.space.clone();
-                move |store| DiskUsage { store: store.tier_stats().cold_bytes, ..*disk.lock() }
+                move |store| {
+                    let usage = *disk.lock();
+                    DiskUsage { store: usage.store.max(store.tier_stats().cold_bytes), ..usage }
+                }
             })),
             tls: self.tls(id),
         };

@@ -115,7 +115,7 @@ pub(super) async fn dry_run(
         return Ok(Json(nothing));
     }
     let forecast = context.cluster.would_evict(wanted.min_age_ms.unwrap_or(eviction.min_age_ms));
-    let stopped = |_| ApiError::new(ErrorCode::Unavailable, "this node's store has stopped");
+    let stopped = |_| ApiError::new(ErrorCode::NotAvailable, "this node's store has stopped");
     Ok(Json(match forecast.await.map_err(stopped)? {
         Ok(Some(plan)) => {
             let before_ms = Some(plan.before_ms);

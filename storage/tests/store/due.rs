@@ -293,6 +293,7 @@ fn a_dry_run_counts_what_the_setting_then_deletes() {
         }
     }
     let (now_ms, week) = (10 * DAY, Retention::Ttl { ttl_ms: 7 * DAY });
+    propose(&mut node, now_ms, Vec::new());
     let count = |node: &Node, retention| {
         node.store.view(|view| view.would_release(&conversation(&id), retention, now_ms)).unwrap()
     };

@@ -55,7 +55,7 @@ fn ten_days() -> (Node, String) {
     for day in 1..=10 {
         node.run_at(day * DAY, send("alice", &id, &day.to_string(), "hi")).unwrap();
     }
-    node.run(set(Some(true), None)).unwrap();
+    propose(&mut node, 10 * DAY, vec![set(Some(true), None)]);
     (node, id)
 }
 
@@ -144,6 +144,7 @@ fn a_plan_frees_the_bytes_that_are_wanted_however_messages_spread_and_compress()
         let at_ms = if n < 200 { (n + 1) * DAY } else { 200 * DAY + n };
         node.run_at(at_ms, send("alice", &ids[n as usize % 2], &n.to_string(), &body)).unwrap();
     }
+    propose(&mut node, 201 * DAY, Vec::new());
     node.store.checkpoint().unwrap();
     let before = node.store.tier_stats().cold_bytes;
     assert_eq!(plan(&node.store, before, u64::MAX), None, "more than all messages take");

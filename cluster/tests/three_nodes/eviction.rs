@@ -1,0 +1,122 @@
+//! Eviction on three nodes: only for a shortage that it can end, only as much as needed, and once.
+
+use std::time::Duration;
+
+use roost_cluster::{Cluster, EvictionBlocked, NodeChange, SubmitError};
+use roost_storage::command::Command;
+use roost_storage::eviction::Eviction;
+use roost_storage::store::NEWEST_RULES;
+
+use crate::common::{DISK_BYTES, Place, Town, send, soon, until};
+
+const MESSAGES: u64 = 100;
+
+/// Three nodes, led by the first, with eviction enabled and messages that are nearly all of their stores.
+async fn filled(town: &Town, places: &[Place; 3]) -> [Cluster; 3] {
+    let nodes = town.start_three(places).await.map(|(node, _)| node);
+    until("the newest rules hold", || nodes[0].store().rules() == NEWEST_RULES).await;
+    nodes[0].change_nodes(NodeChange::Lead { node: 1 }, soon()).await.unwrap();
+    for n in 0..MESSAGES {
+        let mut message = send("alice", "bob", &n.to_string());
+        if let Command::Send { body, .. } = &mut message {
+            *body = vec![b'x'; 10_000].into();
+        }
+        let stamped_ms = nodes[0].store().now_ms();
+        until("the next message gets a time of its own", || nodes[0].unix_ms() > stamped_ms).await;
+        nodes[0].submit(message, soon()).await.unwrap();
+    }
+    set(&nodes[0], None).await;
+    for node in &nodes {
+        node.read_barrier(soon()).await.unwrap();
+        node.store().checkpoint().unwrap();
+    }
+    nodes
+}
+
+async fn set(node: &Cluster, min_age_ms: Option<u64>) {
+    node.submit(Command::SetEviction { enabled: Some(true), min_age_ms }, soon()).await.unwrap();
+}
+
+/// Limits a node so that its store takes 95 %.
+fn squeeze(node: &Cluster, place: &Place) {
+    place.space.lock().limit = node.store().tier_stats().cold_bytes * 100 / 95;
+}
+
+/// The state of eviction and the number of messages, as acknowledged anywhere.
+async fn state(node: &Cluster) -> (Eviction, u64) {
+    node.read_barrier(soon()).await.unwrap();
+    (node.store().view(|view| view.eviction()).unwrap(), node.store().counts().messages)
+}
+
+async fn blocked(node: &Cluster, why: EvictionBlocked) {
+    until(&format!("{why:?}"), || node.status().eviction_blocked == Some(why)).await;
+}
+
+async fn recovered(node: &Cluster) {
+    let eviction = || node.store().view(|view| view.eviction()).unwrap();
+    until("a round is over", || eviction().rounds > 0 && eviction().waiting.is_none()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_needed_is_evicted_once_the_minimum_age_allows_it() {
+    let (town, places) = (Town::new(3), Place::three());
+    let nodes = filled(&town, &places).await;
+    set(&nodes[0], Some(3_600_000)).await;
+    nodes.iter().zip(&places).for_each(|(node, place)| squeeze(node, place));
+    blocked(&nodes[1], EvictionBlocked::TooFewMessages).await;
+    let forecast = nodes[1].would_evict(0).await.unwrap().unwrap().unwrap();
+    assert_eq!(state(&nodes[1]).await.1, MESSAGES);
+
+    set(&nodes[0], Some(0)).await;
+    for node in &nodes {
+        recovered(node).await;
+        let is_back = || node.status().room.is_some_and(|room| !room.is_scarce());
+        until("the space is back", is_back).await;
+    }
+    let (eviction, left) = state(&nodes[2]).await;
+    assert_eq!((eviction.rounds, left), (1, MESSAGES - forecast.messages));
+    assert!((76..=80).contains(&left), "{left} are left of 95 %");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_files_on_one_disk_refuse_writes_and_delete_nothing() {
+    for is_foreign in [true, false] {
+        let (town, places) = (Town::new(3), Place::three());
+        let nodes = filled(&town, &places).await;
+        {
+            // Deleting a fifth of the messages would be enough.
+            let added = DISK_BYTES - nodes[2].store().tier_stats().cold_bytes;
+            let mut space = places[2].space.lock();
+            *(if is_foreign { &mut space.foreign } else { &mut space.other }) = added;
+        }
+        blocked(&nodes[2], EvictionBlocked::OtherFiles).await;
+        let refused = nodes[2].submit(send("alice", "bob", "more"), soon()).await;
+        assert_eq!(refused, Err(SubmitError::NoRoom(3)));
+        let (eviction, left) = state(&nodes[0]).await;
+        assert_eq!((eviction.rounds, left), (0, MESSAGES));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn neither_a_restart_nor_another_leader_evicts_again_before_the_space_is_back() {
+    let (town, places) = (Town::new(3), Place::three());
+    let [one, two, three] = filled(&town, &places).await;
+    // Its engine keeps its files for now.
+    places[1].space.lock().store = two.store().tier_stats().cold_bytes;
+    squeeze(&two, &places[1]);
+    blocked(&two, EvictionBlocked::SpaceNotBack).await;
+    let (eviction, left) = state(&two).await;
+    assert!(eviction.rounds == 1 && left < MESSAGES, "{eviction:?}, {left}");
+
+    two.shutdown(Duration::ZERO).await;
+    drop(two);
+    town.freed(2).await;
+    one.change_nodes(NodeChange::Lead { node: 3 }, soon()).await.unwrap();
+    let (two, _) = town.start(2, &places[1]).await;
+    blocked(&two, EvictionBlocked::SpaceNotBack).await;
+    assert_eq!(state(&three).await, (eviction, left));
+
+    places[1].space.lock().store = 0;
+    recovered(&two).await;
+    assert_eq!(state(&one).await.1, left);
+}
