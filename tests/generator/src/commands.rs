@@ -4,6 +4,7 @@ use bytes::Bytes;
 use roost_storage::command::{
     Command, Condition, Description, Relating, Restraint, Revision, Target, Wanted, Wanting,
 };
+use roost_storage::eviction::EvictStep;
 use roost_storage::feed::{Answer, FeedKept, WebhookSettings};
 use roost_storage::limits::{
     DEDUP_WINDOW_MS, MAX_ANSWERS, MAX_EXPIRED_PER_COMMAND, MAX_GREETING_BYTES, MAX_NAME_BYTES,
@@ -204,6 +205,28 @@ impl Generator {
             Kind::Trim => {
                 let user = self.user();
                 Command::Trim { head: self.early(self.known.tail(&user) + 1), user }
+            }
+            Kind::ReleaseDue => {
+                let conversation = self.conversation();
+                Command::ReleaseDue { to: self.place(self.tail_of(&conversation)), conversation }
+            }
+            Kind::TrimDue => {
+                let user = self.user();
+                Command::TrimDue { head: self.place(self.known.tail(&user) + 1), user }
+            }
+            Kind::SetEviction => Command::SetEviction {
+                enabled: self.rng.pick(&[None, Some(false), Some(true), Some(true)]),
+                min_age_ms: if self.rng.chance(50) { Some(0) } else { self.ttl_ms() },
+            },
+            Kind::Evict => {
+                let before_ms = now_ms.saturating_sub(self.rng.pick(&[0, 1_000, DEDUP_WINDOW_MS]));
+                let before_ms = if self.rng.chance(20) { self.number(9) } else { before_ms };
+                let begin =
+                    EvictStep::Begin { before_ms, node: self.number(3), held: self.number(999) };
+                let step = self.rng.pick(&[begin, begin, EvictStep::Finish, EvictStep::Recovered]);
+                let version =
+                    if self.errs(10) { self.number(9) } else { self.known.eviction_version };
+                Command::Evict { version, step }
             }
             Kind::Rules => {
                 let newest = self.options.rules;

@@ -84,6 +84,10 @@ kinds! {
     RestoreUser: BackEnd, 2;
     Erase: Node, 2;
     If: BackEnd, 16;
+    ReleaseDue: Node, 10;
+    TrimDue: Node, 8;
+    SetEviction: BackEnd, 4;
+    Evict: Node, 6;
 }
 
 impl Kind {

@@ -51,6 +51,7 @@ pub(crate) struct Known {
     pub(crate) feed: Option<FeedKept>,
     pub(crate) notes: BTreeMap<About, Bytes>,
     pub(crate) settings_version: u64,
+    pub(crate) eviction_version: u64,
     /// Deleted users, and whether the deletion has ended.
     pub(crate) deleted: BTreeMap<UserId, bool>,
 }
@@ -77,6 +78,7 @@ impl Known {
     ) -> Result<(), Fault> {
         (self.rules, self.feed) = (store.rules(), store.feed().kept);
         self.settings_version = store.settings_version().unwrap_or(0);
+        self.eviction_version = store.view(|view| view.eviction())?.version;
         for user in cast.iter().chain([&UserId::feed()]) {
             self.tails.insert(user.clone(), store.queue_bounds(user)?.tail);
         }
@@ -146,6 +148,7 @@ impl Known {
             (Command::RemoveDevice { user, device }, _) => {
                 self.devices.remove(&(user.clone(), device.clone()));
             }
+            (Command::SetEviction { .. } | Command::Evict { .. }, _) => self.eviction_version += 1,
             (Command::Rules { version }, _) => self.rules = self.rules.max(*version),
             (Command::SetWebhook { id, settings, after }, _) => {
                 let known =

@@ -87,7 +87,9 @@ impl Generator {
     /// # Panics
     /// If the options are outside their stated bounds.
     pub fn new(seed: u64, mut options: Options) -> Self {
-        options.kinds.retain(|kind| options.shared || *kind != Kind::Feed);
+        options.kinds.retain(|kind| {
+            options.shared || !matches!(kind, Kind::Feed | Kind::SetEviction | Kind::Evict)
+        });
         assert!(options.users >= 2 && !options.kinds.is_empty() && options.prefix.len() <= 32);
         Self {
             rng: Rng::new(seed),

@@ -9,6 +9,7 @@ use roost_storage::command::{
     Actor, Attempt, Command, Condition, Description, Outcome, Rejection, Relating, Restraint,
     Revision, Target, Wanted, Wanting,
 };
+use roost_storage::eviction::EvictStep;
 use roost_storage::feed::{Answer, FeedKept, WebhookSettings};
 use roost_storage::limits::*;
 use roost_storage::model::{
@@ -390,7 +391,7 @@ impl Seen {
                 self.maybe_flag("unread", unread);
                 self.maybe_number("cleared_to", cleared_to);
             }
-            Command::Trim { user, head } => {
+            Command::Trim { user, head } | Command::TrimDue { user, head } => {
                 self.user("user", user);
                 self.number("head", *head);
             }
@@ -398,9 +399,34 @@ impl Seen {
                 self.actor(actor, conversation);
                 self.retention(*retention);
             }
-            Command::Release { conversation, to } => {
+            Command::Release { conversation, to } | Command::ReleaseDue { conversation, to } => {
                 self.conversation(conversation);
                 self.number("to", *to);
+            }
+            Command::SetEviction { enabled, min_age_ms } => {
+                variant!(self, "enabled", enabled, None, Some(false), Some(true));
+                variant!(
+                    self,
+                    "min_age_ms",
+                    *min_age_ms,
+                    None,
+                    Some(0),
+                    Some(1..MAX_TTL_MS),
+                    Some(MAX_TTL_MS),
+                    Some(_)
+                );
+            }
+            Command::Evict { version, step } => {
+                self.number("version", *version);
+                variant!(self, "step", step,
+                    EvictStep::Finish,
+                    EvictStep::Recovered,
+                    EvictStep::Begin { before_ms, node, held } => {
+                        self.number("before_ms", *before_ms);
+                        self.number("node", *node);
+                        self.number("held", *held);
+                    },
+                );
             }
             Command::DeleteUser { user, keeps_messages } => {
                 self.user("user", user);
