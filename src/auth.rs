@@ -66,6 +66,8 @@ pub struct Identity {
     /// From when on the token is no longer accepted (`exp` and the leeway), in milliseconds since
     /// the Unix epoch.
     pub expires_at_ms: u64,
+    /// When it was issued, if it says so, in milliseconds since the Unix epoch.
+    pub issued_at_ms: Option<u64>,
 }
 
 /// What a node checks tokens with, and signs them with.
@@ -412,7 +414,13 @@ fn identity(Proven { claims, rights }: &Proven, now_ms: u64) -> Result<Identity,
     let user = user.ok_or(AuthError::Claim("sub"))?;
     let device = claims.device.as_deref();
     let device = device.map(DeviceId::new).transpose().map_err(|_| AuthError::Claim("device"))?;
-    Ok(Identity { user, device, rights: *rights, expires_at_ms })
+    Ok(Identity {
+        user,
+        device,
+        rights: *rights,
+        expires_at_ms,
+        issued_at_ms: claims.issued_at_ms(),
+    })
 }
 
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, KeyError> {

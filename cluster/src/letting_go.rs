@@ -11,8 +11,7 @@ use roost_raft::host;
 use roost_storage::Fault;
 use roost_storage::command::Command;
 use roost_storage::eviction::EvictStep;
-use roost_storage::limits::MAX_TRIMS;
-use roost_storage::store::{ExpirySearch, ReleaseSearch, TrimSearch, View};
+use roost_storage::store::{ExpirySearch, ReleaseSearch, TraceSearch, TrimSearch, View};
 use tokio::time::{Instant, sleep};
 
 use crate::{Cluster, Inner, eviction, upkeep};
@@ -80,10 +79,9 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
         found: "took deleted users out of what they were part of",
         begin: || false,
         step: |view, is_done, _| {
-            let users = view.being_deleted(MAX_TRIMS)?;
-            *is_done = users.is_empty();
-            let steps = users.iter().cycle().take(if *is_done { 0 } else { MAX_TRIMS });
-            Ok(steps.map(|user| Command::Erase { user: user.clone() }).collect())
+            let steps = view.erasures()?;
+            *is_done = steps.is_empty();
+            Ok(steps)
         },
         has_ended: |is_done| *is_done,
     };
@@ -96,6 +94,14 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     };
     host::spawn(eviction::run(node()));
     host::spawn(run(node(), evicted));
+    let unindexed = Search {
+        every: expire_every.min(ERASE_EVERY),
+        found: "indexed where data from before the upgrade names users",
+        begin: TraceSearch::default,
+        step: |view, search, _| view.unindexed(search),
+        has_ended: TraceSearch::has_ended,
+    };
+    host::spawn(run(node(), unindexed));
     host::spawn(run(node(), expired));
     host::spawn(run(node(), needless));
     host::spawn(run(node(), overfull));

@@ -28,6 +28,9 @@ pub(super) struct Claims {
     pub(super) nbf: Option<Seconds>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) iat: Option<Seconds>,
+    /// `iat` in milliseconds, in a node's own tokens: a name may be deleted and reused within one second.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) roost_iat_ms: Option<u64>,
     #[serde(default, skip_serializing, deserialize_with = "present")]
     pub(super) aud: Option<Audience>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -39,6 +42,12 @@ pub(super) struct Claims {
 }
 
 impl Claims {
+    /// When the token was issued, or else when it begins, in milliseconds since the Unix epoch.
+    pub(super) fn issued_at_ms(&self) -> Option<u64> {
+        let issued = self.iat.or(self.nbf).filter(|issued| issued.is_date());
+        self.roost_iat_ms.or_else(|| issued?.to_ms())
+    }
+
     /// What the token claims to be allowed.
     pub(super) fn rights(&self) -> Rights {
         match (self.admin, self.backend) {

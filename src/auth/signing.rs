@@ -72,6 +72,7 @@ impl SigningKey {
             exp: Some(Seconds::Whole(now_s.saturating_add(grant.ttl_s))),
             nbf: None,
             iat: Some(Seconds::Whole(now_s)),
+            roost_iat_ms: Some(now_ms),
             aud: None,
             device: grant.device.as_ref().map(|device| device.as_str().to_owned()),
             backend: grant.rights == Rights::Backend,

@@ -16,11 +16,6 @@ pub(crate) fn error(code: ErrorCode, message: impl Into<String>) -> ErrorBody {
     ErrorBody::new(code, message)
 }
 
-/// Why a token is refused whose user is gone.
-pub(crate) fn user_deleted() -> ErrorBody {
-    error(ErrorCode::Unauthorized, "this user was deleted")
-}
-
 /// A `bad_request`.
 pub(crate) fn bad_request(message: impl Into<String>) -> ErrorBody {
     error(ErrorCode::BadRequest, message)

@@ -11,7 +11,7 @@ use parking_lot::{Mutex, RwLock};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::Fault;
 use roost_storage::command::{Actor, Command, Target, Wanted};
-use roost_storage::model::{Contact, ConversationId, ConversationKind, SettingId, UserId};
+use roost_storage::model::{Contact, ConversationKind, SettingId, UserId};
 use roost_storage::note::About;
 use roost_storage::store::View;
 use serde::{Deserialize, Serialize};
@@ -211,10 +211,9 @@ pub(crate) async fn judge(context: &Context, command: &Command) -> Result<(), Er
     let (user, others) = (user.clone(), others.to_vec());
     let judged = context.reads.view(move |view| {
         // Who talks already goes on.
-        let is_there = |other| view.conversation(&ConversationId::direct(&user, other));
         if kind == DeedKind::WriteTo
             && let [other] = &others[..]
-            && is_there(other)?.is_some()
+            && view.direct(&user, other)?.is_some()
         {
             return Ok(true);
         }

@@ -37,6 +37,7 @@ use super::convert::{conversation_id, mark_out, user_id};
 use super::errors::{bad_request, error, fault, submit_error};
 use super::session::event::{PushPage, Query};
 use super::session::resume::Numbers;
+use crate::auth::Identity;
 use pieces::{Place, QueuePiece, conversations_piece, history_piece, members_piece, queue_piece};
 
 /// How far below the tail a page may begin to be read in place.
@@ -250,9 +251,21 @@ impl Reads {
         self.look(|view| view.device(user, device))
     }
 
-    /// Whether a user was deleted.
-    pub(crate) fn was_deleted(&self, user: &UserId) -> Result<bool, ErrorBody> {
-        self.look(|view| Ok(view.deletion(user)?.is_some()))
+    /// Why a token is refused, if it is that of a user who was deleted.
+    pub(crate) fn deleted_token(&self, token: &Identity) -> Result<Option<ErrorBody>, ErrorBody> {
+        let deleted_to_ms = self.look(|view| view.deleted_to_ms(&token.user))?;
+        let message = match (deleted_to_ms, token.issued_at_ms) {
+            (None, _) => return Ok(None),
+            (Some(u64::MAX), _) => "this user was deleted",
+            (Some(to_ms), Some(issued_at_ms)) if issued_at_ms > to_ms => return Ok(None),
+            (Some(_), Some(_)) => {
+                "the token was issued to an earlier user of this name, who was deleted"
+            }
+            (Some(_), None) => {
+                "an earlier user of this name was deleted, so the token needs an `iat` claim"
+            }
+        };
+        Ok(Some(error(ErrorCode::Unauthorized, message)))
     }
 
     /// Whether a registered device was removed since. Of a user with as many devices as there may be it can't be

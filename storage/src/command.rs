@@ -25,8 +25,8 @@ pub use self::parts::{
 use crate::eviction::EvictStep;
 use crate::feed::{Answer, FeedKept, WebhookSettings};
 use crate::model::{
-    ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, Retention, Role, UserId,
-    WebhookId,
+    ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, Retention, Role, Trace,
+    UserId, WebhookId,
 };
 use crate::note::About;
 
@@ -395,5 +395,20 @@ pub enum Command {
         version: u64,
         /// The step.
         step: EvictStep,
+    },
+    /// Takes the next steps of a user's deletion, one at least: the nodes' own. Since the sixth rules.
+    EraseSteps {
+        /// Whose.
+        user: UserId,
+        /// The work after which it stops; more than [`ERASE_WORK`](crate::limits::ERASE_WORK) counts as that.
+        work: u32,
+    },
+    /// Records where users are named by data from before the sixth rules, so that a deletion finds it: the nodes' own,
+    /// once after an upgrade. What is not true when this is applied is passed over.
+    IndexUsers {
+        /// At most [`MAX_TRACES`](crate::limits::MAX_TRACES).
+        found: Vec<(UserId, Trace)>,
+        /// Whether these are the last ones.
+        done: bool,
     },
 }

@@ -110,6 +110,14 @@ pub const RELEASED_PER_COMMAND: u64 = 512;
 pub const RELEASE_STEP: usize = 4_000;
 /// Messages at which one step of a user's deletion looks.
 pub const ERASED_PER_COMMAND: u64 = 512;
+/// Relations of each kind that one such step ends, and bans and remarks that it removes.
+pub const ERASED_RELATIONS: usize = 64;
+/// Work after which a command takes no further step of a deletion: messages read, and references written or removed.
+pub const ERASE_WORK: u32 = 8_192;
+/// What a step, or a relation that it ends, counts in that work besides.
+pub const ERASE_STEP_WORK: usize = 8;
+/// Most traces of users that one command records.
+pub const MAX_TRACES: usize = 1_000;
 /// Steps in which it lets go of what is too old.
 pub const FEED_MARKS: usize = 32;
 /// Most commands in one log entry.

@@ -20,7 +20,9 @@ use sha2::{Digest as _, Sha256};
 
 pub use self::item::{Item, ItemContent};
 pub use self::more::{Card, Extras, More, Reaction, Tone};
-pub use self::people::{Contact, Deletion, Erasing, Relation, Stay, Terms, Who, Wishes};
+pub use self::people::{
+    Contact, Deletion, Erasing, Relation, Reuse, Stay, Terms, Trace, Who, Wishes,
+};
 pub(crate) use self::retention::Lifetimes;
 pub use self::retention::{LetGo, Retention};
 use self::stored::{StoredConversation, StoredDevice, StoredMessage};
@@ -136,6 +138,11 @@ impl UserId {
         Self(CompactString::new(format!("deleted-{n:x}")))
     }
 
+    /// Whether it has the form of a [successor](UserId::successor).
+    pub(crate) fn may_be_successor(&self) -> bool {
+        self.0.starts_with("deleted-")
+    }
+
     /// Whether this is [`UserId::feed`].
     pub fn is_feed(&self) -> bool {
         self.0 == "\0feed"
@@ -163,6 +170,30 @@ impl ConversationId {
         hash.update([low.as_str().len() as u8]);
         hash.update(low.as_str());
         hash.update(high.as_str());
+        Self::hashed(hash)
+    }
+
+    /// The direct conversation that follows this one after a deletion. Each of the two comes with the successor of its
+    /// name's last owner, if it had one; their order does not matter.
+    #[must_use]
+    pub fn after_deletion(&self, mut successors: [Option<&UserId>; 2]) -> Self {
+        successors.sort();
+        let mut hash = Sha256::new();
+        // No user's id has the length 0, so this is never the input of a first conversation.
+        hash.update([0]);
+        hash.update(self.as_str());
+        for successor in successors.into_iter().flatten() {
+            hash.update(successor.as_str());
+        }
+        Self::hashed(hash)
+    }
+
+    /// Whether it is that of a direct conversation.
+    pub(crate) fn is_direct(&self) -> bool {
+        self.0.starts_with("d-")
+    }
+
+    fn hashed(hash: Sha256) -> Self {
         let mut text = CompactString::const_new("d-");
         for byte in &hash.finalize()[..16] {
             for nibble in [byte >> 4, byte & 0xf] {

@@ -89,3 +89,38 @@ async fn a_deleted_user_is_gone_though_the_leader_dies() {
     let odd = call(cluster.node(2), "DELETE", "/v1/users/bob?messages=burn").await;
     assert_eq!((odd.0, code(&odd.1)), (400, "bad_request"));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_reused_name_takes_neither_the_old_tokens_nor_the_old_acquaintances() {
+    let cluster = Cluster::start(3).await;
+    let (old_token, admin) = (cluster.node(0).token("ann"), cluster.node(0).admin());
+    let mut ann = cluster.node(0).client("ann", "phone").await;
+    let hello = |id: &str| json!({ "to": "bob", "client_id": "1", "body": id });
+    let old = ask(&mut ann, 10, "send", hello("old")).await["ok"]["conversation"].clone();
+    assert_eq!(call(cluster.node(0), "DELETE", "/v1/users/ann").await.0, 202);
+    let deadline = Instant::now() + 3 * PATIENCE;
+    while call(cluster.node(0), "GET", "/v1/users/ann/deletion").await.1["done"] != true {
+        assert!(Instant::now() < deadline, "it does not end");
+        sleep(Duration::from_millis(20)).await;
+    }
+    assert_eq!(call(cluster.node(0), "PUT", "/v1/users/ann").await.0, 200);
+    for node in (0..3).map(|n| cluster.node(n)) {
+        let refused = node.websocket().await.connect(&old_token, "phone", json!({})).await;
+        assert_eq!(code(&refused), "unauthorized", "{refused}");
+    }
+
+    let set = async |direct: &str| {
+        let policies = Some(json!({ "direct": direct }));
+        let answer = cluster.node(1).http("PUT", "/v1/policies", Some(&admin), policies).await;
+        assert_eq!(answer.0, 200, "{answer:?}");
+    };
+    set("contacts").await;
+    let mut new = cluster.node(1).client("ann", "phone").await;
+    assert_eq!(code(&new.ask(10, "send", hello("new")).await), "forbidden");
+    set("anyone").await;
+    let sent = new.ask(11, "send", hello("new")).await;
+    assert!(sent["ok"]["conversation"].is_string() && sent["ok"]["conversation"] != old, "{sent}");
+    let mut bob = cluster.node(2).client("bob", "phone").await;
+    let history = bob.ask(10, "history", json!({ "conversation": old })).await;
+    assert_eq!(history["ok"]["messages"][0]["body"], "old");
+}

@@ -75,7 +75,7 @@ async fn state(context: &Context, user: UserId) -> Result<Value, ApiError> {
     let missing = || ApiError::new(ErrorCode::NotFound, "this user was not deleted");
     let (Deletion { at_ms, keeps_messages, successor }, left) = found.ok_or_else(missing)?;
     let step = left.as_ref().map(|left| match left {
-        Erasing::Conversations => "conversations",
+        Erasing::Conversations | Erasing::Leaving(_) => "conversations",
         Erasing::Messages(..) => "messages",
         Erasing::Relations => "relations",
         Erasing::Queue => "queue",

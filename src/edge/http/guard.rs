@@ -17,7 +17,6 @@ use tracing::Instrument as _;
 
 use super::{ApiError, EVENTS_PATH};
 use crate::auth::{Identity, Rights};
-use crate::edge::errors::user_deleted;
 use crate::edge::events::MAX_WAIT;
 use crate::edge::listeners::origin;
 use crate::edge::{Context, traces};
@@ -66,8 +65,8 @@ fn check(context: &Context, needed: Rights, request: &Request) -> Result<Identit
         context.auth.verifier.verify(token).map_err(|why| unauthorized(why.to_string()))?;
     if identity.rights >= needed {
         // Where the store can't be asked now, what needs it says so.
-        if context.reads.was_deleted(&identity.user).unwrap_or(false) {
-            return Err(user_deleted().into());
+        if let Ok(Some(refusal)) = context.reads.deleted_token(&identity) {
+            return Err(refusal.into());
         }
         return Ok(identity);
     }

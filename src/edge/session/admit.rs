@@ -20,7 +20,7 @@ use super::terminal::Terminal;
 use crate::auth::Identity;
 use crate::edge::Context;
 use crate::edge::convert::{device_id, device_kind};
-use crate::edge::errors::{bad_request, error, submit_error, user_deleted};
+use crate::edge::errors::{bad_request, error, submit_error};
 use crate::edge::signals::hub::{Registration, Undated};
 use crate::edge::signals::signal::Signal;
 
@@ -52,14 +52,15 @@ pub(crate) async fn admit(
     if connect.after.is_some_and(|after| after >= MAX_AFTER) {
         return Err(bad_request("`after` is beyond all sequences"));
     }
-    let Identity { user, expires_at_ms, .. } = authorize(context, &connect, &device)?;
+    let identity = authorize(context, &connect, &device)?;
     let deadline = context.deadline();
 
     let arrival = context.hub.arrival();
-    let Fresh { since, index } = look_freshly(context, &user, &connect, deadline).await?;
-    if context.reads.was_deleted(&user)? {
-        return Err(user_deleted());
+    let Fresh { since, index } = look_freshly(context, &identity.user, &connect, deadline).await?;
+    if let Some(refusal) = context.reads.deleted_token(&identity)? {
+        return Err(refusal);
     }
+    let Identity { user, expires_at_ms, .. } = identity;
     let kind = device_kind(connect.device.kind);
     let terminal = Terminal { user: user.clone(), device: device.clone(), kind };
     terminal.register(context, deadline).await?;

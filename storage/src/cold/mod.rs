@@ -112,6 +112,11 @@ impl Cold {
         Ok((cold, meta))
     }
 
+    /// The shard that it holds.
+    pub(crate) fn shard(&self) -> ShardId {
+        self.shard
+    }
+
     /// The newest finished checkpoint's meta.
     pub(crate) fn meta(&self) -> Option<Vec<u8>> {
         self.meta.read().clone()

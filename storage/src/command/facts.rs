@@ -3,7 +3,7 @@
 use super::{Command, Fingerprint, Revision, Target, Wanted};
 use crate::codec;
 use crate::feed::Answer;
-use crate::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, MAX_MEMBERS_TOLD_OF_READS};
+use crate::limits::{ERASE_WORK, MAX_FAN_OUT, MAX_MEMBERS_TOLD_OF_READS};
 use crate::model::{ConversationId, Retention};
 use crate::note::About;
 use crate::store::{revision_fingerprint, send_fingerprint};
@@ -31,6 +31,7 @@ impl Command {
     pub fn rules(&self) -> u32 {
         match self {
             Self::If { then, .. } => then.as_ref().rules().max(6),
+            Self::EraseSteps { .. } | Self::IndexUsers { .. } => 6,
             Self::Retain { .. }
             | Self::Release { .. }
             | Self::DeleteUser { .. }
@@ -112,7 +113,11 @@ impl Command {
             | Self::Release { .. }
             | Self::DeleteUser { .. }
             | Self::RestoreUser { .. } => Reach::Users(0),
-            Self::Erase { .. } => Reach::Users(MAX_MEMBERS_TOLD_OF_CHANGES),
+            Self::IndexUsers { .. } => Reach::Users(0),
+            // The last step may recall a message in the largest of conversations.
+            Self::Erase { .. } | Self::EraseSteps { .. } => {
+                Reach::Users(MAX_FAN_OUT + 2 * ERASE_WORK as usize)
+            }
             Self::If { then, .. } => then.as_ref().reach(),
         }
     }

@@ -117,6 +117,30 @@ pub enum Erasing {
     Relations,
     /// Its queue, and what is noted about it, goes.
     Queue,
+    /// It leaves the next conversation after this one: since the sixth rules.
+    Leaving(ConversationId),
+}
+
+/// A user's name that was given to somebody new after a deletion: since the sixth rules.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reuse {
+    /// When its last owner was deleted, in milliseconds since the Unix epoch.
+    pub deleted_at_ms: u64,
+    /// Who stands in that one's place.
+    pub successor: UserId,
+    /// The number of the first dedup record that may be the new owner's.
+    pub first_request: u64,
+}
+
+/// A place that names a user, and that none of the user's own records leads to.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Trace {
+    /// Messages in a group or channel that it left under the first rules, which recorded no departure.
+    Wrote(ConversationId),
+    /// A ban from this conversation.
+    Banned(ConversationId),
+    /// This user's remark on it.
+    Remarked(UserId),
 }
 
 /// Since which message a user is a member, and up to which one it was.

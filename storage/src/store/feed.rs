@@ -142,6 +142,9 @@ pub(super) fn set_webhook(
 ) -> Result<Reply, Refusal> {
     tx.ledger.state.require(3)?;
     check(&settings)?;
+    if tx.ledger.state.since(6) {
+        super::apply::erase::check_there(tx, &settings.user)?;
+    }
     let UserRecord { tail, .. } = queue(tx, &settings.queue())?;
     let feed = &tx.ledger.state.feed;
     let known = feed.webhooks.get(&id);

@@ -12,7 +12,7 @@
 use super::dedup::DedupHash;
 use crate::Fault;
 use crate::limits::{MAX_ID_BYTES, MAX_KEY_BYTES};
-use crate::model::{ConversationId, DeviceId, UserId};
+use crate::model::{ConversationId, DeviceId, Trace, UserId};
 use crate::note::About;
 
 /// What a key's first byte says. Never renumbered: the bytes are on disk.
@@ -220,6 +220,41 @@ pub(super) fn erasing(user: &UserId) -> Vec<u8> {
 /// Before all of these.
 pub(super) fn all_erasing() -> Vec<u8> {
     noted(17, "", "")
+}
+
+/// That a user's name was given to somebody new.
+pub(super) fn reuse(user: &UserId) -> Vec<u8> {
+    noted(20, "", user.as_str())
+}
+
+/// A place that names a user.
+pub(super) fn trace(user: &UserId, trace: &Trace) -> Vec<u8> {
+    let (kind, id) = match trace {
+        Trace::Wrote(conversation) => (0, conversation.as_str()),
+        Trace::Banned(conversation) => (1, conversation.as_str()),
+        Trace::Remarked(by) => (2, by.as_str()),
+    };
+    [&traces_of(user), &[kind][..], id.as_bytes()].concat()
+}
+
+/// Before all of these of a user.
+pub(super) fn traces_of(user: &UserId) -> Vec<u8> {
+    noted(21, user.as_str(), "")
+}
+
+/// That the traces of users in data from before the sixth rules are not all recorded yet.
+pub(super) fn unindexed() -> Vec<u8> {
+    noted(22, "", "")
+}
+
+/// Before all lists of who is banned.
+pub(super) fn all_banned() -> Vec<u8> {
+    noted(8, "", "")
+}
+
+/// Before the relations of all users.
+pub(super) fn all_relations() -> Vec<u8> {
+    vec![Table::Note as u8, 7]
 }
 
 /// Before all departures of a user.

@@ -55,6 +55,7 @@ mod due;
 mod trimming;
 mod releasing;
 mod evicting;
+mod traces;
 mod recount;
 mod inspect;
 mod scrub;
@@ -86,6 +87,7 @@ pub use self::releasing::ReleaseSearch;
 pub use self::rules::{FIRST_RULES, NEWEST_RULES};
 pub use self::scrub::Scrub;
 use self::seen::Learning;
+pub use self::traces::TraceSearch;
 pub use self::trimming::TrimSearch;
 use self::tx::{Ledger, Tx};
 pub use self::types::{

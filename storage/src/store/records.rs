@@ -233,6 +233,7 @@ mod tests {
             counts: StoredCounts { users: 6, ..StoredCounts::default() },
             rules: Rules::default(),
             feed: Arc::default(),
+            settings_version: 0,
         }
     }
 

@@ -15,6 +15,7 @@ use super::dedup::{self, DedupHash, DedupKey, DedupKeyRef, DedupRecord};
 use super::hot::{Hot, Recipient, slot};
 use super::keys;
 use super::lookup::{self, Lookup};
+use super::query::direct::Direct as _;
 use super::query::notes::Noted;
 use super::recent::Recent;
 use super::records::{self, State};
@@ -67,6 +68,8 @@ pub(super) struct Ledger {
     dedup_segments: [Option<DedupSegment>; 2],
     /// Which requests the dedup window may know.
     pub(super) seen: Seen,
+    /// Whether some user is being deleted, once that was looked up.
+    pub(super) is_deleting: Option<bool>,
 }
 
 impl Ledger {
@@ -365,12 +368,17 @@ impl Tx<'_> {
     ) -> Result<Admission, Refusal> {
         let hash = key.hash();
         let known = self.dedup(&hash, key)?.filter(|_| !planted::is(Bug::NoDedup));
-        match known {
-            Some((number, record)) if !self.has_left(number)(&record) => {
-                Ok(Admission::Before(record.answer(&fingerprint, attempt)?))
+        if let Some((number, record)) = known
+            && !self.has_left(number)(&record)
+        {
+            // What a name's last owner asked for is nothing to its new one. A node may still be retrying it, though.
+            let is_retry = (record.fingerprint, record.attempt) == (fingerprint, attempt);
+            if is_retry || self.reuse(key.sender)?.is_none_or(|reuse| number >= reuse.first_request)
+            {
+                return Ok(Admission::Before(record.answer(&fingerprint, attempt)?));
             }
-            _ => Ok(Admission::New(Ticket { key: key.to_key(), hash, fingerprint, attempt })),
         }
+        Ok(Admission::New(Ticket { key: key.to_key(), hash, fingerprint, attempt }))
     }
 
     /// Tells whether the dedup record with this number has left the window.

@@ -19,8 +19,8 @@ use roost_storage::feed::FeedKept;
 use roost_storage::model::{
     Card, Contact, ConversationId, ConversationKind, ConversationRecord, Deletion, DeviceKind,
     DeviceRecord, Erasing, Existence, Extras, LetGo, LogPosition, Member, MemberChange, Members,
-    MembershipRecord, Message, More, Reaction, Relation, Retention, Role, ShardId, Stay, Terms,
-    Tone, UserRecord, Who, Wishes,
+    MembershipRecord, Message, More, Reaction, Relation, Retention, Reuse, Role, ShardId, Stay,
+    Terms, Tone, Trace, UserRecord, Who, Wishes,
 };
 use roost_storage::note::{About, Kept, Oldest};
 use serde::Serialize;
@@ -194,6 +194,17 @@ fn commands(vectors: &mut Vectors) {
             TrimDue: Command::TrimDue { user: user("bob"), head: 300 },
             SetEviction: Command::SetEviction { enabled: Some(true), min_age_ms: Some(60_000) },
             Evict: Command::Evict { version: 7, step: EvictStep::Finish },
+            EraseSteps: Command::EraseSteps { user: user("bob"), work: 300 },
+            IndexUsers: Command::IndexUsers {
+                found: [
+                    Trace::Wrote(group()),
+                    Trace::Banned(group()),
+                    Trace::Remarked(user("alice"))
+                ]
+                .map(|trace| (user("bob"), trace))
+                .into(),
+                done: true,
+            },
             Wish: Command::Wish {
                 user: user("bob"),
                 conversation: group(),
@@ -366,6 +377,7 @@ fn small_enums(vectors: &mut Vectors) {
             Messages: Erasing::Messages(group(), 300),
             Relations: Erasing::Relations,
             Queue: Erasing::Queue,
+            Leaving: Erasing::Leaving(group()),
         }
     );
     variants!(
@@ -390,6 +402,8 @@ fn records(vectors: &mut Vectors) {
     vectors.add("Kept", &Kept { items: Some(300), ms: None });
     vectors.add("Oldest", &Oldest { goes: true, before_ms: 1_760_000_000_000 });
     let (at_ms, successor) = (1_760_000_000_000, user("deleted-1"));
+    let reuse = Reuse { deleted_at_ms: at_ms, successor: user("deleted-1"), first_request: 300 };
+    vectors.add("Reuse", &reuse);
     vectors.add("Deletion", &Deletion { at_ms, keeps_messages: true, successor });
     vectors.add("LogPosition", &LogPosition { term: 3, index: 1_000_000 });
     vectors.add("ConversationId::direct", &ConversationId::direct(&user("bob"), &user("alice")));

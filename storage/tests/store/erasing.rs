@@ -1,18 +1,19 @@
 //! Users that are deleted: what is left of them, and what they wrote.
 
-use roost_storage::command::{Command, Rejection, Relating, Reply};
+use roost_storage::command::{Actor, Command, Rejection, Relating, Reply};
+use roost_storage::limits::{ERASE_WORK, ERASED_PER_COMMAND};
 use roost_storage::model::UserId;
 use roost_storage::store::{HistoryRange, NEWEST_RULES, QueueBounds, Reading};
 
 use crate::support::*;
 
-fn new_node() -> Node {
+pub(crate) fn new_node() -> Node {
     let mut node = Node::new();
     node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
     node
 }
 
-fn delete_user(node: &mut Node, who: &str, keeps_messages: bool) {
+pub(crate) fn delete_user(node: &mut Node, who: &str, keeps_messages: bool) {
     node.run(Command::DeleteUser { user: user(who), keeps_messages }).unwrap();
     for _ in 0..1_000 {
         if node.run(Command::Erase { user: user(who) }) == Ok(Reply::Deleted) {
@@ -28,14 +29,14 @@ fn contact(who: &str, other: &str) -> Command {
 }
 
 /// Who wrote what, of all that is still shown.
-fn said(node: &Node, id: &str) -> Vec<(String, String)> {
+pub(crate) fn said(node: &Node, id: &str) -> Vec<(String, String)> {
     let page = node.store.history(&conversation(id), HistoryRange::Newest, 500, 0).unwrap();
     let text = |body: &[u8]| String::from_utf8(body.to_vec()).unwrap();
     page.messages.iter().map(|one| (one.sender.to_string(), text(&one.body))).collect()
 }
 
 /// All that a user wrote.
-fn wrote(node: &Node, who: &str) -> usize {
+pub(crate) fn wrote(node: &Node, who: &str) -> usize {
     let (mut reading, mut all) = (Reading::default(), 0);
     let owner = user(who);
     while let Some(part) = node.store.view(|view| view.writings(&owner, &mut reading, 0)).unwrap() {
@@ -126,9 +127,8 @@ fn who_was_deleted_is_refused_everywhere_until_somebody_makes_it_anew() {
     node.run(Command::RestoreUser { user: user("alice") }).unwrap();
     node.run(device).unwrap();
     node.run(send_to("bob", "alice", "5", "who are you")).unwrap();
-    assert_eq!(said(&node, direct.as_str()), [("bob".to_owned(), "who are you".to_owned())]);
     node.run(send_to("alice", "bob", "6", "somebody else")).unwrap();
-    assert_eq!(node.store.members(&direct).unwrap().len(), 2);
+    assert_eq!(said(&node, direct.as_str()), [("deleted-2".to_owned(), "hi".to_owned())]);
     assert_whole(&node);
 }
 
@@ -152,4 +152,118 @@ fn a_deletion_goes_on_where_it_was() {
     assert!(steps > 10, "{steps}");
     assert!(node.store.view(|view| view.being_deleted(9)).unwrap().is_empty());
     assert_whole(&node);
+}
+
+/// Applies what the leader would propose until no deletion is left; how many commands that took.
+pub(crate) fn finish_deletions(node: &mut Node) -> usize {
+    let mut count = 0;
+    loop {
+        let commands = node.store.view(|view| view.erasures()).unwrap();
+        if commands.is_empty() {
+            return count;
+        }
+        count += commands.len();
+        assert!(node.apply_at(0, commands).outcomes.iter().all(Result::is_ok));
+    }
+}
+
+#[test]
+fn sends_by_and_to_a_user_are_refused_as_soon_as_its_deletion_begins() {
+    let mut node = new_node();
+    let id = node.group("alice", &["bob"]);
+    let (direct, ..) = crate::commands::sent(node.run(send_to("bob", "alice", "1", "hi")));
+    node.run(send("alice", &id, "1", "hi")).unwrap();
+    node.run(Command::DeleteUser { user: user("alice"), keeps_messages: true }).unwrap();
+    for _ in 0..2 {
+        for command in [
+            send("alice", &id, "2", "still here"),
+            send_to("alice", "bob", "2", "still here"),
+            send_to("bob", "alice", "2", "hello?"),
+            send("bob", &direct, "2", "hello?"),
+        ] {
+            assert_eq!(node.run(command), Err(Rejection::NotFound("user".to_owned())));
+        }
+        node.store.checkpoint().unwrap();
+        node.reopen();
+    }
+    node.run(send("bob", &id, "2", "she is gone")).unwrap();
+}
+
+#[test]
+fn members_are_told_of_each_message_that_a_deletion_removes() {
+    for keeps in [true, false] {
+        let mut node = new_node();
+        let id = node.group("bob", &["alice"]);
+        for n in 1..=3 {
+            node.run(send("alice", &id, &n.to_string(), "private")).unwrap();
+        }
+        node.run(recall("alice", &id, 2, "r")).unwrap();
+        let held = node.queue("bob").len();
+        delete_user(&mut node, "alice", keeps);
+        let told = node.queue("bob").split_off(held);
+        let recalls =
+            [format!("7 {id}#1 of deleted-2 recalled"), format!("8 {id}#3 of deleted-2 recalled")];
+        assert_eq!(told[0], format!("6 alice left {id}"));
+        assert_eq!(told[1..], recalls[..if keeps { 0 } else { 2 }]);
+        assert_whole(&node);
+    }
+}
+
+#[test]
+fn one_command_of_a_deletion_writes_a_bounded_number_of_references() {
+    let mut node = new_node();
+    let id = node.group("alice", &[]);
+    let names: Vec<String> = (0..299).map(|n| format!("u{n}")).collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    node.run(add(Actor::Admin, &id, &names)).unwrap();
+    node.apply_at(0, (0..100).map(|n| send("alice", &id, &n.to_string(), "x")).collect());
+    node.run(Command::DeleteUser { user: user("alice"), keeps_messages: false }).unwrap();
+    let steps = Command::EraseSteps { user: user("alice"), work: u32::MAX };
+    let mut before = node.store.counts().references;
+    while node.run(steps.clone()) == Ok(Reply::Done) {
+        let now = node.store.counts().references;
+        assert!(now <= before + 2 * u64::from(ERASE_WORK) + 299, "{before} to {now}");
+        before = now;
+    }
+    let recalled = |line: &&String| line.ends_with("recalled");
+    assert_eq!(
+        node.queue("u7").iter().filter(recalled).count(),
+        200,
+        "the messages and their recalls"
+    );
+}
+
+#[test]
+fn one_command_takes_a_user_out_of_many_small_conversations() {
+    let mut node = new_node();
+    for part in 0..3 {
+        let name = |n: usize| format!("u{part}-{n}");
+        node.apply_at(0, (0..1_000).map(|n| send_to("shop", &name(n), &name(n), "x")).collect());
+        if part == 1 {
+            node.store.checkpoint().unwrap();
+        }
+    }
+    node.run(Command::DeleteUser { user: user("shop"), keeps_messages: true }).unwrap();
+    let commands = finish_deletions(&mut node);
+    assert!(commands <= 10, "{commands}");
+    assert_eq!(wrote(&node, "shop"), 0);
+    let (list, _) = node.store.conversations(&user("u2-999"), None, 9, 0).unwrap();
+    assert_eq!(list[0].with, Some(user("deleted-1")));
+    assert_whole(&node);
+}
+
+#[test]
+fn a_deletion_ends_though_others_write_between_all_its_steps() {
+    let mut node = new_node();
+    let id = node.group("bob", &["alice"]);
+    let hers = (0..ERASED_PER_COMMAND + 9).map(|n| send("alice", &id, &n.to_string(), "hers"));
+    node.apply_at(0, hers.collect());
+    node.run(Command::DeleteUser { user: user("alice"), keeps_messages: false }).unwrap();
+    let mut steps = 0;
+    while node.run(Command::Erase { user: user("alice") }) == Ok(Reply::Done) {
+        steps += 1;
+        assert!(steps < 20);
+        node.run(send("bob", &id, &steps.to_string(), "his")).unwrap();
+    }
+    assert_eq!(said(&node, &id), vec![("bob".to_owned(), "his".to_owned()); steps]);
 }

@@ -35,6 +35,8 @@ mod evicting;
 #[cfg(test)]
 mod erasing;
 #[cfg(test)]
+mod reused_names;
+#[cfg(test)]
 mod year;
 #[cfg(test)]
 mod inspecting;

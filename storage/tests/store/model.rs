@@ -267,7 +267,7 @@ impl Model {
                 }
                 let mut duplicate = false;
                 let id = if direct {
-                    let id = ConversationId::direct(all.first().unwrap(), all.last().unwrap());
+                    let id = self.direct(all.first().unwrap(), all.last().unwrap());
                     let peer = all.iter().find(|user| **user != owner).unwrap_or(&owner);
                     if self.is_free(&id) || self.was_left(&id, &owner, peer) {
                         self.check_there(&all)?;
@@ -276,6 +276,7 @@ impl Model {
                         self.make(&id, kind, retention, &all, None);
                     } else {
                         self.live(&id)?;
+                        self.check_there_since_sixth(&all)?;
                         duplicate = true;
                     }
                     id
@@ -352,6 +353,7 @@ impl Model {
                 self.notes.raise_rules(version);
                 self.lets_go |= version >= 5;
                 self.due.is_known |= version >= 6;
+                self.raise_for_deletions(version);
                 self.second_rules()
             }
             Command::Clock { shared, ran_ms } => self.hear_clock(shared, ran_ms),
@@ -381,7 +383,9 @@ impl Model {
             Command::Evict { version, step } => self.evict(version, step),
             Command::DeleteUser { user, keeps_messages } => self.delete_user(user, keeps_messages),
             Command::RestoreUser { user } => self.restore_user(&user),
-            Command::Erase { user } => self.erase(&user),
+            Command::Erase { user } => self.erase(&user, 0),
+            Command::EraseSteps { user, work } => self.erase_steps(&user, work),
+            Command::IndexUsers { found, done } => self.index_users(found, done),
         }
     }
 

@@ -7,11 +7,11 @@ use roost_storage::command::{
 use roost_storage::eviction::EvictStep;
 use roost_storage::feed::{Answer, FeedKept, WebhookSettings};
 use roost_storage::limits::{
-    DEDUP_WINDOW_MS, MAX_ANSWERS, MAX_EXPIRED_PER_COMMAND, MAX_GREETING_BYTES, MAX_NAME_BYTES,
-    MAX_NOTE_BYTES, MAX_PICTURE_BYTES, MAX_REACTION_BYTES, MAX_URL_BYTES, MAX_WEBHOOK_KINDS,
-    MAX_WEBHOOK_SECRETS,
+    DEDUP_WINDOW_MS, ERASE_WORK, MAX_ANSWERS, MAX_EXPIRED_PER_COMMAND, MAX_GREETING_BYTES,
+    MAX_NAME_BYTES, MAX_NOTE_BYTES, MAX_PICTURE_BYTES, MAX_REACTION_BYTES, MAX_TRACES,
+    MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS,
 };
-use roost_storage::model::{ConversationKind, DeviceKind, Role, Terms, UserId, Who};
+use roost_storage::model::{ConversationKind, DeviceKind, Role, Terms, Trace, UserId, Who};
 use roost_storage::note::{About, Kept, Oldest};
 
 use crate::values::{Size, padded};
@@ -183,6 +183,14 @@ impl Generator {
             }
             Kind::RestoreUser => Command::RestoreUser { user: self.deleted(true) },
             Kind::Erase => Command::Erase { user: self.deleted(false) },
+            Kind::EraseSteps => {
+                let work = self.length(60, ERASE_WORK as usize) as u32;
+                Command::EraseSteps { user: self.deleted(false), work }
+            }
+            Kind::IndexUsers => {
+                let found = (0..self.length(6, MAX_TRACES)).map(|_| self.trace()).collect();
+                Command::IndexUsers { found, done: self.rng.chance(40) }
+            }
             Kind::If => {
                 let kinds = self.options.kinds.iter().map(|kind| (kind.weight(), *kind));
                 let kind = self.rng.weighted(&kinds.collect::<Vec<_>>());
@@ -245,6 +253,15 @@ impl Generator {
     /// A place up to which something is deleted: mostly in the first half, so that something is left to work on.
     fn early(&mut self, tail: u64) -> u64 {
         if self.rng.chance(60) { self.rng.below(tail / 2 + 1) } else { self.place(tail) }
+    }
+
+    fn trace(&mut self) -> (UserId, Trace) {
+        let trace = match self.rng.below(3) {
+            0 => Trace::Wrote(self.group()),
+            1 => Trace::Banned(self.group()),
+            _ => Trace::Remarked(self.user()),
+        };
+        (self.user(), trace)
     }
 
     fn post(&mut self) -> Command {

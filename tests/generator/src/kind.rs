@@ -88,6 +88,8 @@ kinds! {
     TrimDue: Node, 8;
     SetEviction: BackEnd, 4;
     Evict: Node, 6;
+    EraseSteps: Node, 2;
+    IndexUsers: Node, 3;
 }
 
 impl Kind {

@@ -175,7 +175,7 @@ impl Known {
                 self.webhooks.retain(|_, hook| hook.settings.queue() != *user);
                 self.chats.values_mut().for_each(|chat| chat.part(user));
             }
-            (Command::Erase { user }, Reply::Deleted) => {
+            (Command::Erase { user } | Command::EraseSteps { user, .. }, Reply::Deleted) => {
                 self.deleted.entry(user.clone()).and_modify(|is_done| *is_done = true);
             }
             (Command::RestoreUser { user }, _) => drop(self.deleted.remove(user)),

@@ -162,7 +162,7 @@ impl Generator {
         let deleted = &self.known.deleted;
         match kind {
             Kind::CreateConversation if self.known.groups().count() < 2 => 200,
-            Kind::Erase if deleted.values().any(|is_done| !is_done) => 120,
+            Kind::Erase | Kind::EraseSteps if deleted.values().any(|is_done| !is_done) => 60,
             Kind::RestoreUser if deleted.values().any(|is_done| *is_done) => 30,
             Kind::SetWebhook if self.known.webhooks.is_empty() => 12,
             _ => kind.weight(),

@@ -15,6 +15,7 @@ use crate::model::{
 };
 use crate::store::dedup::{self, DedupKeyRef, DedupOutcome};
 use crate::store::lookup::Lookup as _;
+use crate::store::query::direct::Direct as _;
 use crate::store::tx::{Admission, Refusal, Tx};
 
 /// The conversation that is asked for, checked as far as that needs no state.
@@ -101,7 +102,7 @@ fn direct(
     wanted: Wanted,
 ) -> Result<(ConversationId, bool), Refusal> {
     let peer = wanted.members.keys().find(|member| *member != owner).unwrap_or(owner).clone();
-    let id = ConversationId::direct(owner, &peer);
+    let id = direct_id(tx, ConversationId::direct(owner, &peer), [owner, &peer])?;
     if let Some(head) = tx.head(&id)? {
         if head.deleted && tx.ledger.state.since(2) || was_left(tx, &id, owner, &peer)? {
             let wanted = judged(tx, owner, &peer, wanted)?;
@@ -109,11 +110,23 @@ fn direct(
             return Ok((id, false));
         }
         tx.live(&id)?;
+        if tx.ledger.state.since(6) {
+            check_there(tx, [owner, &peer])?;
+        }
         return Ok((id, true));
     }
     let wanted = judged(tx, owner, &peer, wanted)?;
     make(tx, &id, wanted)?;
     Ok((id, false))
+}
+
+/// The direct conversation of two users under the rules in force; `first` is the one of their names.
+pub(super) fn direct_id(
+    tx: &Tx<'_>,
+    first: ConversationId,
+    users: [&UserId; 2],
+) -> Result<ConversationId, Fault> {
+    if tx.ledger.state.since(6) { tx.current_direct(first, users) } else { Ok(first) }
 }
 
 /// Makes a group or channel under the next id, and tells its members.

@@ -6,25 +6,28 @@ use std::collections::BTreeSet;
 
 use super::describe::tell;
 use super::members::{self, Told, check_told, part};
-use super::relate::relate;
-use super::{devices, note, trim};
-use crate::command::{Rejection, Relating, Reply};
-use crate::limits::{ERASED_PER_COMMAND, TRIM_STEP};
+use super::relate::{NO_RELATION, relate};
+use super::{devices, disown, note, traces, trim};
+use crate::command::{Rejection, Reply};
+use crate::limits::{ERASE_STEP_WORK, ERASE_WORK, ERASED_RELATIONS, TRIM_STEP};
 use crate::model::{
-    ConversationId, ConversationKind, Deletion, Erasing, MemberChange, Message, Relation, Role,
+    ConversationId, ConversationKind, Deletion, Erasing, MemberChange, Relation, Reuse, Role,
     UserId,
 };
 use crate::note::About;
+use crate::store::crowd::Crowd;
 use crate::store::lookup::Lookup;
-use crate::store::query::extras::Marked;
 use crate::store::query::lists::Listed;
 use crate::store::query::notes::Noted;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{feed, keys};
 use crate::{Fault, codec};
 
+/// What comes after a step, and the work that it was.
+type Stepped = (Option<Erasing>, usize);
+
 /// Refuses what is done with somebody who was deleted.
-pub(super) fn check_there<'a>(
+pub(in crate::store) fn check_there<'a>(
     tx: &Tx<'_>,
     users: impl IntoIterator<Item = &'a UserId>,
 ) -> Result<(), Refusal> {
@@ -34,6 +37,31 @@ pub(super) fn check_there<'a>(
                 return Err(Rejection::NotFound("user".to_owned()).into());
             }
         }
+    }
+    Ok(())
+}
+
+/// Refuses a member's send if it was deleted, or the other one in their direct conversation: its deletion may not have come
+/// here yet. Every send asks, so nothing is looked up for nobody.
+pub(super) fn check_sender(
+    tx: &mut Tx<'_>,
+    sender: &UserId,
+    conversation: &ConversationId,
+) -> Result<(), Refusal> {
+    let is_deleting = match tx.ledger.is_deleting {
+        Some(known) => known,
+        None => !tx.notes_after(keys::all_erasing(), &[], 1)?.is_empty(),
+    };
+    tx.ledger.is_deleting = Some(is_deleting);
+    let is_suspect = |user: &&UserId| is_deleting || user.may_be_successor();
+    if conversation.is_direct() {
+        if let Crowd::Few(members) = tx.crowd(conversation)?
+            && members.contains_key(sender)
+        {
+            check_there(tx, members.keys().filter(is_suspect))?;
+        }
+    } else if is_suspect(&sender) && tx.membership(sender, conversation)?.is_some() {
+        check_there(tx, [sender])?;
     }
     Ok(())
 }
@@ -65,54 +93,85 @@ pub(super) fn delete(
     for gone in [user, &deletion.successor] {
         note::put(tx, keys::deletion(gone), Some(bytes::Bytes::clone(&value)))?;
     }
-    put_step(tx, user, Some(&Erasing::Conversations))?;
+    begin(tx, user)?;
     Ok(Reply::Done)
+}
+
+/// Has a deletion go through its steps from the first one.
+pub(super) fn begin(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
+    put_step(tx, user, Some(&Erasing::Conversations))
 }
 
 /// Makes a deleted user anew.
 pub(super) fn restore(tx: &mut Tx<'_>, user: &UserId) -> Result<Reply, Refusal> {
     tx.ledger.state.require(5)?;
-    if tx.erasing(user)?.is_some() {
+    let deletion = tx.deletion(user)?.filter(|_| tx.ledger.state.since(6));
+    if deletion.as_ref().is_some_and(|deletion| deletion.successor == *user) {
+        let reason = "this name stands for a deleted user, and is not given to anybody";
+        return Err(Rejection::BadRequest(reason.to_owned()).into());
+    }
+    if tx.erasing(user)?.is_some() || deletion.is_some() && traces::are_missing(tx)? {
         return Err(Rejection::BadRequest("this user is still being deleted".to_owned()).into());
+    }
+    if let Some(Deletion { at_ms, successor, .. }) = deletion {
+        let first_request = tx.ledger.state.dedup_next;
+        let reuse = Reuse { deleted_at_ms: at_ms, successor, first_request };
+        note::put(tx, keys::reuse(user), Some(codec::encode(&reuse).into()))?;
     }
     note::put(tx, keys::deletion(user), None)?;
     Ok(Reply::Done)
 }
 
-/// Takes the next step of a deletion; [`Reply::Deleted`] says that it was the last one.
-pub(super) fn step(tx: &mut Tx<'_>, user: &UserId) -> Result<Reply, Refusal> {
+/// Takes the next step of a deletion, and further ones until they come to so much work; [`Reply::Deleted`] says that the
+/// last one was among them.
+pub(super) fn steps(tx: &mut Tx<'_>, user: &UserId, work: u32) -> Result<Reply, Refusal> {
     tx.ledger.state.require(5)?;
     let missing = || Rejection::NotFound("deletion".to_owned());
     let deletion = tx.deletion(user)?.ok_or_else(missing)?;
-    let next = match tx.erasing(user)? {
-        None => return Ok(Reply::Deleted),
-        Some(Erasing::Conversations) => leave(tx, user, &deletion)?,
-        Some(Erasing::Messages(conversation, seq)) => {
-            disown(tx, user, &deletion, conversation, seq)?
+    let mut next = tx.erasing(user)?;
+    let mut done = 0;
+    while let Some(step) = next.take() {
+        let (after, cost) = match step {
+            Erasing::Conversations => leave(tx, user, &deletion, None)?,
+            Erasing::Leaving(after) => leave(tx, user, &deletion, Some(&after))?,
+            Erasing::Messages(conversation, seq) => disown(tx, user, &deletion, conversation, seq)?,
+            Erasing::Relations => part_ways(tx, user)?,
+            Erasing::Queue => forget(tx, user)?,
+        };
+        (next, done) = (after, done + ERASE_STEP_WORK + cost);
+        if done >= work.min(ERASE_WORK) as usize {
+            break;
         }
-        Some(Erasing::Relations) => part_ways(tx, user)?,
-        Some(Erasing::Queue) => forget(tx, user)?,
-    };
+    }
     put_step(tx, user, next.as_ref())?;
     Ok(if next.is_none() { Reply::Deleted } else { Reply::Done })
 }
 
 fn put_step(tx: &mut Tx<'_>, user: &UserId, step: Option<&Erasing>) -> Result<(), Fault> {
+    tx.ledger.is_deleting = step.map(|_| true);
     note::put(tx, keys::erasing(user), step.map(|step| codec::encode(step).into()))
 }
 
-/// Leaves a conversation; once there is none, the messages are next.
-fn leave(tx: &mut Tx<'_>, user: &UserId, deletion: &Deletion) -> Result<Option<Erasing>, Refusal> {
-    let Some((conversation, _)) = tx.memberships(user, None, 1)?.pop() else {
-        let first = tx.left_after(user, None)?;
-        return Ok(Some(first.map_or(Erasing::Relations, |id| Erasing::Messages(id, 1))));
+/// Leaves the next conversation; once there is none, the messages are next. Nobody adds a deleted user to one.
+fn leave(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    deletion: &Deletion,
+    after: Option<&ConversationId>,
+) -> Result<Stepped, Refusal> {
+    let Some((conversation, _)) = tx.memberships(user, after, 1)?.pop() else {
+        return Ok((Some(messages_after(tx, user, None)?), 0));
+    };
+    let next = match tx.ledger.state.since(6) {
+        true => Erasing::Leaving(conversation.clone()),
+        false => Erasing::Conversations,
     };
     let gone = BTreeSet::from([user.clone()]);
     let others = tx.crowd(&conversation)?.len() - 1;
     if tx.live(&conversation)?.kind != ConversationKind::Direct {
         let told = check_told(tx, others, 1)?;
         part(tx, &conversation, &gone, MemberChange::Left, told)?;
-        return Ok(Some(Erasing::Conversations));
+        return Ok((Some(next), others));
     }
     part(tx, &conversation, &gone, MemberChange::Left, Told::Nobody)?;
     if others > 0 {
@@ -127,7 +186,16 @@ fn leave(tx: &mut Tx<'_>, user: &UserId, deletion: &Deletion) -> Result<Option<E
         }
         tx.write(|to| tell(to, place));
     }
-    Ok(Some(Erasing::Conversations))
+    Ok((Some(next), others))
+}
+
+/// The step for the next conversation that the user has left.
+fn messages_after(
+    tx: &Tx<'_>,
+    user: &UserId,
+    after: Option<&ConversationId>,
+) -> Result<Erasing, Fault> {
+    Ok(tx.left_after(user, after)?.map_or(Erasing::Relations, |id| Erasing::Messages(id, 1)))
 }
 
 /// Takes name or content off the next messages of a conversation.
@@ -137,100 +205,68 @@ fn disown(
     deletion: &Deletion,
     conversation: ConversationId,
     seq: u64,
-) -> Result<Option<Erasing>, Refusal> {
+) -> Result<Stepped, Fault> {
     if let Some(head) = tx.head(&conversation)?
         && seq <= head.tail
     {
-        let first = seq.max(head.first);
-        let last = head.tail.min(first + ERASED_PER_COMMAND - 1);
-        let place = tx.conversation_slot(&conversation)?;
-        for old in tx.messages(&conversation, first, last)? {
-            let new = disowned(tx, user, deletion, &conversation, &old)?;
-            if new != old {
-                let is_gone = new.is_recalled() && !old.is_recalled();
-                if is_gone {
-                    note::forget_reactions(tx, &conversation, &old)?;
-                    tx.load_endings(&conversation, old.seq)?;
-                }
-                tx.write(|to| {
-                    if is_gone {
-                        to.set_ending(place, old.seq, 0);
-                    }
-                    to.replace(place, &old, new);
-                });
-            }
+        let (next, work) =
+            disown::next_messages(tx, (user, deletion), (&conversation, &head), seq)?;
+        // What others write from now on is not the user's: a busy conversation must not keep the deletion in it.
+        if next <= head.tail || !tx.ledger.state.since(6) {
+            return Ok((Some(Erasing::Messages(conversation, next)), work));
         }
-        return Ok(Some(Erasing::Messages(conversation, last + 1)));
+        return Ok((Some(after_messages(tx, user, &conversation)?), work));
     }
-    for key in [keys::stay(&conversation, user), keys::muted(&conversation, user)] {
-        note::put(tx, key, None)?;
-    }
-    let next = tx.left_after(user, Some(&conversation))?;
-    Ok(Some(next.map_or(Erasing::Relations, |id| Erasing::Messages(id, 1))))
+    Ok((Some(after_messages(tx, user, &conversation)?), 0))
 }
 
-/// A message without what it had of a user: as its sender, as somebody whom it mentions, and who reacts to it.
-fn disowned(
+/// Removes what a conversation still has of the user; returns the step that follows.
+fn after_messages(
     tx: &mut Tx<'_>,
     user: &UserId,
-    deletion: &Deletion,
     conversation: &ConversationId,
-    old: &Message,
-) -> Result<Message, Fault> {
-    let Deletion { keeps_messages, successor, .. } = deletion;
-    let mut new = old.clone();
-    if old.sender == *user {
-        if !keeps_messages {
-            new = old.recalled();
-        }
-        new.sender = successor.clone();
+) -> Result<Erasing, Fault> {
+    for key in [keys::stay(conversation, user), keys::muted(conversation, user)] {
+        note::put(tx, key, None)?;
     }
-    if let Some(more) = &mut new.more {
-        let mentions = more.extras.mentions.iter_mut();
-        mentions.filter(|mentioned| *mentioned == user).for_each(|one| *one = successor.clone());
-        if !more.reactions.is_empty() {
-            let key = keys::reaction(conversation, old.seq, user);
-            let reacted = tx.reacted(&key)?;
-            for (place, reaction) in more.reactions.iter_mut().enumerate() {
-                reaction.count -= reacted >> place & 1;
-            }
-            note::put(tx, key, None)?;
-        }
-    }
-    Ok(new)
+    messages_after(tx, user, Some(conversation))
 }
 
-/// Ends some relations, on both sides.
-fn part_ways(tx: &mut Tx<'_>, user: &UserId) -> Result<Option<Erasing>, Refusal> {
-    const AT_ONCE: usize = 64;
+/// Ends some relations, on both sides; then the bans and remarks that name the user.
+fn part_ways(tx: &mut Tx<'_>, user: &UserId) -> Result<Stepped, Refusal> {
     let own: Vec<(UserId, Relation)> =
-        tx.noted_users("a relation", keys::relations_of(user), None, AT_ONCE)?;
+        tx.noted_users("a relation", keys::relations_of(user), None, ERASED_RELATIONS)?;
     let barred: Vec<(UserId, bool)> =
-        tx.noted_users("who is blocked", keys::barred_by(user), None, AT_ONCE)?;
-    if own.is_empty() && barred.is_empty() {
-        return Ok(Some(Erasing::Queue));
-    }
-    let nothing =
-        Relating { contact: Some(false), text: None, remark: Some("".into()), blocks: Some(false) };
+        tx.noted_users("who is blocked", keys::barred_by(user), None, ERASED_RELATIONS)?;
     for (other, _) in &own {
-        relate(tx, user, other, nothing.clone())?;
-        relate(tx, other, user, nothing.clone())?;
+        relate(tx, user, other, NO_RELATION)?;
+        relate(tx, other, user, NO_RELATION)?;
     }
     for (by, _) in &barred {
-        relate(tx, by, user, nothing.clone())?;
+        relate(tx, by, user, NO_RELATION)?;
     }
-    Ok(Some(Erasing::Relations))
+    let ended = match own.len() + barred.len() {
+        0 => traces::remove_some(tx, user)?,
+        ended => ended,
+    };
+    Ok((
+        Some(if ended == 0 { Erasing::Queue } else { Erasing::Relations }),
+        ended * ERASE_STEP_WORK,
+    ))
 }
 
 /// Lets go of some of the queue; then of what is noted about the user.
-fn forget(tx: &mut Tx<'_>, user: &UserId) -> Result<Option<Erasing>, Refusal> {
+fn forget(tx: &mut Tx<'_>, user: &UserId) -> Result<Stepped, Fault> {
     if let Some(record) = tx.user(user)?.filter(|record| record.head <= record.tail) {
         let first = (record.tail + 1).min(record.head + TRIM_STEP);
         trim::let_go(tx, user, record.head, first)?;
-        return Ok(Some(Erasing::Queue));
+        return Ok((Some(Erasing::Queue), (first - record.head) as usize));
+    }
+    if traces::are_missing(tx)? {
+        return Ok((Some(Erasing::Queue), ERASE_WORK as usize));
     }
     for about in [About::User(user.clone()), About::Queue(user.clone())] {
         note::forget(tx, &about)?;
     }
-    Ok(None)
+    Ok((None, 0))
 }

@@ -18,6 +18,7 @@ use crate::model::{
 };
 use crate::store::hot::slot;
 use crate::store::lookup::Lookup;
+use crate::store::query::direct::Direct as _;
 use crate::store::query::notes::Noted;
 use crate::store::spans::HotContent;
 use crate::store::tx::{Head, Refusal, Tx};
@@ -137,6 +138,8 @@ pub(super) fn leave(
         && tx.membership(user, conversation)?.is_none()
         && tx.departure(user, conversation)?.is_some()
         && head.kind != ConversationKind::Direct
+        // A deletion leaves the departures of a name's last owner, but not its stays.
+        && (tx.reuse(user)?.is_none() || tx.stay(conversation, user)?.to.is_some())
     {
         return Ok(members_reply(tx.crowd(conversation)?.len()));
     }

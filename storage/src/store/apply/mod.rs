@@ -9,7 +9,8 @@ mod condition;
 mod create;
 mod describe;
 mod devices;
-mod erase;
+mod disown;
+pub(super) mod erase;
 mod evict;
 mod expire;
 mod members;
@@ -21,6 +22,7 @@ mod release;
 mod restrain;
 mod revise;
 mod send;
+mod traces;
 pub(super) mod trim;
 mod wish;
 
@@ -145,6 +147,7 @@ fn handle(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
         }
         .into()),
         Command::Rules { version } => {
+            traces::before_rules(tx, version)?;
             let before_ms = tx.ledger.stamped.before_ms;
             Ok(tx.ledger.state.raise_rules(version, before_ms))
         }
@@ -210,7 +213,12 @@ fn handle(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
         }
         Command::DeleteUser { user, keeps_messages } => erase::delete(tx, &user, keeps_messages),
         Command::RestoreUser { user } => erase::restore(tx, &user),
-        Command::Erase { user } => erase::step(tx, &user),
+        Command::Erase { user } => erase::steps(tx, &user, 0),
+        Command::EraseSteps { user, work } => {
+            tx.ledger.state.require(6)?;
+            erase::steps(tx, &user, work)
+        }
+        Command::IndexUsers { found, done } => traces::index(tx, found, done),
         Command::Release { conversation, to } => release::release(tx, &conversation, to),
         Command::ReleaseDue { conversation, to } => release::release_due(tx, &conversation, to),
         Command::TrimDue { user, head } => trim::trim_due(tx, &user, head),

@@ -5,19 +5,28 @@
 
 use std::collections::btree_map::Entry;
 
-use super::create::Wanted;
+use super::create::{Wanted, direct_id};
 use super::erase::check_there;
-use super::{check_size, note};
+use super::{check_size, note, traces};
 use crate::command::{Effect, Rejection, Relating, Reply};
 use crate::limits::{MAX_GREETING_BYTES, MAX_NAME_BYTES};
-use crate::model::{Contact, ConversationId, Relation, Role, UserId};
+use crate::model::{Contact, ConversationId, Relation, Role, Trace, UserId};
 use crate::store::hot::slot;
 use crate::store::keys;
 use crate::store::lookup::Lookup;
+use crate::store::query::direct::Direct as _;
 use crate::store::query::notes::Noted;
 use crate::store::spans::HotContent;
 use crate::store::tx::{Refusal, Tx};
 use crate::{Fault, codec};
+
+/// What takes away all that one user is to another.
+pub(super) const NO_RELATION: Relating = Relating {
+    contact: Some(false),
+    text: None,
+    remark: Some(compact_str::CompactString::const_new("")),
+    blocks: Some(false),
+};
 
 pub(super) fn relate(
     tx: &mut Tx<'_>,
@@ -60,6 +69,9 @@ pub(super) fn relate(
     let places = [tx.user_slot(user)?, tx.user_slot(other)?];
     if own.blocks != old[0].blocks {
         bar(tx, user, other, own.blocks)?;
+    }
+    if own.remark != old[0].remark {
+        traces::set(tx, other, &Trace::Remarked(user.clone()), own.remark.is_some())?;
     }
     put(tx, user, other, &own)?;
     put(tx, other, user, &theirs)?;
@@ -111,7 +123,11 @@ fn put(tx: &mut Tx<'_>, user: &UserId, other: &UserId, relation: &Relation) -> R
 /// no longer.
 fn bar(tx: &mut Tx<'_>, user: &UserId, other: &UserId, is_barred: bool) -> Result<(), Fault> {
     note::put(tx, keys::barred(other, user), is_barred.then(|| codec::encode(&true).into()))?;
-    let id = ConversationId::direct(user, other);
+    let id = direct_id(tx, ConversationId::direct(user, other), [user, other])?;
+    // In the conversation that somebody had with a deleted user, it stays muted.
+    if tx.ledger.state.since(6) && !tx.are_in(&id, [user, other])? {
+        return Ok(());
+    }
     if tx.head(&id)?.is_none_or(|head| head.deleted) || tx.membership(other, &id)?.is_none() {
         return Ok(());
     }

@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::members::{authorise, check_told, forbidden, part};
-use super::{check_size, note};
-use crate::codec;
+use super::{check_size, erase, note, traces};
 use crate::command::{Actor, Rejection, Reply, Restraint};
 use crate::limits::MAX_BANNED;
 use crate::model::{
-    ConversationChange, ConversationId, ConversationKind, MemberChange, Role, UserId,
+    ConversationChange, ConversationId, ConversationKind, MemberChange, Role, Trace, UserId,
 };
 use crate::store::hot::slot;
 use crate::store::keys;
@@ -16,6 +15,7 @@ use crate::store::lookup::Lookup;
 use crate::store::query::notes::Noted;
 use crate::store::spans::HotContent;
 use crate::store::tx::{Refusal, Tx};
+use crate::{Fault, codec};
 
 pub(super) fn restrain(
     tx: &mut Tx<'_>,
@@ -76,6 +76,9 @@ fn ban(
     is_member: bool,
     on: bool,
 ) -> Result<(), Refusal> {
+    if on && tx.ledger.state.since(6) {
+        erase::check_there(tx, [user])?;
+    }
     let mut banned = tx.banned(conversation)?;
     let changes = if on { banned.insert(user.clone()) } else { banned.remove(user) };
     if !changes {
@@ -87,12 +90,21 @@ fn ban(
         let gone = BTreeSet::from([user.clone()]);
         part(tx, conversation, &gone, MemberChange::Removed, told)?;
     }
-    let value = (!banned.is_empty()).then(|| codec::encode(&banned).into());
-    note::put(tx, keys::banned(conversation), value)?;
+    put_banned(tx, conversation, &banned)?;
+    traces::set(tx, user, &Trace::Banned(conversation.clone()), on)?;
     let conversation = slot(tx.conversation_slot(conversation)?);
     let change = ConversationChange::Changed;
     tx.write(|to| to.report(HotContent::Conversation { conversation, change }));
     Ok(())
+}
+
+pub(super) fn put_banned(
+    tx: &mut Tx<'_>,
+    conversation: &ConversationId,
+    banned: &BTreeSet<UserId>,
+) -> Result<(), Fault> {
+    let value = (!banned.is_empty()).then(|| codec::encode(banned).into());
+    note::put(tx, keys::banned(conversation), value)
 }
 
 /// Refuses to write who is muted.

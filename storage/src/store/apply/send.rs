@@ -8,7 +8,7 @@ use super::describe::check_data;
 use super::members::forbidden;
 use super::relate::judged;
 use super::restrain::check_muted;
-use super::{check_size, check_ttl, note};
+use super::{check_size, check_ttl, erase, note};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply, Target};
 use crate::feed::Answer;
 use crate::limits::{
@@ -54,6 +54,13 @@ pub(super) fn send(
         Admission::Before(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
+    let conversation = match &peer {
+        Some(peer) => create::direct_id(tx, conversation, [sender, peer])?,
+        None => conversation,
+    };
+    if tx.ledger.state.since(6) {
+        erase::check_sender(tx, sender, &conversation)?;
+    }
     let answered = content.extras.reply_to;
     let known = tx.known_sender(sender, &conversation);
     // The one whom a muted sender writes to may be somebody else by now.

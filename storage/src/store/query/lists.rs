@@ -8,7 +8,6 @@ use super::View;
 use super::notes::Noted;
 use super::queue::page;
 use crate::Fault;
-use crate::Gather as _;
 use crate::limits::MAX_PAGE;
 use crate::model::{
     Card, ConversationId, ConversationKind, DeviceId, DeviceRecord, Member, MembershipRecord,
@@ -19,6 +18,9 @@ use crate::store::hot::UserEntry;
 use crate::store::lasting::Lasting as _;
 use crate::store::lookup::Lookup;
 use crate::store::{ConversationSummary, MemberSummary, keys, records};
+
+/// Memberships that are read at a time, at least, once some were found to have ended.
+const PASSED_OVER: usize = 64;
 
 type Overlay = BTreeMap<ConversationId, Option<MembershipRecord>>;
 
@@ -31,40 +33,53 @@ pub(in crate::store) trait Listed: Lookup {
         after: Option<&ConversationId>,
         wanted: usize,
     ) -> Result<Vec<(ConversationId, MembershipRecord)>, Fault> {
-        let mut merged = self.in_hot(|hot| {
-            let bounds = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
-            let oldest_first = hot.generations().rev();
-            let entries = oldest_first.filter_map(|tier| Some((tier, tier.users.get(user)?)));
-            let memberships = entries.flat_map(|(tier, entry)| {
-                let slots = entry.memberships.range::<ConversationId, _>(bounds);
-                slots.map(|(id, slot)| (id.clone(), tier.membership(*slot).cloned()))
-            });
-            memberships.gather::<Overlay>()
-        });
-        let prefix = keys::memberships_of(user);
-        let end = keys::after_prefix(prefix.clone());
-        let mut start = after.map_or(prefix, |after| keys::after(keys::membership(user, after)));
+        let end = keys::after_prefix(keys::memberships_of(user));
+        let mut after = after.cloned();
+        let (mut live, mut least) = (Vec::new(), 0);
         loop {
-            let pairs = self.cold().scan(&start, &end, wanted)?;
-            let full = pairs.len() == wanted;
-            let mut reached = None;
-            for (key, bytes) in pairs {
+            // From each tier its next ones: all are known up to where the first of them was broken off.
+            let missing = wanted - live.len();
+            let step = missing.max(least);
+            let mut known_to: Option<ConversationId> = None;
+            let mut broken_off = |id: &ConversationId| {
+                known_to = Some(known_to.take().map_or(id.clone(), |known| known.min(id.clone())));
+            };
+            let mut merged = Overlay::new();
+            self.in_hot(|hot| {
+                let bounds =
+                    (after.as_ref().map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+                for tier in hot.generations().rev() {
+                    let Some(entry) = tier.users.get(user) else { continue };
+                    let slots = entry.memberships.range::<ConversationId, _>(bounds).take(step);
+                    for (count, (id, slot)) in (1..).zip(slots) {
+                        merged.insert(id.clone(), tier.membership(*slot).cloned());
+                        if count == step {
+                            broken_off(id);
+                        }
+                    }
+                }
+            });
+            let start = match &after {
+                Some(after) => keys::after(keys::membership(user, after)),
+                None => keys::memberships_of(user),
+            };
+            for (count, (key, bytes)) in (1..).zip(self.cold().scan(&start, &end, step)?) {
                 let mut parts = keys::Parts::of(&key)?;
                 parts.id::<UserId>()?;
                 let id: ConversationId = parts.last_id()?;
-                reached = Some(id.clone());
+                if count == step {
+                    broken_off(&id);
+                }
                 merged.entry(id).or_insert(Some(records::record("a membership", &bytes)?));
-                start = keys::after(key);
             }
-            // Beyond what was scanned, the overlay alone does not tell what comes first.
-            let reached = reached.filter(|_| full);
-            let known =
-                merged.iter().filter(|(id, _)| reached.as_ref().is_none_or(|last| *id <= last));
-            let live = known.filter_map(|(id, record)| Some((id.clone(), record.clone()?)));
-            let live: Vec<_> = live.take(wanted).collect();
-            if reached.is_none() || live.len() == wanted {
+            let known = merged
+                .into_iter()
+                .take_while(|(id, _)| known_to.as_ref().is_none_or(|last| id <= last));
+            live.extend(known.filter_map(|(id, record)| Some((id, record?))).take(missing));
+            if known_to.is_none() || live.len() == wanted {
                 return Ok(live);
             }
+            (after, least) = (known_to, PASSED_OVER);
         }
     }
 

@@ -9,6 +9,7 @@
 //! wait so long asks by [`Store::try_view`](super::Store::try_view).
 
 pub(super) mod activity;
+pub(super) mod direct;
 pub(super) mod extras;
 pub(super) mod history;
 pub(super) mod lists;

@@ -1,6 +1,7 @@
 //! Which requests the dedup window knows.
 
 use super::View;
+use super::direct::Direct as _;
 use crate::Fault;
 use crate::limits::DEDUP_WINDOW_MS;
 use crate::model::{ClientId, UserId};
@@ -20,19 +21,28 @@ impl View<'_> {
         let key = DedupKeyRef { sender, client_id };
         let hash = key.hash();
         let (known, head, now_ms) = self.in_hot(|hot| {
-            let at_ms = |(_, record): (u64, crate::store::dedup::DedupRecord)| record.at_ms;
-            let known = hot.find(|tier| tier.dedup.find(&hash, key)).map(at_ms);
-            (known, hot.state.dedup_head, hot.state.now_ms)
+            let known = hot.find(|tier| tier.dedup.find(&hash, key));
+            (
+                known.map(|(number, record)| (number, record.at_ms)),
+                hot.state.dedup_head,
+                hot.state.now_ms,
+            )
         });
-        let at_ms = match known {
-            Some(at_ms) => Some(at_ms),
+        let known = match known {
+            Some(known) => Some(known),
             None => self.remembered_at_ms(key, head)?,
         };
-        Ok(at_ms.is_some_and(|at_ms| now_ms.saturating_sub(at_ms) + MARGIN_MS < DEDUP_WINDOW_MS))
+        let Some((number, at_ms)) = known else { return Ok(false) };
+        let is_own = self.reuse(sender)?.is_none_or(|reuse| number >= reuse.first_request);
+        Ok(is_own && now_ms.saturating_sub(at_ms) + MARGIN_MS < DEDUP_WINDOW_MS)
     }
 
-    /// When a request was accepted that left the hot tier.
-    fn remembered_at_ms(&self, key: DedupKeyRef<'_>, head: u64) -> Result<Option<u64>, Fault> {
+    /// The number of a request that left the hot tier, and when it was accepted.
+    fn remembered_at_ms(
+        &self,
+        key: DedupKeyRef<'_>,
+        head: u64,
+    ) -> Result<Option<(u64, u64)>, Fault> {
         let place = keys::dedup(&key.hash());
         let number: Option<u64> = stored(self.cold(), "a place in the dedup index", &place)?;
         let Some(number) = number.filter(|number| *number >= head) else { return Ok(None) };
@@ -44,6 +54,6 @@ impl View<'_> {
         let first = keys::Parts::of(&first)?.last_number()?;
         let segment = records::dedup(&bytes)?;
         let record = usize::try_from(number - first).ok().and_then(|place| segment.get(place));
-        Ok(record.filter(|record| key.names(&record.key)).map(|record| record.at_ms))
+        Ok(record.filter(|record| key.names(&record.key)).map(|record| (number, record.at_ms)))
     }
 }

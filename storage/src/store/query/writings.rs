@@ -1,4 +1,9 @@
 //! All that a user wrote, conversation by conversation: those where it is, and those that it left.
+//!
+//! The first rules recorded no departures. Until a store has [made up for that](crate::store::traces), every group and
+//! channel is read.
+
+use std::ops::Range;
 
 use compact_str::CompactString;
 
@@ -17,7 +22,11 @@ pub struct Reading {
     at: Option<ConversationId>,
     /// The message that was looked at last there.
     after: u64,
-    ended: bool,
+    /// The last of the user's own conversations that was begun.
+    own: Option<ConversationId>,
+    /// The numbers of the groups and channels that are still to be read, if all of them are.
+    groups: Option<Range<u64>>,
+    has_begun: bool,
 }
 
 /// What a user wrote in a part of a conversation.
@@ -42,8 +51,10 @@ impl View<'_> {
         reading: &mut Reading,
         now_ms: u64,
     ) -> Result<Option<Writings>, Fault> {
-        if reading.at.is_none() && !reading.ended {
-            reading.at = self.been_in_after(user, None)?;
+        if !reading.has_begun {
+            reading.has_begun = true;
+            reading.groups = (!self.has_all_traces()?).then(|| self.group_numbers());
+            reading.at = self.next_to_read(user, reading)?;
         }
         let Some(conversation) = reading.at.clone() else { return Ok(None) };
         let mut found = Writings { conversation, messages: Vec::new(), reactions: Vec::new() };
@@ -63,10 +74,29 @@ impl View<'_> {
             }
             reading.after = to;
         } else {
-            let next = self.been_in_after(user, Some(id))?;
-            *reading = Reading { ended: next.is_none(), at: next, after: 0 };
+            (reading.at, reading.after) = (self.next_to_read(user, reading)?, 0);
         }
         Ok(Some(found))
+    }
+
+    /// The next conversation in which a user may have written.
+    fn next_to_read(
+        &self,
+        user: &UserId,
+        reading: &mut Reading,
+    ) -> Result<Option<ConversationId>, Fault> {
+        while let Some(number) = reading.groups.as_mut().and_then(Iterator::next) {
+            if let Some((id, _)) = self.group(number)? {
+                return Ok(Some(id));
+            }
+        }
+        while let Some(id) = self.been_in_after(user, reading.own.as_ref())? {
+            reading.own = Some(id.clone());
+            if id.is_direct() || reading.groups.is_none() {
+                return Ok(Some(id));
+            }
+        }
+        Ok(None)
     }
 
     /// The next conversation in which a user is or was, in the order of their ids.

@@ -3,25 +3,39 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use roost_storage::command::{Outcome, Rejection, Relating, Reply};
-use roost_storage::limits::TRIM_STEP;
+use roost_storage::limits::{
+    ERASE_STEP_WORK, ERASE_WORK, ERASED_PER_COMMAND, ERASED_RELATIONS, MAX_TRACES, TRIM_STEP,
+};
 use roost_storage::model::{
     ConversationChange, ConversationId, ConversationKind, Erasing, MemberChange, Message, Relation,
-    Role, UserChange, UserId,
+    Role, Trace, UserChange, UserId,
 };
 use roost_storage::note::About;
 
 use super::feed::Event;
-use super::{Model, Reference, bad, not_yet};
+use super::releasing::seen;
+use super::{Model, Reference, bad, not_yet, shown, too_large};
 
 #[derive(Debug, Default)]
 pub(super) struct Deletions {
+    /// Whether the sixth rules are in force, by which a reused name starts afresh.
+    pub(super) are_thorough: bool,
     /// Whether the messages of who was deleted stay, and whose they are then.
     all: BTreeMap<UserId, (bool, UserId)>,
     under_way: BTreeMap<UserId, Erasing>,
+    /// The successor of each reused name's last owner, and the event at which the name was given again.
+    reused: BTreeMap<UserId, (UserId, u64)>,
+    /// The bans and remarks that a deletion finds.
+    traces: BTreeSet<(UserId, Trace)>,
+    is_unindexed: bool,
 }
 
 fn no_user() -> Rejection {
     Rejection::NotFound("user".to_owned())
+}
+
+fn nothing() -> Relating {
+    Relating { contact: Some(false), text: None, remark: Some("".into()), blocks: Some(false) }
 }
 
 impl Model {
@@ -31,6 +45,113 @@ impl Model {
     ) -> Result<(), Rejection> {
         let gone = users.into_iter().any(|user| self.deletions.all.contains_key(user));
         if gone { Err(no_user()) } else { Ok(()) }
+    }
+
+    /// The same, where older rules did not look.
+    pub(super) fn check_there_since_sixth<'a>(
+        &self,
+        users: impl IntoIterator<Item = &'a UserId>,
+    ) -> Result<(), Rejection> {
+        if self.deletions.are_thorough { self.check_there(users) } else { Ok(()) }
+    }
+
+    /// Refuses a member's send if it, or the other one in a direct conversation, was deleted.
+    pub(super) fn check_sender(
+        &self,
+        sender: &UserId,
+        id: &ConversationId,
+    ) -> Result<(), Rejection> {
+        match self.conversations.get(id).filter(|known| known.members.contains_key(sender)) {
+            Some(known) if known.kind == ConversationKind::Direct => {
+                self.check_there_since_sixth(known.members.keys())
+            }
+            Some(_) => self.check_there_since_sixth([sender]),
+            None => Ok(()),
+        }
+    }
+
+    pub(super) fn raise_for_deletions(&mut self, version: u32) {
+        if version >= 6 && !self.deletions.are_thorough {
+            self.deletions.are_thorough = true;
+            self.deletions.is_unindexed = !self.users.is_empty();
+        }
+    }
+
+    /// Whether both are in this conversation.
+    pub(super) fn are_in(&self, id: &ConversationId, users: [&UserId; 2]) -> bool {
+        let known = self.conversations.get(id);
+        known.is_some_and(|known| users.into_iter().all(|user| known.members.contains_key(user)))
+    }
+
+    /// The direct conversation that two users have, or would get.
+    pub(super) fn direct(&self, user: &UserId, other: &UserId) -> ConversationId {
+        let first = ConversationId::direct(user, other);
+        let known = self.conversations.get(&first).filter(|_| self.deletions.are_thorough);
+        let Some(known) = known.filter(|_| !self.are_in(&first, [user, other])) else {
+            return first;
+        };
+        let successor = |user| self.deletions.reused.get(user).map(|(successor, _)| successor);
+        let next = first.after_deletion([user, other].map(successor));
+        if known.deleted && !self.conversations.contains_key(&next) { first } else { next }
+    }
+
+    /// Whether the one who has this name now has left a conversation.
+    pub(super) fn has_left(&self, user: &UserId, id: &ConversationId) -> bool {
+        let left = self.conversations.get(id).and_then(|known| known.departures.get(user));
+        let reused = self.deletions.reused.get(user);
+        left.is_some_and(|left| reused.is_none_or(|(_, reused)| left > reused))
+    }
+
+    /// Notes that a ban or a remark begins or ends.
+    pub(super) fn trace(&mut self, user: &UserId, trace: Trace, is_there: bool) {
+        if is_there && self.deletions.are_thorough {
+            self.deletions.traces.insert((user.clone(), trace));
+        } else {
+            self.deletions.traces.remove(&(user.clone(), trace));
+        }
+    }
+
+    pub(super) fn index_users(&mut self, found: Vec<(UserId, Trace)>, done: bool) -> Outcome {
+        if !self.deletions.are_thorough {
+            return Err(not_yet());
+        }
+        if found.len() > MAX_TRACES {
+            return Err(too_large());
+        }
+        for (user, trace) in found {
+            let successor = self.deletions.all.get(&user).map(|(_, successor)| successor.clone());
+            if !self.deletions.is_unindexed
+                || successor.as_ref() == Some(&user)
+                || !self.is_true(&user, &trace)
+            {
+                continue;
+            }
+            match trace {
+                Trace::Wrote(id) => drop(self.live(&id)?.departures.insert(user.clone(), 0)),
+                Trace::Banned(_) | Trace::Remarked(_) => self.trace(&user, trace, true),
+            }
+            if successor.is_some() {
+                self.deletions.under_way.insert(user, Erasing::Conversations);
+            }
+        }
+        self.deletions.is_unindexed &= !done;
+        Ok(Reply::Done)
+    }
+
+    fn is_true(&self, user: &UserId, trace: &Trace) -> bool {
+        match trace {
+            Trace::Wrote(id) => self.conversations.get(id).is_some_and(|known| {
+                !known.deleted
+                    && known.kind != ConversationKind::Direct
+                    && self.users.contains_key(user)
+                    && !known.members.contains_key(user)
+                    && !known.departures.contains_key(user)
+            }),
+            Trace::Banned(id) => {
+                self.conversations.get(id).is_some_and(|known| known.banned.contains(user))
+            }
+            Trace::Remarked(by) => self.relation(by, user).remark.is_some(),
+        }
     }
 
     pub(super) fn delete_user(&mut self, user: UserId, keeps_messages: bool) -> Outcome {
@@ -58,65 +179,75 @@ impl Model {
         if !self.lets_go {
             return Err(not_yet());
         }
-        if self.deletions.under_way.contains_key(user) {
+        let Deletions { are_thorough, all, under_way, is_unindexed, .. } = &self.deletions;
+        let successor =
+            all.get(user).filter(|_| *are_thorough).map(|(_, successor)| successor.clone());
+        if under_way.contains_key(user)
+            || successor.as_ref().is_some_and(|one| one == user || *is_unindexed)
+        {
             return Err(bad());
+        }
+        if let Some(successor) = successor {
+            self.deletions.reused.insert(user.clone(), (successor, self.events));
+            self.disown_requests(user);
         }
         self.deletions.all.remove(user);
         Ok(Reply::Done)
     }
 
-    pub(super) fn erase(&mut self, user: &UserId) -> Outcome {
+    pub(super) fn erase_steps(&mut self, user: &UserId, work: u32) -> Outcome {
+        if self.deletions.are_thorough { self.erase(user, work) } else { Err(not_yet()) }
+    }
+
+    pub(super) fn erase(&mut self, user: &UserId, work: u32) -> Outcome {
         if !self.lets_go {
             return Err(not_yet());
         }
         let known = self.deletions.all.get(user);
         let (keeps, successor) =
             known.cloned().ok_or_else(|| Rejection::NotFound("deletion".to_owned()))?;
-        let next = match self.deletions.under_way.remove(user) {
-            None => return Ok(Reply::Deleted),
-            Some(Erasing::Conversations) => Some(self.leave_next(user, &successor)),
-            Some(Erasing::Messages(id, seq)) => {
-                let conversation = self.conversations.get_mut(&id).unwrap();
-                let tail = conversation.messages.len() as u64;
-                if seq > tail {
-                    conversation.joined.remove(user);
-                    conversation.muted.remove(user);
-                    Some(self.next_left(user, Some(&id)))
-                } else {
-                    self.disown(user, &successor, keeps, &id);
-                    Some(Erasing::Messages(id, tail + 1))
-                }
+        let mut done = 0;
+        while let Some(step) = self.deletions.under_way.remove(user) {
+            let (next, cost) = match step {
+                Erasing::Conversations | Erasing::Leaving(_) => self.leave_next(user, &successor),
+                Erasing::Messages(id, seq) => self.disown(user, &successor, keeps, id, seq),
+                Erasing::Relations => self.part_ways(user),
+                Erasing::Queue => self.forget_user(user),
+            };
+            let Some(next) = next else { break };
+            self.deletions.under_way.insert(user.clone(), next);
+            done += ERASE_STEP_WORK + cost;
+            if done >= work.min(ERASE_WORK) as usize {
+                return Ok(Reply::Done);
             }
-            Some(Erasing::Relations) => Some(self.part_ways(user)),
-            Some(Erasing::Queue) => {
-                let known = self.users.get_mut(user).unwrap();
-                if known.trimmed < known.queue.len() {
-                    known.trimmed = known.queue.len().min(known.trimmed + TRIM_STEP as usize);
-                    Some(Erasing::Queue)
-                } else {
-                    self.forget_about(&[About::User(user.clone()), About::Queue(user.clone())]);
-                    None
-                }
-            }
-        };
-        match next {
-            Some(next) => {
-                self.deletions.under_way.insert(user.clone(), next);
-                Ok(Reply::Done)
-            }
-            None => Ok(Reply::Deleted),
         }
+        Ok(Reply::Deleted)
     }
 
-    fn leave_next(&mut self, user: &UserId, successor: &UserId) -> Erasing {
+    fn forget_user(&mut self, user: &UserId) -> (Option<Erasing>, usize) {
+        let known = self.users.get_mut(user).unwrap();
+        let trimmed = (known.queue.len() - known.trimmed).min(TRIM_STEP as usize);
+        known.trimmed += trimmed;
+        if trimmed > 0 {
+            return (Some(Erasing::Queue), trimmed);
+        }
+        if self.deletions.is_unindexed {
+            return (Some(Erasing::Queue), ERASE_WORK as usize);
+        }
+        self.forget_about(&[About::User(user.clone()), About::Queue(user.clone())]);
+        (None, 0)
+    }
+
+    fn leave_next(&mut self, user: &UserId, successor: &UserId) -> (Option<Erasing>, usize) {
         let next = self.conversations.iter().find(|(_, known)| known.members.contains_key(user));
         let Some((id, kind)) = next.map(|(id, known)| (id.clone(), known.kind)) else {
-            return self.next_left(user, None);
+            return (Some(self.next_left(user, None)), 0);
         };
+        let others = self.conversations[&id].members.len() - 1;
         let gone = BTreeSet::from([user.clone()]);
         if kind != ConversationKind::Direct {
             self.part(&id, &gone, MemberChange::Left).unwrap();
-            return Erasing::Conversations;
+            return (Some(Erasing::Conversations), others);
         }
         let event = self.event();
         let conversation = self.conversations.get_mut(&id).unwrap();
@@ -137,7 +268,7 @@ impl Model {
             self.tell_member(successor, &id, successor, MemberChange::Joined);
             self.tell_members(&id, &Reference::Changed(id.clone()));
         }
-        Erasing::Conversations
+        (Some(Erasing::Conversations), others)
     }
 
     fn next_left(&self, user: &UserId, after: Option<&ConversationId>) -> Erasing {
@@ -147,19 +278,59 @@ impl Model {
         next.map_or(Erasing::Relations, |(id, _)| Erasing::Messages(id.clone(), 1))
     }
 
-    fn disown(&mut self, user: &UserId, successor: &UserId, keeps: bool, id: &ConversationId) {
-        let conversation = self.conversations.get_mut(id).unwrap();
-        let there = conversation.messages.iter_mut().enumerate().skip(conversation.released);
-        for (place, message) in there {
-            if message.sender == *user {
-                if !keeps {
-                    let Message { body, content_type, expires_at_ms, more, .. } = message;
-                    *body = bytes::Bytes::new();
-                    (*content_type, *more, *expires_at_ms) = (None, None, Some(0));
-                }
-                message.sender = successor.clone();
+    /// Goes through a conversation's next messages.
+    fn disown(
+        &mut self,
+        user: &UserId,
+        successor: &UserId,
+        keeps: bool,
+        id: ConversationId,
+        seq: u64,
+    ) -> (Option<Erasing>, usize) {
+        let known = &self.conversations[&id];
+        let (tail, first) = (known.messages.len(), known.released.max(seq as usize - 1));
+        let (mut place, mut work) = (first, 0);
+        while place < tail.min(first + ERASED_PER_COMMAND as usize) && work < ERASE_WORK as usize {
+            work += 1;
+            if self.disown_one(user, successor, keeps, &id, place) {
+                work += self.conversations[&id].members.len();
+                self.tell_members(&id, &Reference::Revision(id.clone(), place));
             }
-            let Some(more) = &mut message.more else { continue };
+            place += 1;
+        }
+        if place < tail || work > 0 && !self.deletions.are_thorough {
+            return (Some(Erasing::Messages(id, place as u64 + 1)), work);
+        }
+        let known = self.conversations.get_mut(&id).unwrap();
+        known.joined.remove(user);
+        known.muted.remove(user);
+        (Some(self.next_left(user, Some(&id))), work)
+    }
+
+    /// Takes a user out of a message; says whether members are told of a recall.
+    fn disown_one(
+        &mut self,
+        user: &UserId,
+        successor: &UserId,
+        keeps: bool,
+        id: &ConversationId,
+        place: usize,
+    ) -> bool {
+        let shown_ms = self.shown_ms();
+        let conversation = self.conversations.get_mut(id).unwrap();
+        let message = &mut conversation.messages[place];
+        let was_shown =
+            place >= conversation.gone && shown(&seen(message, conversation.retention), shown_ms);
+        let is_removed = message.sender == *user && !keeps;
+        if is_removed {
+            let Message { body, content_type, expires_at_ms, more, .. } = message;
+            *body = bytes::Bytes::new();
+            (*content_type, *more, *expires_at_ms) = (None, None, Some(0));
+        }
+        if message.sender == *user {
+            message.sender = successor.clone();
+        }
+        if let Some(more) = &mut message.more {
             for mentioned in more.extras.mentions.iter_mut().filter(|one| *one == user) {
                 *mentioned = successor.clone();
             }
@@ -168,32 +339,49 @@ impl Model {
                 reaction.count -= u32::from(own);
             }
         }
+        is_removed && was_shown && self.deletions.are_thorough
     }
 
-    fn part_ways(&mut self, user: &UserId) -> Erasing {
+    fn part_ways(&mut self, user: &UserId) -> (Option<Erasing>, usize) {
         let relations = self.relations.iter().filter(|(_, known)| **known != Relation::default());
-        let relations =
-            relations.filter(|((own, other), known)| own == user || other == user && known.blocks);
-        let pairs: Vec<_> = relations.map(|(pair, _)| pair.clone()).collect();
-        if pairs.is_empty() {
-            return Erasing::Queue;
+        let own =
+            relations.clone().filter(|((own, _), _)| own == user).map(|((_, other), _)| other);
+        let own: Vec<UserId> = own.take(ERASED_RELATIONS).cloned().collect();
+        let barred = relations.filter(|((_, other), known)| other == user && known.blocks);
+        let barred: Vec<UserId> =
+            barred.map(|((by, _), _)| by.clone()).take(ERASED_RELATIONS).collect();
+        for other in &own {
+            self.relate(user, other, nothing()).unwrap();
+            self.relate(other, user, nothing()).unwrap();
         }
-        let nothing = Relating {
-            contact: Some(false),
-            text: None,
-            remark: Some("".into()),
-            blocks: Some(false),
+        for by in &barred {
+            self.relate(by, user, nothing()).unwrap();
+        }
+        let ended = match own.len() + barred.len() {
+            0 => self.remove_traces(user),
+            ended => ended,
         };
-        let own = pairs.iter().filter(|(own, _)| own == user);
-        let others = pairs.iter().filter(|(own, _)| own != user);
-        for (own, other) in own {
-            self.relate(own, other, nothing.clone()).unwrap();
-            self.relate(other, own, nothing.clone()).unwrap();
+        (
+            Some(if ended == 0 { Erasing::Queue } else { Erasing::Relations }),
+            ended * ERASE_STEP_WORK,
+        )
+    }
+
+    fn remove_traces(&mut self, user: &UserId) -> usize {
+        let traces = self.deletions.traces.iter().filter(|(named, _)| named == user);
+        let traces: Vec<Trace> =
+            traces.map(|(_, trace)| trace.clone()).take(ERASED_RELATIONS).collect();
+        for trace in &traces {
+            match trace {
+                Trace::Banned(id) => {
+                    self.conversations.get_mut(id).unwrap().banned.remove(user);
+                }
+                Trace::Remarked(by) => drop(self.relate(by, user, nothing()).unwrap()),
+                Trace::Wrote(_) => unreachable!("it is kept as a departure"),
+            }
+            self.trace(user, trace.clone(), false);
         }
-        for (by, own) in others {
-            self.relate(by, own, nothing.clone()).unwrap();
-        }
-        Erasing::Relations
+        traces.len()
     }
 
     /// Whether one of the two was deleted since they talked.

@@ -95,8 +95,9 @@ impl Model {
     }
 
     pub(super) fn leave(&mut self, user: &UserId, id: &ConversationId) -> Outcome {
+        let has_left = self.has_left(user, id);
         let known = self.live(id)?;
-        let has_left = !known.members.contains_key(user) && known.departures.contains_key(user);
+        let has_left = has_left && !known.members.contains_key(user);
         if has_left && known.kind != ConversationKind::Direct {
             return Ok(Reply::Members { count: known.members.len() as u32 });
         }

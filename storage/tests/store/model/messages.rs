@@ -55,6 +55,11 @@ impl Model {
         if let Some(outcome) = self.recall(&sender, &client_id, &request, attempt) {
             return outcome;
         }
+        let id = match &target {
+            Target::Conversation(_) => id,
+            Target::User(peer) => self.direct(&sender, peer),
+        };
+        self.check_sender(&sender, &id)?;
         if let Target::User(peer) = &target
             && (self.is_free(&id) || self.was_left(&id, &sender, peer))
         {

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use roost_storage::command::{Actor, Outcome, Rejection, Relating, Reply, Restraint, Wanting};
 use roost_storage::limits::{MAX_GREETING_BYTES, MAX_MEMBERS_TOLD_OF_READS, MAX_NAME_BYTES};
 use roost_storage::model::{
-    Contact, ConversationId, ConversationKind, MemberChange, Relation, Role, Terms, UserId, Who,
-    Wishes,
+    Contact, ConversationId, ConversationKind, MemberChange, Relation, Role, Terms, Trace, UserId,
+    Who, Wishes,
 };
 
 use super::feed::Event;
@@ -69,8 +69,12 @@ impl Model {
         if own == old.0 {
             return Ok(Reply::Done);
         }
-        if own.blocks != old.0.blocks {
-            let id = ConversationId::direct(user, other);
+        if own.remark != old.0.remark {
+            self.trace(other, Trace::Remarked(user.clone()), own.remark.is_some());
+        }
+        let id = self.direct(user, other);
+        let is_theirs = !self.deletions.are_thorough || self.are_in(&id, [user, other]);
+        if own.blocks != old.0.blocks && is_theirs {
             let role = if own.blocks { Role::Muted } else { Role::Member };
             let there = self.conversations.get_mut(&id).filter(|known| !known.deleted);
             if let Some(known) = there.and_then(|known| known.members.get_mut(other)) {
@@ -117,6 +121,7 @@ impl Model {
             return Err(forbidden());
         }
         let now_ms = self.now_ms;
+        let is_there = self.check_there_since_sixth([user]);
         let conversation = self.live(id)?;
         let role = conversation.members.get(user).map(|member| member.0);
         if role.is_some_and(Role::runs) {
@@ -139,10 +144,14 @@ impl Model {
                 self.tell(user, Reference::Changed(id.clone()));
             }
             Restraint::Banned { on } => {
+                if on {
+                    is_there?;
+                }
                 let banned = &mut conversation.banned;
                 if !(if on { banned.insert(user.clone()) } else { banned.remove(user) }) {
                     return Ok(Reply::Done);
                 }
+                self.trace(user, Trace::Banned(id.clone()), on);
                 if role.is_some() {
                     self.part(id, &BTreeSet::from([user.clone()]), MemberChange::Removed)?;
                 }

@@ -23,6 +23,8 @@ pub(super) struct Remembered {
     attempt: Attempt,
     request: Request,
     reply: Reply,
+    /// Whether an earlier owner of the name made it.
+    is_inherited: bool,
 }
 
 impl Model {
@@ -35,6 +37,9 @@ impl Model {
     ) -> Option<Outcome> {
         let known = self.remembered.get(&(sender.clone(), client_id.clone()))?;
         if self.settled_ms().saturating_sub(known.made_ms) >= DEDUP_WINDOW_MS {
+            return None;
+        }
+        if known.is_inherited && (&known.request, known.attempt) != (request, attempt) {
             return None;
         }
         if known.request != *request {
@@ -50,6 +55,12 @@ impl Model {
         Some(Ok(reply))
     }
 
+    /// Somebody new has this name.
+    pub(super) fn disown_requests(&mut self, user: &UserId) {
+        let own = self.remembered.iter_mut().filter(|((sender, _), _)| sender == user);
+        own.for_each(|(_, known)| known.is_inherited = true);
+    }
+
     pub(super) fn remember(
         &mut self,
         sender: UserId,
@@ -58,8 +69,13 @@ impl Model {
         attempt: Attempt,
         reply: Reply,
     ) -> Outcome {
-        let remembered =
-            Remembered { made_ms: self.now_ms, attempt, request, reply: reply.clone() };
+        let remembered = Remembered {
+            made_ms: self.now_ms,
+            attempt,
+            request,
+            reply: reply.clone(),
+            is_inherited: false,
+        };
         self.remembered.insert((sender, client_id), remembered);
         Ok(reply)
     }

@@ -13,7 +13,8 @@ use roost_storage::eviction::EvictStep;
 use roost_storage::feed::{Answer, FeedKept, WebhookSettings};
 use roost_storage::limits::*;
 use roost_storage::model::{
-    ConversationId, ConversationKind, DeviceKind, Extras, Retention, Role, Terms, Tone, UserId, Who,
+    ConversationId, ConversationKind, DeviceKind, Extras, Retention, Role, Terms, Tone, Trace,
+    UserId, Who,
 };
 use roost_storage::note::About;
 use roost_storage::store::NEWEST_RULES;
@@ -448,6 +449,25 @@ impl Seen {
                 );
                 self.flag("holds", *outcome != Err(Rejection::Changed));
                 self.command(then.as_ref(), outcome);
+            }
+            Command::EraseSteps { user, work } => {
+                self.user("user", user);
+                variant!(self, "work", *work, 0, 1..ERASE_WORK, ERASE_WORK, _);
+            }
+            Command::IndexUsers { found, done } => {
+                self.size("found", found.len(), MAX_TRACES);
+                self.flag("done", *done);
+                for (user, trace) in found {
+                    self.user("user", user);
+                    variant!(
+                        self,
+                        "trace",
+                        trace,
+                        Trace::Wrote(_),
+                        Trace::Banned(_),
+                        Trace::Remarked(_)
+                    );
+                }
             }
             Command::RestoreUser { user } | Command::Erase { user } => self.user("user", user),
         }
