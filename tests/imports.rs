@@ -26,7 +26,8 @@ const PACKAGES: [Package; 11] = [
     Package {
         name: "roost-storage",
         folder: "storage/",
-        may_import: &[],
+        // For its model test alone.
+        may_import: &["roost-generator"],
         // Synchronous, without a clock and without chance: equal logs give equal states.
         must_not_use: &["tokio", "rand", "async-trait", "futures-util", "chrono"],
     },

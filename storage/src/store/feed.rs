@@ -117,6 +117,11 @@ pub(super) fn keep(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<Reply, Ref
 
 fn begin(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<(), Fault> {
     let begins = kept.is_some() && tx.ledger.state.feed.kept.is_none();
+    // Marks are what tells that an ended feed had a queue, also if it ends in the entry that began it.
+    if begins && tx.ledger.state.since(6) && tx.ledger.state.feed.marks.is_empty() {
+        let (next, now_ms) = (queue(tx, &UserId::feed())?.tail + 1, tx.ledger.state.settled_ms());
+        tx.ledger.state.feed_mut().mark(next, now_ms);
+    }
     tx.ledger.state.feed_mut().kept = kept;
     if begins {
         note_life(tx)?;
@@ -247,7 +252,7 @@ pub(super) fn trim(tx: &mut Tx<'_>) -> Result<(), Fault> {
     let first = feed.first_kept(record, now_ms).min(record.head + TRIM_STEP);
     if first == record.head + TRIM_STEP || feed.kept.is_none() && first > record.head {
         trim::let_go(tx, &owner, record.head, first)?;
-    } else if feed.kept.is_none() {
+    } else if feed.kept.is_none() && !tx.ledger.state.since(6) {
         tx.ledger.state.feed_mut().marks.clear();
     }
     if tx.ledger.state.feed.wants_mark(now_ms) {

@@ -49,8 +49,6 @@ mod people;
 #[cfg(test)]
 mod crowds;
 #[cfg(test)]
-mod random;
-#[cfg(test)]
 mod against_model;
 #[cfg(test)]
 mod crash;

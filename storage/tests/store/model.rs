@@ -4,9 +4,11 @@
 //! slow on purpose: each queue holds every reference by itself, and nothing ever expires but by
 //! looking at the time.
 
+mod causes;
 mod clocks;
 mod conditions;
 mod describe;
+mod devices;
 mod due;
 mod erasing;
 mod feed;
@@ -17,23 +19,24 @@ mod people;
 mod queries;
 mod releasing;
 mod retries;
+mod webhooks;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(crate) use self::causes::Causes;
 use self::clocks::Clocks;
 use self::erasing::Deletions;
 use self::feed::{Event, Feed};
 use self::messages::Said;
 use self::notes::Notes;
 use self::retries::{Remembered, Request};
-use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply, Wanted};
+use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply, Revision, Wanted};
 use roost_storage::limits::{
-    MAX_DEVICES_PER_USER, MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES, MAX_TTL_MS, TRIM_STEP,
+    MAX_EXPIRED_PER_COMMAND, MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES, MAX_TTL_MS, TRIM_STEP,
 };
 use roost_storage::model::{
     Card, ClientId, ConversationChange, ConversationId, ConversationKind, DeviceId, DeviceKind,
-    Extras, MemberChange, Message, Relation, Retention, Role, ShardId, Terms, UserChange, UserId,
-    Wishes,
+    Extras, MemberChange, Message, Relation, Retention, Role, ShardId, Terms, UserId, Wishes,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,9 +54,15 @@ enum Reference {
 #[derive(Debug, Default)]
 struct User {
     queue: Vec<Reference>,
+    /// When each of them came.
+    times: Vec<u64>,
     /// How many of them it let go of.
     trimmed: usize,
     devices: BTreeMap<DeviceId, (DeviceKind, u64)>,
+    /// When devices were last noted to be in use.
+    used_ms: BTreeMap<DeviceId, u64>,
+    /// Whether the command that first named it has ended.
+    has_appeared: bool,
 }
 
 #[derive(Debug)]
@@ -150,13 +159,17 @@ fn no_conversation() -> Rejection {
 
 /// Rejections are compared by kind; the texts are for people.
 pub(crate) fn kind(outcome: &Outcome) -> Outcome {
-    outcome.clone().map_err(|rejection| match rejection {
-        Rejection::BadRequest(_) => Rejection::BadRequest(String::new()),
-        Rejection::Forbidden(_) => Rejection::Forbidden(String::new()),
-        Rejection::TooLarge(_) => Rejection::TooLarge(String::new()),
+    let plain = |rejection| match rejection {
+        Rejection::BadRequest(_) => bad(),
+        Rejection::Forbidden(_) => forbidden(),
+        Rejection::TooLarge(_) => too_large(),
         Rejection::NotYet(_) => not_yet(),
         other => other,
-    })
+    };
+    match outcome.clone() {
+        Ok(Reply::Refused(all)) => Ok(Reply::Refused(all.into_iter().map(plain).collect())),
+        other => other.map_err(plain),
+    }
 }
 
 fn bad() -> Rejection {
@@ -179,32 +192,35 @@ impl Model {
     pub(crate) fn apply(&mut self, batch: Batch) -> Vec<Outcome> {
         self.stamp(batch.at_ms);
         let each = |command| {
-            let before = self.users.keys().cloned().collect();
             let outcome = self.command(command);
-            self.report_new_users(&before);
+            self.end_events();
             self.forget_notes();
             self.clocks.begun(self.now_ms);
             outcome
         };
-        batch.commands.into_iter().map(each).collect()
+        let outcomes = batch.commands.into_iter().map(each).collect();
+        self.trim_feed();
+        outcomes
     }
 
     fn command(&mut self, command: Command) -> Outcome {
         match command {
             Command::Send { sender, target, client_id, attempt, body, content_type, ttl_ms } => {
                 let said = Said { target, body, content_type, ttl_ms, extras: Extras::default() };
-                self.send(sender, client_id, attempt, said)
+                self.send(sender, client_id, attempt, said, None)
             }
-            Command::Post {
-                user,
-                client_id,
-                attempt,
-                asked: None,
-                wanted: Wanted::Message { target, body, content_type, ttl_ms, extras },
-            } => {
+            Command::Post { user, client_id, attempt, asked, wanted } => {
                 self.notes.known()?;
-                let said = Said { target, body, content_type, ttl_ms, extras };
-                self.send(user, client_id, attempt, said)
+                match wanted {
+                    Wanted::Message { target, body, content_type, ttl_ms, extras } => {
+                        let said = Said { target, body, content_type, ttl_ms, extras };
+                        self.send(user, client_id, attempt, said, asked)
+                    }
+                    Wanted::Edit { conversation, seq, body } => {
+                        let edit = Revision::Edit { body };
+                        self.revise(user, &conversation, seq, (client_id, attempt), edit, asked)
+                    }
+                }
             }
             Command::Describe { actor, conversation, version, wanted } => {
                 self.notes.known()?;
@@ -261,7 +277,7 @@ impl Model {
                 if direct && !(all.len() == 2 || all.len() == 1 && names_owner) {
                     return Err(bad());
                 }
-                let request = Request::Create(kind, all.clone(), name, retention);
+                let request = Request::Create(kind, all.clone(), name.clone(), retention);
                 if let Some(outcome) = self.recall(&owner, &client_id, &request, attempt) {
                     return outcome;
                 }
@@ -291,6 +307,9 @@ impl Model {
                     }
                     id
                 };
+                if !duplicate {
+                    self.live(&id)?.name = name;
+                }
                 let reply = Reply::Created { conversation: id, duplicate };
                 self.remember(owner, client_id, request, attempt, reply)
             }
@@ -302,50 +321,20 @@ impl Model {
             }
             Command::Leave { user, conversation } => self.leave(&user, &conversation),
             Command::DeleteConversation { conversation } => self.delete_conversation(&conversation),
-            Command::RegisterDevice { user, device, kind } => {
-                self.check_there([&user])?;
-                let known = self.users.get(&user);
-                let devices = known.map_or(0, |user| user.devices.len());
-                let there = known.is_some_and(|user| user.devices.contains_key(&device));
-                if !there && devices == MAX_DEVICES_PER_USER {
-                    return Err(too_large());
-                }
-                if !there {
-                    self.report(Event::User(user.clone(), UserChange::Devices));
-                }
-                let devices = &mut self.users.entry(user).or_default().devices;
-                let (known_kind, cursor) = devices.entry(device).or_insert((kind, 0));
-                *known_kind = kind;
-                Ok(Reply::Cursor { cursor: *cursor })
-            }
-            Command::Acknowledge { user, device, seq } => {
-                let not_found = || Rejection::NotFound("device".to_owned());
-                let user = self.users.get_mut(&user).ok_or_else(not_found)?;
-                let (_, cursor) = user.devices.get_mut(&device).ok_or_else(not_found)?;
-                if seq > user.queue.len() as u64 {
-                    return Err(bad());
-                }
-                *cursor = seq.max(*cursor);
-                Ok(Reply::Cursor { cursor: *cursor })
-            }
+            Command::RegisterDevice { user, device, kind } => self.register(&user, &device, kind),
+            Command::Acknowledge { user, device, seq } => self.acknowledge(&user, &device, seq),
             // Nobody sees it: what it takes away was not shown any more.
             Command::Expire { conversation, first, last } => {
                 let known = self.conversations.get(&conversation);
                 let known = known.ok_or_else(|| Rejection::NotFound("conversation".to_owned()))?;
                 let tail = known.messages.len() as u64;
                 let there = (1..=last).contains(&first) && last <= tail;
-                if there { Ok(Reply::Deleted) } else { Err(bad()) }
+                let fits = there && last - first < MAX_EXPIRED_PER_COMMAND;
+                if fits { Ok(Reply::Deleted) } else { Err(bad()) }
             }
-            Command::RemoveDevice { user, device } => {
-                let devices = self.users.get_mut(&user).map(|user| &mut user.devices);
-                let known = devices.and_then(|devices| devices.remove(&device));
-                if known.is_some() {
-                    self.report(Event::User(user, UserChange::Devices));
-                }
-                known.map(|_| Reply::Deleted).ok_or(Rejection::NotFound("device".to_owned()))
-            }
+            Command::RemoveDevice { user, device } => self.remove_device(&user, &device),
             Command::Revise { user, conversation, seq, client_id, attempt, revision } => {
-                self.revise(user, &conversation, seq, (client_id, attempt), revision)
+                self.revise(user, &conversation, seq, (client_id, attempt), revision, None)
             }
             Command::Read { user, conversation, seq } => self.read(&user, &conversation, seq),
             Command::Rules { version } => {
@@ -354,15 +343,16 @@ impl Model {
                 self.lets_go |= version >= 5;
                 self.due.is_known |= version >= 6;
                 self.raise_for_deletions(version);
-                self.second_rules()
+                if version >= 2 { self.second_rules() } else { Ok(Reply::Done) }
             }
             Command::Clock { shared, ran_ms } => self.hear_clock(shared, ran_ms),
-            Command::Life { .. } | Command::RetireNode { .. } => self.clocks.done(),
+            Command::Life { id: _ } | Command::RetireNode { node: _ } => self.clocks.done(),
             Command::Feed { kept } => self.keep_feed(kept),
-            Command::SetWebhook { .. }
-            | Command::RemoveWebhook { .. }
-            | Command::Deliver { .. }
-            | Command::Post { .. } => unreachable!("it has tests of its own"),
+            Command::SetWebhook { id, settings, after } => self.set_webhook(id, settings, after),
+            Command::RemoveWebhook { id } => self.remove_webhook(&id),
+            Command::Deliver { id, taken, next, answers } => {
+                self.deliver(&id, (taken, next), answers)
+            }
             Command::Trim { user, head } => {
                 self.notes.known()?;
                 let known = self.users.get_mut(&user);
@@ -426,7 +416,7 @@ impl Model {
                 let tail = known.messages.len() as u64;
                 let members = members.into_iter().map(|(user, (role, _))| (user, (role, tail)));
                 (known.members, known.retention) = (members.collect(), retention);
-                known.deleted = false;
+                (known.deleted, known.name) = (false, None);
             }
         }
     }
@@ -444,7 +434,9 @@ impl Model {
     }
 
     fn tell(&mut self, user: &UserId, reference: Reference) {
-        self.users.entry(user.clone()).or_default().queue.push(reference);
+        let user = self.users.entry(user.clone()).or_default();
+        user.queue.push(reference);
+        user.times.push(self.now_ms);
     }
 
     fn tell_member(

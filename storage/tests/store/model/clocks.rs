@@ -69,11 +69,11 @@ impl Model {
     pub(super) fn hear_clock(&mut self, shared: bool, ran_ms: u64) -> Outcome {
         self.clocks.done()?;
         let at_ms = self.clocks.at_ms;
-        let passed_ms = (self.clocks.settled_ms + ran_ms).min(self.now_ms);
+        let passed_ms = self.clocks.settled_ms.saturating_add(ran_ms).min(self.now_ms);
         self.clocks.settled_ms = self.clocks.settled_ms.max(passed_ms);
         let away_ms = at_ms.abs_diff(self.clocks.settled_ms);
         if !shared && away_ms > MINUTE {
-            self.clocks.waited_ms += ran_ms;
+            self.clocks.waited_ms = self.clocks.waited_ms.saturating_add(ran_ms);
             if self.clocks.waited_ms < DAY.min(away_ms / 4) {
                 return Ok(Reply::Done);
             }

@@ -10,8 +10,9 @@ impl Model {
         let holds = match condition {
             Condition::Settings(expected) => expected == version,
             Condition::Note { about, value } => self.notes().get(&about) == value.as_ref(),
-            // The model has no webhooks.
-            Condition::Webhook { settings, .. } => settings.is_none(),
+            Condition::Webhook { id, settings } => {
+                self.feed.webhooks.get(&id).map(|hook| &hook.settings) == settings.as_deref()
+            }
             Condition::Feed(kept) => kept == self.feed.kept,
         };
         if holds { self.command(command) } else { Err(Rejection::Changed) }

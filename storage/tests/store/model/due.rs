@@ -204,15 +204,3 @@ fn mark(marks: &mut Vec<(usize, u64)>, sent: Vec<(usize, u64)>) {
         }
     }
 }
-
-impl Model {
-    /// How far the webhooks have come that read a user's queue.
-    fn bot_cursors(&self, _user: &UserId) -> Vec<u64> {
-        Vec::new()
-    }
-
-    /// What some active webhook has not taken of the feed.
-    fn feed_backlog(&self) -> Vec<Option<&Reference>> {
-        Vec::new()
-    }
-}

@@ -77,6 +77,13 @@ impl Model {
         }
     }
 
+    /// The users whose deletion has ended, and whose name was not given again.
+    pub(crate) fn erased(&self) -> impl Iterator<Item = &UserId> {
+        let Deletions { all, under_way, .. } = &self.deletions;
+        let deleted = all.iter().filter(|(user, (_, successor))| *user != successor);
+        deleted.map(|(user, _)| user).filter(|user| !under_way.contains_key(user))
+    }
+
     /// Whether both are in this conversation.
     pub(super) fn are_in(&self, id: &ConversationId, users: [&UserId; 2]) -> bool {
         let known = self.conversations.get(id);
@@ -168,6 +175,7 @@ impl Model {
             self.report(Event::User(user.clone(), UserChange::Devices));
         }
         self.users.get_mut(&user).unwrap().devices.clear();
+        self.feed.webhooks.retain(|_, hook| hook.settings.user.as_ref() != Some(&user));
         for gone in [&user, &successor] {
             self.deletions.all.insert(gone.clone(), (keeps_messages, successor.clone()));
         }

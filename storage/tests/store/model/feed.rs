@@ -1,14 +1,16 @@
-//! The model's feed of all that happens. The order within one batch is the store's affair; what is in it is not.
+//! The model's feed of all that happens. The order among the events of one command is the store's affair; what they are
+//! is not.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use roost_storage::command::{Outcome, Reply};
-use roost_storage::feed::FeedKept;
+use roost_storage::feed::{FeedKept, Webhook};
+use roost_storage::limits::{FEED_MARKS, TRIM_STEP};
 use roost_storage::model::{
-    ConversationChange, ConversationId, Item, ItemContent, MemberChange, UserChange, UserId,
+    ConversationChange, ConversationId, ItemContent, MemberChange, UserChange, UserId, WebhookId,
 };
 
-use super::{Model, Reference, not_yet};
+use super::{Model, Reference, bad, not_yet};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Event {
@@ -19,11 +21,21 @@ pub(super) enum Event {
 
 #[derive(Debug, Default)]
 pub(super) struct Feed {
-    is_there: bool,
+    /// How much is kept, while there is one.
     pub(super) kept: Option<FeedKept>,
     /// Whether rules are in force that know one.
     pub(super) is_known: bool,
-    events: Vec<Event>,
+    has_begun: bool,
+    pub(super) events: Vec<Event>,
+    /// How many of them were trimmed.
+    pub(super) trimmed: usize,
+    /// How many there were after each command that had any.
+    ends: Vec<usize>,
+    /// How many there were at some times.
+    marks: Vec<(usize, u64)>,
+    pub(super) webhooks: BTreeMap<WebhookId, Webhook>,
+    /// How many users have appeared.
+    appeared: usize,
 }
 
 impl Model {
@@ -31,13 +43,28 @@ impl Model {
         if !self.feed.is_known {
             return Err(not_yet());
         }
-        self.feed.is_there = true;
-        self.feed.kept = kept;
+        let is_read = self.feed.webhooks.values().any(|hook| hook.settings.user.is_none());
+        if kept.map_or(is_read, |kept| kept.ms == 0 || kept.events == 0) {
+            return Err(bad());
+        }
+        let (now_ms, feed) = (self.settled_ms(), &mut self.feed);
+        if kept.is_some() && feed.kept.is_none() {
+            feed.has_begun = true;
+            if feed.marks.is_empty() && self.notes.settings_version.is_some() {
+                feed.marks.push((feed.events.len(), now_ms));
+            }
+        }
+        feed.kept = kept;
         Ok(Reply::Done)
     }
 
+    /// Whether the owner of the feed's queue counts as a user, as it does once a feed has ended before the sixth rules.
+    pub(super) fn counts_feed_as_user(&self) -> bool {
+        self.feed.has_begun && self.feed.kept.is_none() && self.feed.marks.is_empty()
+    }
+
     pub(super) fn report(&mut self, event: Event) {
-        if self.feed.is_there {
+        if self.feed.kept.is_some() {
             self.feed.events.push(event);
         }
     }
@@ -53,34 +80,73 @@ impl Model {
         }
     }
 
-    /// Those who were first named since.
-    pub(super) fn report_new_users(&mut self, before: &BTreeSet<UserId>) {
-        let new: Vec<UserId> =
-            self.users.keys().filter(|user| !before.contains(user)).cloned().collect();
-        for user in new {
-            self.report(Event::User(user, UserChange::Appeared));
+    /// Ends the events of a command. Users who were first named by it appear before the rest.
+    pub(super) fn end_events(&mut self) {
+        let Self { feed, users, .. } = self;
+        let first = feed.ends.last().copied().unwrap_or(0);
+        if std::mem::replace(&mut feed.appeared, users.len()) != users.len() {
+            for (id, user) in users.iter_mut().filter(|(_, user)| !user.has_appeared) {
+                user.has_appeared = true;
+                if feed.kept.is_some() {
+                    feed.events.insert(first, Event::User(id.clone(), UserChange::Appeared));
+                }
+            }
         }
+        if feed.events.len() > first {
+            feed.ends.push(feed.events.len());
+        }
+    }
+
+    /// After each entry: a whole step of what is past the feed's bounds goes, or of a feed that has ended, what is left.
+    pub(super) fn trim_feed(&mut self) {
+        let now_ms = self.settled_ms();
+        let Feed { kept, events, trimmed, marks, .. } = &mut self.feed;
+        let step = *trimmed + TRIM_STEP as usize;
+        let Some(kept) = kept else {
+            if *trimmed == events.len() && self.notes.settings_version.is_none() {
+                marks.clear();
+            } else if !marks.is_empty() {
+                *trimmed = step.min(events.len());
+            }
+            return;
+        };
+        let old = marks.iter().take_while(|(_, at_ms)| at_ms.saturating_add(kept.ms) <= now_ms);
+        let by_time = old.last().map_or(0, |(count, _)| *count);
+        if by_time.max(events.len().saturating_sub(kept.events as usize)) >= step {
+            *trimmed = step;
+        }
+        if marks.last().is_none_or(|(_, at_ms)| at_ms + kept.ms / FEED_MARKS as u64 <= now_ms) {
+            marks.drain(..marks.len().saturating_sub(FEED_MARKS));
+            marks.push((events.len(), now_ms));
+        }
+    }
+
+    pub(crate) fn feed_kept(&self) -> Option<FeedKept> {
+        self.feed.kept
+    }
+
+    pub(crate) fn feed_head(&self) -> u64 {
+        self.feed.trimmed as u64 + 1
     }
 
     pub(crate) fn feed_tail(&self) -> u64 {
         self.feed.events.len() as u64
     }
 
-    /// Whether there is a feed.
-    pub(crate) fn has_feed(&self) -> bool {
-        self.feed.is_there
-    }
-
-    /// What the feed says after so many events.
-    pub(crate) fn feed_after(&self, after: u64, now_ms: u64) -> Vec<Item> {
-        let events = self.feed.events.iter().skip(after as usize);
-        let content = events.map(|event| match event.clone() {
+    /// For each command whose events are not all trimmed or among the first `after`: its last event, and what they say.
+    pub(crate) fn feed_after(&self, after: u64, now_ms: u64) -> Vec<(u64, Vec<ItemContent>)> {
+        let Feed { events, ends, trimmed, .. } = &self.feed;
+        let content = |event: &Event| match event.clone() {
             Event::Told(reference) => self.resolve(None, &reference, now_ms),
             Event::Conversation(conversation, change) => {
                 ItemContent::Conversation { conversation, change }
             }
             Event::User(user, change) => ItemContent::User { user, change },
-        });
-        (after + 1..).zip(content).map(|(seq, content)| Item { seq, content }).collect()
+        };
+        let ranges = [&0].into_iter().chain(ends).zip(ends);
+        let later = ranges.filter(|(_, end)| **end > (after as usize).max(*trimmed));
+        later
+            .map(|(first, end)| (*end as u64, events[*first..*end].iter().map(content).collect()))
+            .collect()
     }
 }

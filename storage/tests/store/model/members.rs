@@ -3,11 +3,15 @@
 use std::collections::BTreeSet;
 
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
-use roost_storage::limits::{MAX_FAN_OUT, MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND};
-use roost_storage::model::{ConversationId, ConversationKind, MemberChange, Role, UserId};
+use roost_storage::limits::{
+    MAX_FAN_OUT, MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES,
+};
+use roost_storage::model::{
+    ConversationId, ConversationKind, MemberChange, Retention, Role, UserId,
+};
 
 use super::people::lets;
-use super::{Model, forbidden, too_large};
+use super::{Model, Reference, forbidden, too_large};
 
 impl Model {
     pub(super) fn add(
@@ -37,9 +41,12 @@ impl Model {
             return Err(forbidden());
         }
         let count = old.len() + new.len();
-        if count > MAX_MEMBERS || (old.len() + 1) * new.len() > MAX_FAN_OUT {
+        let waits = matches!(conversation.retention, Retention::UntilDelivered { .. });
+        if count > if is_noted && !waits { MAX_MEMBERS } else { MAX_MEMBERS_TOLD_OF_CHANGES } {
             return Err(too_large());
         }
+        self.check_notices(old.len(), new.len())?;
+        let conversation = self.live(id)?;
         let tail = conversation.messages.len() as u64;
         for user in &new {
             let alone = old.is_empty() && Some(user) == new.first();
@@ -54,15 +61,7 @@ impl Model {
             }
             conversation.members.insert(user.clone(), (role, tail));
         }
-        self.report_members(id, &new, MemberChange::Joined);
-        for told in &old {
-            for user in &new {
-                self.tell_member(told, id, user, MemberChange::Joined);
-            }
-        }
-        for user in &new {
-            self.tell_member(user, id, user, MemberChange::Joined);
-        }
+        self.tell_of_changes(id, &old, &new, MemberChange::Joined);
         Ok(Reply::Members { count: count as u32 })
     }
 
@@ -91,6 +90,8 @@ impl Model {
         if owned && *actor != Actor::Admin {
             return Err(forbidden());
         }
+        let stay = conversation.members.len() - gone.len();
+        self.check_notices(stay, gone.len())?;
         self.part(id, &gone, MemberChange::Removed)
     }
 
@@ -128,16 +129,36 @@ impl Model {
             }
         }
         let left: Vec<UserId> = conversation.members.keys().cloned().collect();
-        self.report_members(id, gone, change);
-        for told in &left {
-            for user in gone {
-                self.tell_member(told, id, user, change);
+        self.tell_of_changes(id, &left, gone, change);
+        Ok(Reply::Members { count: left.len() as u32 })
+    }
+
+    /// The first rules refuse a change of which they cannot tell every member.
+    fn check_notices(&self, others: usize, changed: usize) -> Result<(), Rejection> {
+        let fits = self.clocks.done().is_ok() || (others + 1) * changed <= MAX_FAN_OUT;
+        if fits { Ok(()) } else { Err(too_large()) }
+    }
+
+    /// Those who come or go are told so. The others are told of each, once of all where that is too much, and not at all
+    /// where they are many.
+    fn tell_of_changes(
+        &mut self,
+        id: &ConversationId,
+        others: &[UserId],
+        changed: &BTreeSet<UserId>,
+        change: MemberChange,
+    ) {
+        self.report_members(id, changed, change);
+        for told in others.iter().filter(|_| others.len() <= MAX_MEMBERS_TOLD_OF_CHANGES) {
+            if (others.len() + 1) * changed.len() <= MAX_FAN_OUT {
+                changed.iter().for_each(|user| self.tell_member(told, id, user, change));
+            } else if self.notes.known().is_ok() {
+                self.tell(told, Reference::Changed(id.clone()));
             }
         }
-        for user in gone {
+        for user in changed {
             self.tell_member(user, id, user, change);
         }
-        Ok(Reply::Members { count: left.len() as u32 })
     }
 
     pub(super) fn change_rights(

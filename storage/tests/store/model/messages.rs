@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use roost_storage::command::{Attempt, Outcome, Rejection, Reply, Revision, Target};
+use roost_storage::command::{Attempt, Fingerprint, Outcome, Rejection, Reply, Revision, Target};
 use roost_storage::limits::{
-    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_REACTION_BYTES, MAX_REACTIONS,
-    MAX_TTL_MS,
+    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MEMBERS_TOLD_OF_REACTIONS,
+    MAX_MENTIONS, MAX_REACTION_BYTES, MAX_REACTIONS, MAX_TTL_MS,
 };
 use roost_storage::model::{
     ClientId, ConversationId, ConversationKind, Extras, Message, More, Reaction, Retention, Role,
@@ -35,11 +35,15 @@ impl Model {
         client_id: ClientId,
         attempt: Attempt,
         said: Said,
+        asked: Option<Fingerprint>,
     ) -> Outcome {
         let Said { target, body, content_type, ttl_ms, extras } = said;
+        let Extras { reply_to: _, mentions, data, tone: _ } = &extras;
         if body.len() > MAX_BODY_BYTES
             || content_type.as_ref().is_some_and(|text| text.len() > MAX_CONTENT_TYPE_BYTES)
-            || extras.mentions.len() > MAX_MENTIONS
+            || mentions.len() > MAX_MENTIONS
+            || data.iter().map(|(name, text)| name.len() + text.len()).sum::<usize>()
+                > MAX_DATA_BYTES
         {
             return Err(too_large());
         }
@@ -52,6 +56,7 @@ impl Model {
         };
         let text = content_type.as_ref().map(ToString::to_string);
         let request = Request::Send(id.clone(), body.to_vec(), text, ttl_ms, extras.clone());
+        let request = asked.map_or(request, Request::Asked);
         if let Some(outcome) = self.recall(&sender, &client_id, &request, attempt) {
             return outcome;
         }
@@ -114,12 +119,14 @@ impl Model {
         seq: u64,
         (client_id, attempt): (ClientId, Attempt),
         revision: Revision,
+        asked: Option<Fingerprint>,
     ) -> Outcome {
         if matches!(&revision, Revision::Edit { body } if body.len() > MAX_BODY_BYTES) {
             return Err(too_large());
         }
         let is_recall = revision == Revision::Recall;
         let request = Request::Revise(id.clone(), seq, revision.clone());
+        let request = asked.map_or(request, Request::Asked);
         if let Some(outcome) = self.recall(&user, &client_id, &request, attempt) {
             return outcome;
         }
@@ -220,7 +227,17 @@ impl Model {
             all[which].count -= 1;
             conversation.reacted.remove(&own);
         }
-        self.tell_members(id, &Reference::Reaction(id.clone(), place, user.clone(), which, on));
+        let reference = Reference::Reaction(id.clone(), place, user.clone(), which, on);
+        if conversation.members.len() <= MAX_MEMBERS_TOLD_OF_REACTIONS {
+            self.tell_members(id, &reference);
+            return Ok(Reply::Done);
+        }
+        for told in BTreeSet::from([user.clone(), conversation.messages[place].sender.clone()]) {
+            if self.is_member(&told, id) {
+                self.tell(&told, reference.clone());
+            }
+        }
+        self.report(Event::Told(reference));
         Ok(Reply::Done)
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use roost_storage::command::{Outcome, Rejection, Reply};
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::{MAX_NOTE_BYTES, MAX_SETTINGS};
 use roost_storage::note::About;
 
 use super::{Model, not_yet, too_large};
@@ -35,6 +35,14 @@ impl Model {
         self.notes.known()?;
         if value.as_ref().is_some_and(|value| value.len() > MAX_NOTE_BYTES) {
             return Err(too_large());
+        }
+        let is_setting = |about: &&About| matches!(about, About::Setting(_));
+        let is_new = is_setting(&&about) && value.is_some() && !self.notes.all.contains_key(&about);
+        if is_new && self.notes.all.keys().filter(is_setting).count() == MAX_SETTINGS {
+            return Err(too_large());
+        }
+        if about == About::Oldest && !self.lets_go {
+            return Err(not_yet());
         }
         if !self.is_there(&about) {
             return Err(Rejection::NotFound("device".to_owned()));

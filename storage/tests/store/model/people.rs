@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use roost_storage::command::{Actor, Outcome, Rejection, Relating, Reply, Restraint, Wanting};
-use roost_storage::limits::{MAX_GREETING_BYTES, MAX_MEMBERS_TOLD_OF_READS, MAX_NAME_BYTES};
+use roost_storage::limits::{
+    MAX_BANNED, MAX_GREETING_BYTES, MAX_MEMBERS_TOLD_OF_READS, MAX_NAME_BYTES, MAX_PINNED,
+};
 use roost_storage::model::{
     Contact, ConversationId, ConversationKind, MemberChange, Relation, Role, Terms, Trace, UserId,
     Who, Wishes,
@@ -148,6 +150,9 @@ impl Model {
                     is_there?;
                 }
                 let banned = &mut conversation.banned;
+                if on && banned.len() == MAX_BANNED && !banned.contains(user) {
+                    return Err(too_large());
+                }
                 if !(if on { banned.insert(user.clone()) } else { banned.remove(user) }) {
                     return Ok(Reply::Done);
                 }
@@ -192,6 +197,9 @@ impl Model {
         }
         if on {
             pinned.retain(|seq| is_there(*seq));
+            if pinned.len() == MAX_PINNED {
+                return Err(too_large());
+            }
             pinned.push(seq);
         } else {
             pinned.retain(|known| *known != seq);

@@ -1,5 +1,7 @@
 //! What the model answers when it is asked.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use roost_storage::model::{
     ConversationChange, ConversationId, DeviceId, DeviceKind, Item, ItemContent, MemberChange,
     Message, Role, UserId,
@@ -139,18 +141,34 @@ impl Model {
         self.conversations.iter().filter_map(listed).collect()
     }
 
-    /// Where the queue tells last of a message of a conversation, or of the user's own joining. A direct conversation
+    /// Where the queue tells last of a message of each conversation, or of the user's own joining. A direct conversation
     /// may be made without either.
-    pub(crate) fn newest_activity(&self, user: &UserId, id: &ConversationId) -> Option<usize> {
+    pub(crate) fn newest_activity(&self, user: &UserId) -> BTreeMap<&ConversationId, usize> {
         let queue = self.users.get(user).map(|user| user.queue.as_slice()).unwrap_or_default();
-        let tells = |reference: &Reference| match reference {
-            Reference::Message(conversation, _) => conversation == id,
-            Reference::Member(conversation, who, MemberChange::Joined) => {
-                conversation == id && who == user
+        let mut newest = BTreeMap::new();
+        for (place, reference) in queue.iter().enumerate().skip(self.trimmed(user)) {
+            match reference {
+                Reference::Message(id, _) => drop(newest.insert(id, place)),
+                Reference::Member(id, who, MemberChange::Joined) if who == user => {
+                    newest.insert(id, place);
+                }
+                _ => {}
             }
-            _ => false,
-        };
-        queue.iter().rposition(tells).filter(|place| *place >= self.trimmed(user))
+        }
+        newest
+    }
+
+    /// How many messages were ever sent to a conversation.
+    pub(crate) fn sent_to(&self, id: &ConversationId) -> u64 {
+        self.conversations.get(id).map_or(0, |known| known.messages.len() as u64)
+    }
+
+    pub(crate) fn is_member(&self, user: &UserId, id: &ConversationId) -> bool {
+        self.conversations.get(id).is_some_and(|known| known.members.contains_key(user))
+    }
+
+    pub(crate) fn banned(&self, id: &ConversationId) -> BTreeSet<UserId> {
+        self.conversations.get(id).map(|known| known.banned.clone()).unwrap_or_default()
     }
 
     /// Messages of a conversation that may count as unread though they have ended.
@@ -164,7 +182,8 @@ impl Model {
         let messages: usize = self.conversations.values().map(places).sum();
         let references: usize =
             self.users.values().map(|user| user.queue.len() - user.trimmed).sum();
-        let references = references as u64 + self.feed_tail();
-        (self.users.len() as u64, live as u64, messages as u64, references)
+        let references = references as u64 + self.feed_tail() + 1 - self.feed_head();
+        let users = self.users.len() as u64 + u64::from(self.counts_feed_as_user());
+        (users, live as u64, messages as u64, references)
     }
 }

@@ -1,10 +1,10 @@
 //! How long the model's conversations keep messages, and what they let go of.
 
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
-use roost_storage::limits::MAX_TTL_MS;
+use roost_storage::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, MAX_TTL_MS, RELEASED_PER_COMMAND};
 use roost_storage::model::{ConversationId, ConversationKind, Message, Retention};
 
-use super::{Model, Reference, bad, forbidden, no_conversation, not_yet};
+use super::{Model, Reference, bad, forbidden, no_conversation, not_yet, too_large};
 
 /// A message with the end that its conversation gives it.
 pub(super) fn seen(message: &Message, retention: Retention) -> Message {
@@ -34,6 +34,10 @@ impl Model {
                 return Err(forbidden());
             }
         }
+        let waits = matches!(retention, Retention::UntilDelivered { .. });
+        if waits && self.live(id)?.members.len() > MAX_MEMBERS_TOLD_OF_CHANGES {
+            return Err(too_large());
+        }
         let shown_ms = self.shown_ms();
         let old = self.live(id)?.retention;
         if old == retention {
@@ -56,6 +60,7 @@ impl Model {
             return Err(not_yet());
         }
         let known = self.conversations.get_mut(id).ok_or_else(no_conversation)?;
+        let to = to.min(known.released as u64 + RELEASED_PER_COMMAND);
         let (to, tail) = (to as usize, known.messages.len());
         known.gone = known.gone.max(to.min(tail));
         // The newest message keeps its place.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use roost_storage::command::{Attempt, Outcome, Rejection, Reply, Revision};
+use roost_storage::command::{Attempt, Fingerprint, Outcome, Rejection, Reply, Revision};
 use roost_storage::limits::DEDUP_WINDOW_MS;
 use roost_storage::model::{ClientId, ConversationId, ConversationKind, Extras, Retention, UserId};
 
@@ -14,6 +14,8 @@ pub(super) enum Request {
     Send(ConversationId, Vec<u8>, Option<String>, Option<u64>, Extras),
     Create(ConversationKind, BTreeSet<UserId>, Option<String>, Retention),
     Revise(ConversationId, u64, Revision),
+    /// One that was changed on its way, and is known by what it was before.
+    Asked(Fingerprint),
 }
 
 #[derive(Debug, Clone)]

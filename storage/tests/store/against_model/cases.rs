@@ -1,0 +1,152 @@
+//! The seeds of a test's runs, and what becomes of one that fails: it is shrunk, and reported with its seed.
+//!
+//! `ROOST_TEST_SEED` chooses the runs, `ROOST_TEST_BREADTH` multiplies their number, and `ROOST_TEST_CASE` picks one.
+
+use std::cell::Cell;
+use std::panic::{self, AssertUnwindSafe};
+use std::sync::Once;
+
+use roost_generator::{Rng, seed_from_env};
+use roost_storage::limits::RELEASE_STEP;
+
+use super::compare::brief;
+use super::plan::Plan;
+use super::rig::{Medium, Rig, Setup, Step};
+
+pub(super) const CASE: &str = "ROOST_TEST_CASE";
+/// The name of a planted bug to run with.
+#[cfg(feature = "planted")]
+pub(super) const PLANTED: &str = "ROOST_TEST_PLANTED";
+/// Steps and commands that shrinking may replay in all.
+const SHRINK_BUDGET: usize = 30_000;
+/// Lines of a run that a report shows, from its end.
+const SHOWN: usize = 80;
+
+thread_local!(static IS_SHRINKING: Cell<bool> = const { Cell::new(false) });
+
+fn number(variable: &str) -> Option<usize> {
+    let text = std::env::var(variable).ok()?;
+    Some(text.parse().unwrap_or_else(|_| panic!("{variable} is a number")))
+}
+
+/// Makes so many runs, each on the media for its number and with steps that `draw` takes.
+pub(super) fn cases(
+    count: usize,
+    media: impl Fn(usize) -> &'static [Medium],
+    draw: impl Fn(&mut Plan<'_>),
+) {
+    #[cfg(feature = "planted")]
+    if let Ok(name) = std::env::var(PLANTED) {
+        use roost_storage::planted::{Bug, choose};
+        choose(*Bug::ALL.iter().find(|bug| bug.name() == name).expect("a planted bug's name"));
+    }
+    let seed = seed_from_env(0);
+    let all = 0..count * number("ROOST_TEST_BREADTH").unwrap_or(1);
+    for case in number(CASE).map_or(all, |case| case..case + 1) {
+        let mut rng = Rng::new(Rng::new(seed).number() ^ ((count as u64) << 32) ^ case as u64);
+        let media = media(case);
+        let dirty_bytes = match media[0] {
+            // Under this bound no entry waits for the checkpoint that waits for it.
+            Medium::Pausing => 64 << 20,
+            Medium::Memory => rng.pick(&[1, 20_000, 200_000, 64 << 20]),
+            Medium::Fjall | Medium::Sled => rng.pick(&[200_000, 2 << 20]),
+        };
+        // The tests with many cases have few conversations, and small steps make up for that.
+        let release_step = if count > 3 { rng.pick(&[2, 5, RELEASE_STEP]) } else { RELEASE_STEP };
+        let (setup, mut steps) = (Setup { media, dirty_bytes, release_step }, Vec::new());
+        let failure = failure_of(|| {
+            let mut plan = Plan::begin(rng.number(), &setup, &mut steps);
+            draw(&mut plan);
+            plan.finish();
+        });
+        if let Some(failure) = failure {
+            let (steps, failure) = if std::env::var("NOSHRINK").is_ok() {
+                (steps, failure)
+            } else {
+                shrink(&setup, steps, failure)
+            };
+            let steps = report(&steps);
+            panic!(
+                "replay with ROOST_TEST_SEED={seed} {CASE}={case}; {setup:?}\n{steps}\n{failure}"
+            );
+        }
+    }
+}
+
+fn failure_of(run: impl FnOnce()) -> Option<String> {
+    let payload = panic::catch_unwind(AssertUnwindSafe(run)).err()?;
+    let text = payload.downcast_ref::<&str>().map(|text| (*text).to_owned());
+    Some(text.or_else(|| payload.downcast_ref::<String>().cloned()).unwrap_or_default())
+}
+
+fn commands_of(step: &Step) -> usize {
+    if let Step::Apply { commands, .. } = step { commands.len() } else { 0 }
+}
+
+/// The steps without `count` elements from `first` on; a step and each of its commands are one element each.
+fn without(steps: &[Step], first: usize, count: usize) -> Vec<Step> {
+    let mut kept = (0..).map(|n| !(first..first + count).contains(&n));
+    let mut left = Vec::new();
+    for mut step in steps.iter().cloned() {
+        let is_kept = kept.next() == Some(true);
+        if let Step::Apply { commands, .. } = &mut step {
+            commands.retain(|_| kept.next() == Some(true));
+        }
+        if is_kept || commands_of(&step) > 0 {
+            left.push(step);
+        }
+    }
+    left
+}
+
+/// Leaves out ever smaller parts of a run, as long as it fails in the same way.
+fn shrink(setup: &Setup, mut steps: Vec<Step>, mut failure: String) -> (Vec<Step>, String) {
+    static QUIET: Once = Once::new();
+    QUIET.call_once(|| {
+        let usual = panic::take_hook();
+        panic::set_hook(Box::new(move |info| {
+            if !IS_SHRINKING.get() {
+                usual(info);
+            }
+        }));
+    });
+    IS_SHRINKING.set(true);
+    let size = |steps: &[Step]| steps.len() + steps.iter().map(commands_of).sum::<usize>();
+    let sort = |failure: &str| failure.split(':').next().map(str::to_owned);
+    let (mut count, mut spent) = (size(&steps) / 2, 0);
+    while count > 0 && spent < SHRINK_BUDGET {
+        // From the end: what comes early has given the later commands their ids.
+        let mut end = size(&steps);
+        while end > 0 && spent < SHRINK_BUDGET {
+            let first = end.saturating_sub(count);
+            let fewer = without(&steps, first, end - first);
+            spent += size(&fewer) + 20;
+            let again = failure_of(|| {
+                let mut rig = Rig::new(setup);
+                fewer.iter().for_each(|step| drop(rig.take(step)));
+                rig.finish();
+            });
+            if let Some(again) = again.filter(|again| sort(again) == sort(&failure)) {
+                (steps, failure) = (fewer, again);
+            }
+            end = first;
+        }
+        count /= 2;
+    }
+    IS_SHRINKING.set(false);
+    (steps, failure)
+}
+
+fn report(steps: &[Step]) -> String {
+    let mut lines = Vec::new();
+    for step in steps {
+        if let Step::Apply { later_ms, commands } = step {
+            lines.push(format!("{later_ms} ms later:"));
+            lines.extend(commands.iter().map(|command| format!("    {}", brief(command))));
+        } else {
+            lines.push(format!("{step:?}"));
+        }
+    }
+    let left_out = lines.len().saturating_sub(SHOWN);
+    format!("({left_out} earlier lines)\n{}", lines[left_out..].join("\n"))
+}

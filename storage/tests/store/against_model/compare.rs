@@ -1,0 +1,289 @@
+//! Reads a store back, and compares it with the model.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+
+use roost_storage::limits::MAX_PAGE;
+use roost_storage::model::{ConversationId, ConversationKind, Item, Message, UserId};
+use roost_storage::note::About;
+use roost_storage::store::{Activity, HistoryRange, Store};
+
+use crate::model::{Causes, Listed, Model};
+use crate::support::*;
+
+/// Users and conversations of which a sample has all, and as many again of the rest.
+const SAMPLE: usize = 10;
+
+/// How much is read back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Depth {
+    /// All of a small state. Of a large one: the longest queues and conversations, and others in turn.
+    Sample,
+    /// Every queue and every history besides.
+    All,
+}
+
+/// A value for a report, with long runs of text cut.
+pub(super) fn brief(value: &impl Debug) -> String {
+    let cut = |text: &str, most| match text.char_indices().nth(most) {
+        Some((end, _)) => format!("{}…({} bytes)", &text[..end], text.len()),
+        None => text.to_owned(),
+    };
+    let all = format!("{value:?}");
+    cut(&all.split(' ').map(|word| cut(word, 40)).collect::<Vec<_>>().join(" "), 900)
+}
+
+/// Like `assert_eq!`, but shows only the first difference: lists here have megabytes.
+#[track_caller]
+pub(super) fn same<T: PartialEq + Debug>(what: &str, found: &[T], due: &[T]) {
+    if let Some(n) = (0..found.len().max(due.len())).find(|n| found.get(*n) != due.get(*n)) {
+        let (found, due) = (brief(&found.get(n)), brief(&due.get(n)));
+        panic!("{what}: element {n} is\n  {found}, not\n  {due}");
+    }
+}
+
+/// A small page for few elements, so that pages end everywhere; a larger one for many.
+fn page_size(small: usize, elements: usize) -> usize {
+    (small + elements / 5).min(MAX_PAGE)
+}
+
+/// The largest, and some others that change with `turn`.
+fn sample<'a, T>(
+    all: impl Iterator<Item = &'a T>,
+    size: impl Fn(&T) -> u64,
+    turn: usize,
+) -> Vec<&'a T> {
+    let mut all: Vec<_> = all.collect();
+    all.sort_by_cached_key(|one| std::cmp::Reverse(size(one)));
+    let rest = all.split_off(all.len().min(SAMPLE));
+    let stride = rest.len().div_ceil(SAMPLE).max(1);
+    all.extend(rest.into_iter().skip(turn % stride).step_by(stride));
+    all
+}
+
+/// Compares everything that can be asked.
+pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
+    let users = sample(model.users(), |who| model.tail(who), turn);
+    let ids = sample(model.conversation_ids(), |id| model.sent_to(id), turn);
+    let now_ms = model.now_ms + turn as u64 % 2 * 1_000;
+    let (every_user, every_id) = match depth {
+        Depth::Sample => (users.clone(), ids.clone()),
+        Depth::All => (model.users().collect(), model.conversation_ids().collect()),
+    };
+    for who in every_user {
+        same(&format!("queue: of {who}"), &items(store, who, 0, now_ms), &model.queue(who, now_ms));
+        let devices = store.devices(who).unwrap().into_iter();
+        let devices: Vec<_> =
+            devices.map(|(id, record)| (id, record.kind, record.cursor)).collect();
+        same(&format!("devices: of {who}"), &devices, &model.devices(who));
+    }
+    for id in every_id {
+        history(store, id, &model.history(id, now_ms), now_ms);
+        let members = store.members(id).unwrap();
+        let members: Vec<_> = members.iter().map(|(user, one)| (user.clone(), one.role)).collect();
+        same(&format!("members: of {id}"), &members, &model.members(id));
+        let (name, card) = model.shown_of(id);
+        assert_eq!(store.view(|view| view.card(id)).unwrap(), card, "card of {id}");
+        let record = store.conversation(id).unwrap();
+        assert_eq!(record.and_then(|record| record.name).as_ref(), name, "name of {id}");
+        assert_eq!(store.view(|view| view.banned(id)).unwrap(), model.banned(id), "bans of {id}");
+    }
+    for who in &users {
+        list(store, model, who, now_ms);
+        for other in &users {
+            let found = store.view(|view| view.relation(who, other)).unwrap();
+            assert_eq!(found, model.relation(who, other), "{who} and {other}");
+        }
+        for id in &ids {
+            own_view(store, model, who, id);
+        }
+    }
+    let unset = users.iter().flat_map(|&who| [About::User(who.clone()), About::Queue(who.clone())]);
+    for about in model.notes().keys().cloned().chain(unset).chain([About::Queues, About::Oldest]) {
+        let found = store.view(|view| view.note(&about)).unwrap();
+        same(&format!("note: {about:?}"), &[found.as_ref()], &[model.notes().get(&about)]);
+    }
+    assert_eq!(store.view(|view| view.eviction()).unwrap(), model.eviction());
+    feed(store, model, 0);
+    let counts = store.counts();
+    let main = (counts.users, counts.conversations, counts.messages, counts.references);
+    assert_eq!(main, model.counts(), "users, conversations, messages and references");
+}
+
+/// The items of a queue after this one.
+fn items(store: &Store, who: &UserId, after: u64, now_ms: u64) -> Vec<Item> {
+    let bounds = store.queue_bounds(who).unwrap();
+    let size = page_size(7, (bounds.tail + 1 - bounds.head) as usize);
+    let mut found: Vec<Item> = Vec::new();
+    loop {
+        let after = found.last().map_or(after, |last| last.seq);
+        let page = store.queue_page(who, after, size, now_ms).unwrap();
+        found.extend(page.items.into_iter().map(plain_item));
+        if !page.more {
+            return found;
+        }
+    }
+}
+
+/// Compares the webhooks, and the feed after so many events. The order among those of one command is the store's affair.
+pub(super) fn feed(store: &Store, model: &Model, after: u64) {
+    let status = store.feed();
+    let hooks =
+        status.webhooks.into_iter().map(|(id, hook)| (id, hook.settings, hook.taken, hook.next));
+    same("webhooks", &hooks.collect::<Vec<_>>(), &model.webhooks());
+    let bounds = store.queue_bounds(&UserId::feed()).unwrap();
+    let ends = (status.kept, bounds.head, bounds.tail);
+    assert_eq!(ends, (model.feed_kept(), model.feed_head(), model.feed_tail()), "the feed");
+    let found = items(store, &UserId::feed(), after, model.now_ms);
+    assert_eq!(found.len() as u64, bounds.tail - after.max(bounds.head - 1), "events");
+    let mut found = found.into_iter().peekable();
+    for (last, mut due) in model.feed_after(after, model.now_ms) {
+        while let Some(item) = found.next_if(|item| item.seq <= last) {
+            let place = due.iter().position(|content| *content == item.content);
+            let place =
+                place.unwrap_or_else(|| panic!("feed: {} for {}", brief(&item), brief(&due)));
+            due.remove(place);
+        }
+    }
+    assert!(found.next().is_none());
+}
+
+/// Checks that the store lacks no more than the model sees a cause for. It asks the store itself, not the model's `apply`.
+pub(super) fn losses(store: &Store, causes: &Causes) {
+    for (id, most) in &causes.messages {
+        let gone_to = store.conversation(id).unwrap().map_or(0, |record| record.gone_to());
+        assert!(gone_to <= *most, "deleted without a cause: message {} of {id}", most + 1);
+    }
+    for (who, most) in &causes.items {
+        let gone_to = store.queue_bounds(who).unwrap().head - 1;
+        assert!(gone_to <= *most, "trimmed without a cause: item {} of {who}", most + 1);
+    }
+}
+
+/// Checks that nothing is left of users whose deletion has ended, whatever was written between its steps.
+pub(super) fn erased(store: &Store, model: &Model) {
+    let erased: BTreeSet<&UserId> = model.erased().collect();
+    for id in model.conversation_ids().filter(|_| !erased.is_empty()) {
+        let senders = model.history(id, model.now_ms).into_iter().map(|message| message.sender);
+        let members = store.members(id).unwrap();
+        let mut named = senders.chain(members.keys().cloned()).chain(model.banned(id));
+        assert_eq!(named.find(|who| erased.contains(who)), None, "left of a deleted user in {id}");
+    }
+    for who in erased {
+        let bounds = store.queue_bounds(who).unwrap();
+        let is_empty = bounds.head > bounds.tail && store.devices(who).unwrap().is_empty();
+        assert!(is_empty, "left of a deleted user: queue or devices of {who}");
+    }
+}
+
+/// Compares what a member sees of a conversation, and how it wants it.
+fn own_view(store: &Store, model: &Model, who: &UserId, id: &ConversationId) {
+    let now_ms = model.now_ms;
+    let found = store.view(|view| view.conversation_of(who, id, now_ms)).unwrap();
+    assert_eq!(found.is_some(), model.is_member(who, id), "{who} in {id}");
+    let Some(found) = found else { return };
+    assert_eq!(found.wishes, model.wishes(who, id), "wishes of {who} in {id}");
+    let past = model.past(who, id);
+    let page = store.view(|view| view.history(id, Some(who), HistoryRange::Newest, 100, now_ms));
+    let seqs: Vec<u64> = page.unwrap().messages.iter().map(|message| message.seq).collect();
+    let due = model.history(id, now_ms).into_iter().map(|message| message.seq);
+    let due: Vec<u64> = due.filter(|seq| *seq > past).collect();
+    same(&format!("own history: of {who} in {id}"), &seqs, &due[due.len().saturating_sub(100)..]);
+}
+
+fn list(store: &Store, model: &Model, who: &UserId, now_ms: u64) {
+    let mut due = model.list(who, now_ms);
+    let size = page_size(2, due.len());
+    let mut listed = Vec::new();
+    loop {
+        let after = listed.last().map(|last: &Listed| last.id.clone());
+        let (page, more) = store.conversations(who, after.as_ref(), size, now_ms).unwrap();
+        assert!(page.len() <= size);
+        listed.extend(page.into_iter().map(|each| Listed {
+            id: each.id,
+            role: each.role,
+            read: each.read,
+            tail: each.record.tail,
+            unread: each.unread,
+            last: each.last.map(plain),
+        }));
+        if !more {
+            break;
+        }
+    }
+    for (due, found) in due.iter_mut().zip(&listed) {
+        if (due.unread..=due.unread + model.unnoted(&due.id)).contains(&found.unread) {
+            due.unread = found.unread;
+        }
+    }
+    same(&format!("conversations: of {who}"), &listed, &due);
+    let ids: Vec<_> = due.into_iter().map(|each| each.id).collect();
+    activity(store, model, who, &ids, now_ms);
+}
+
+/// The same conversations by newest activity, and whom they are with.
+fn activity(store: &Store, model: &Model, who: &UserId, due: &[ConversationId], now_ms: u64) {
+    let size = page_size(2, due.len());
+    let mut listed: Vec<Activity> = Vec::new();
+    loop {
+        let (page, more) = store
+            .view(|view| view.conversations_by_activity(who, listed.last(), size, now_ms))
+            .unwrap();
+        for (place, summary) in page {
+            let members = model.members(&place.id);
+            assert_eq!(summary.members, members.len());
+            let other = members.iter().map(|(user, _)| user).find(|user| *user != who);
+            let direct = summary.record.kind == ConversationKind::Direct;
+            assert_eq!(summary.with.as_ref(), direct.then_some(other.unwrap_or(who)));
+            listed.push(place);
+        }
+        if !more {
+            break;
+        }
+    }
+    assert!(listed.is_sorted());
+    // What was active later comes first, but for what came at one time; then what nothing was ever said in.
+    let newest: BTreeMap<_, _> = model.newest_activity(who);
+    for two in listed.windows(2) {
+        let (first, second) = (newest.get(&two[0].id), newest.get(&two[1].id));
+        let in_order =
+            two[0].at_ms == two[1].at_ms || first > second || (first, second) == (None, None);
+        assert!(in_order, "activity: {two:?} of {who}");
+    }
+    let mut ids: Vec<_> = listed.into_iter().map(|place| place.id).collect();
+    ids.sort();
+    same(&format!("active conversations: of {who}"), &ids, due);
+}
+
+fn history(store: &Store, id: &ConversationId, due: &[Message], now_ms: u64) {
+    let what = format!("history: of {id}");
+    let page = |range, limit| {
+        let mut page = store.history(id, range, limit, now_ms).unwrap();
+        page.messages = page.messages.into_iter().map(plain).collect();
+        page
+    };
+    let newest = page(HistoryRange::Newest, 5);
+    same(&what, &newest.messages, &due[due.len().saturating_sub(5)..]);
+    assert_eq!(newest.more, due.len() > 5, "{what}");
+    let mut up: Vec<Message> = Vec::new();
+    loop {
+        let after = up.last().map_or(0, |last| last.seq);
+        let next = page(HistoryRange::After(after), page_size(7, due.len()));
+        up.extend(next.messages);
+        if !next.more {
+            break;
+        }
+    }
+    same(&what, &up, due);
+    let mut down: Vec<Message> = Vec::new();
+    loop {
+        let before = down.last().map_or(u64::MAX, |last| last.seq);
+        let next = page(HistoryRange::Before(before), page_size(3, due.len()));
+        down.extend(next.messages.into_iter().rev());
+        if !next.more {
+            break;
+        }
+    }
+    down.reverse();
+    same(&what, &down, due);
+}

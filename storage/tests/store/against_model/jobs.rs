@@ -1,0 +1,101 @@
+//! The store's own searches for what to delete, one step at a time, as a leader runs them.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use roost_storage::command::Command;
+use roost_storage::store::{ExpirySearch, ReleaseSearch, Store, TraceSearch, TrimSearch};
+
+/// A background job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Job {
+    Release,
+    Expiry,
+    Trimming,
+    /// Finds where data from before an upgrade names users.
+    Indexing,
+    Erasure,
+    QueueEviction,
+    MessageEviction,
+}
+
+impl Job {
+    pub(super) const ALL: [Self; 7] = [
+        Self::Release,
+        Self::Expiry,
+        Self::Trimming,
+        Self::Indexing,
+        Self::Erasure,
+        Self::QueueEviction,
+        Self::MessageEviction,
+    ];
+}
+
+/// A search that is under way.
+enum Search {
+    Messages(ReleaseSearch),
+    Expired(ExpirySearch),
+    Queues(TrimSearch),
+    Traces(TraceSearch),
+    Deleted,
+}
+
+pub(super) struct Jobs {
+    release_step: usize,
+    searches: BTreeMap<Job, Search>,
+    /// What they found, and is not applied yet.
+    found: BTreeMap<Job, VecDeque<Command>>,
+}
+
+impl Jobs {
+    pub(super) fn new(release_step: usize) -> Self {
+        Self { release_step, searches: BTreeMap::new(), found: BTreeMap::new() }
+    }
+
+    /// Takes the next step of a job's search, or the first of a new one.
+    pub(super) fn search(&mut self, job: Job, store: &Store) {
+        let now_ms = store.times().settled_ms;
+        let search = self.searches.entry(job).or_insert_with(|| match job {
+            Job::Release => Search::Messages(ReleaseSearch::in_steps_of(self.release_step)),
+            Job::Expiry => Search::Expired(ExpirySearch::default()),
+            Job::Trimming => Search::Queues(TrimSearch::default()),
+            Job::Indexing => Search::Traces(TraceSearch::default()),
+            Job::Erasure => Search::Deleted,
+            Job::QueueEviction => Search::Queues(TrimSearch::for_eviction()),
+            Job::MessageEviction => Search::Messages(ReleaseSearch::for_eviction()),
+        });
+        let step = store.view(|view| {
+            Ok(match search {
+                Search::Messages(search) => (view.needless(search, now_ms)?, search.has_ended()),
+                Search::Expired(search) => (view.expired(search, now_ms)?, search.has_ended()),
+                Search::Queues(search) => (view.overfull(search, now_ms)?, search.has_ended()),
+                Search::Traces(search) => (view.unindexed(search)?, search.has_ended()),
+                Search::Deleted => {
+                    let steps = view.erasures()?;
+                    let has_ended = steps.is_empty();
+                    (steps, has_ended)
+                }
+            })
+        });
+        let (commands, has_ended) = step.unwrap();
+        self.found.entry(job).or_default().extend(commands);
+        if has_ended {
+            self.searches.remove(&job);
+        }
+    }
+
+    pub(super) fn is_searching(&self, job: Job) -> bool {
+        self.searches.contains_key(&job)
+    }
+
+    pub(super) fn has_found(&self, job: Job) -> bool {
+        self.found.get(&job).is_some_and(|found| !found.is_empty())
+    }
+
+    /// Takes up to so many of the commands that a job has found. Those of older rules do not check their reason when they
+    /// are applied, so the leader checks it now.
+    pub(super) fn found(&mut self, job: Job, count: usize, store: &Store) -> Vec<Command> {
+        let (found, now_ms) = (self.found.entry(job).or_default(), store.times().settled_ms);
+        let taken = found.drain(..count.min(found.len()));
+        store.view(|view| taken.map(|command| view.rechecked(command, now_ms)).collect()).unwrap()
+    }
+}

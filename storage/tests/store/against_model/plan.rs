@@ -1,0 +1,264 @@
+//! Draws the steps of a run while it goes on, so that the generator learns from each.
+
+use roost_generator::{Burst, Generator, Kind, Options, Rng};
+use roost_storage::command::{Actor, Command};
+use roost_storage::eviction::EvictStep;
+use roost_storage::limits::{DEDUP_WINDOW_MS, EXPIRED_KEPT_MS, MAX_TTL_MS, TARGET_BATCH_BYTES};
+use roost_storage::model::Retention;
+use roost_storage::note::{About, Kept};
+use roost_storage::store::{EvictionSurvey, NEWEST_RULES};
+
+use super::jobs::Job;
+use super::rig::{Rig, Setup, Step};
+
+const DAY_MS: i64 = DEDUP_WINDOW_MS as i64;
+/// Steps of one search after which it counts as endless.
+const MOST_SEARCH_STEPS: usize = 2_000;
+
+pub(super) struct Plan<'a> {
+    rig: Rig,
+    generator: Generator,
+    rng: Rng,
+    /// Whether the leader's clock jumps by days, and back.
+    clock_jumps: bool,
+    /// The steps so far, with the one under way.
+    steps: &'a mut Vec<Step>,
+}
+
+impl<'a> Plan<'a> {
+    /// Starts a run, in one case of three under older rules.
+    pub(super) fn begin(seed: u64, setup: &Setup, steps: &'a mut Vec<Step>) -> Self {
+        let mut rng = Rng::new(seed);
+        let options =
+            Options { users: rng.pick(&[3, 4, 6]), large: rng.pick(&[2, 8]), ..Options::default() };
+        let generator = Generator::new(rng.number(), options);
+        let older = 1 + rng.below(u64::from(NEWEST_RULES - 1)) as u32;
+        let version = rng.weighted(&[(6, NEWEST_RULES), (1, NEWEST_RULES - 1), (2, older)]);
+        let mut plan =
+            Self { rig: Rig::new(setup), generator, clock_jumps: rng.chance(40), rng, steps };
+        plan.apply(1_000 * DAY_MS, vec![Command::Rules { version }]);
+        plan
+    }
+
+    pub(super) fn finish(mut self) {
+        self.rig.finish();
+    }
+
+    pub(super) fn take(&mut self, step: Step) {
+        self.steps.push(step);
+        for (command, outcome) in self.rig.take(self.steps.last().unwrap()) {
+            self.generator.learn(&command, &outcome);
+        }
+        self.generator.observe(&self.rig.node().store).unwrap();
+    }
+
+    fn apply(&mut self, later_ms: i64, commands: Vec<Command>) {
+        self.take(Step::Apply { later_ms, commands });
+    }
+
+    pub(super) fn upgrade(&mut self) {
+        self.apply(1, vec![Command::Rules { version: NEWEST_RULES }]);
+    }
+
+    /// So many entries of any commands.
+    pub(super) fn writes(&mut self, entries: usize) {
+        for _ in 0..entries {
+            let usual = self.rng.below(200) as i64;
+            let jumps = u32::from(self.clock_jumps);
+            let later_ms = self.rng.weighted(&[
+                (16, usual),
+                (2, 3_000),
+                (1, 2 * EXPIRED_KEPT_MS as i64),
+                (2 * jumps, DAY_MS / 2),
+                (2 * jumps, DAY_MS + 1),
+                (jumps, 40 * DAY_MS),
+                // A clock that was ahead is set right.
+                (jumps, -40 * DAY_MS),
+                (jumps, -DAY_MS / 2),
+            ]);
+            let now_ms = self.rig.model.now_ms.saturating_add_signed(later_ms);
+            let commands = (0..self.rng.below(10)).map(|_| self.generator.draw(now_ms)).collect();
+            self.apply(later_ms, commands);
+        }
+    }
+
+    /// So many steps of any sort.
+    pub(super) fn mix(&mut self, steps: usize) {
+        for _ in 0..steps {
+            let (job, is_empty) = (self.rng.pick(&Job::ALL), self.rng.chance(50));
+            match self.rng.below(100) {
+                0..62 => self.writes(1),
+                62..70 => self.take(Step::Checkpoint),
+                70..73 => self.take(Step::Cool),
+                73..76 => self.take(Step::Reopen),
+                76..79 => self.take(Step::Snapshot { is_empty }),
+                79..81 => self.take(Step::Backup),
+                81..83 => self.take(Step::Restore),
+                83..88 => self.take(Step::Check),
+                // What these find may wait for long.
+                88..91 => self.take(Step::Search(job)),
+                91..94 => self.take(Step::Propose(job, 4)),
+                94..97 => self.job(),
+                97..99 => {
+                    let (burst, count) = (self.rng.pick(Burst::ALL), self.rng.index(6));
+                    self.burst(burst, count);
+                }
+                _ => self.upgrade(),
+            }
+        }
+    }
+
+    pub(super) fn burst(&mut self, burst: Burst, count: usize) {
+        self.generator.begin(burst, count);
+        // The first command may make the group that the others need.
+        let mut most = 1;
+        while self.generator.in_burst() {
+            let (mut commands, mut bytes) = (Vec::new(), 0);
+            while self.generator.in_burst() && commands.len() < most && bytes < TARGET_BATCH_BYTES {
+                let command = self.generator.draw(self.rig.model.now_ms);
+                bytes += command.encoded_about();
+                commands.push(command);
+            }
+            self.apply(1, commands);
+            most = 1 + self.rng.index(count);
+            most = most.min(500);
+        }
+    }
+
+    /// One whole search of some job.
+    pub(super) fn job(&mut self) {
+        let job = self.rng.weighted(&[
+            (3, Job::Release),
+            (1, Job::Expiry),
+            (2, Job::Trimming),
+            (1, Job::Indexing),
+            (2, Job::Erasure),
+        ]);
+        if self.rng.chance(10) { self.evict() } else { self.run(job) }
+    }
+
+    pub(super) fn every_job(&mut self) {
+        Job::ALL.into_iter().for_each(|job| self.run(job));
+    }
+
+    /// A round of eviction for some share of what is stored, with the cutoff that the store's own survey finds.
+    pub(super) fn evict(&mut self) {
+        let min_age_ms = Some(self.rng.pick(&[0, 0, 1_000]));
+        self.apply(1, vec![Command::SetEviction { enabled: Some(true), min_age_ms }]);
+        self.take(Step::Checkpoint);
+        let store = &self.rig.node().store;
+        let bytes = 1 + self.rng.below(store.counts().messages * 100);
+        let mut survey = EvictionSurvey::new(bytes, store.now_ms());
+        while !survey.has_ended() {
+            store.view(|view| view.survey(&mut survey)).unwrap();
+        }
+        let before_ms = survey.plan(bytes).map_or(u64::MAX, |plan| plan.before_ms);
+        self.evict_step(EvictStep::Begin { before_ms, node: 1, held: bytes });
+        self.run(Job::QueueEviction);
+        self.run(Job::MessageEviction);
+        self.evict_step(EvictStep::Finish);
+    }
+
+    fn evict_step(&mut self, step: EvictStep) {
+        let version = self.rig.model.eviction().version;
+        self.apply(1, vec![Command::Evict { version, step }]);
+    }
+
+    /// A whole search, with writes between its steps, and between each step and what it proposes.
+    fn run(&mut self, job: Job) {
+        if job == Job::Release && self.rng.chance(70) {
+            self.burst(Burst::CatchUp, 20);
+        }
+        let later_ms = self.rng.pick(&[1, 1, 2_000, 2 * EXPIRED_KEPT_MS as i64]);
+        self.apply(later_ms, vec![Command::Clock { shared: true, ran_ms: 0 }]);
+        for _ in 0..MOST_SEARCH_STEPS {
+            self.take(Step::Search(job));
+            let has_ended = !self.rig.jobs.is_searching(job);
+            while self.rig.jobs.has_found(job) {
+                self.interfere();
+                let count = self.rng.pick(&[1, 8, 100, 100]);
+                self.take(Step::Propose(job, count));
+            }
+            if has_ended {
+                return;
+            }
+            self.interfere();
+        }
+        panic!("endless search: {job:?}");
+    }
+
+    /// Writes that may take away the reason for what a job has decided.
+    fn interfere(&mut self) {
+        const KINDS: &[Kind] = &[
+            Kind::Send,
+            Kind::Send,
+            Kind::Post,
+            Kind::Revise,
+            Kind::React,
+            Kind::Retain,
+            Kind::RegisterDevice,
+            Kind::AddMembers,
+            Kind::SetWebhook,
+            Kind::Note,
+            Kind::RestoreUser,
+            Kind::SetEviction,
+        ];
+        match self.rng.below(4) {
+            0 => {}
+            1 => self.writes(1),
+            _ => {
+                let now_ms = self.rig.model.now_ms;
+                let draw = |_| self.generator.draw_kind(self.rng.pick(KINDS), now_ms);
+                let commands = (0..4).map(draw).collect();
+                self.apply(1, commands);
+            }
+        }
+    }
+
+    /// Gives the jobs reasons to go through all that a burst has made, and runs them.
+    pub(super) fn delete_all(&mut self) {
+        let ids: Vec<_> = self.rig.model.conversation_ids().cloned().collect();
+        let longest = ids.into_iter().max_by_key(|id| self.rig.model.sent_to(id));
+        let retention = self.rng.pick(&[
+            Retention::UntilDelivered { ttl_ms: MAX_TTL_MS },
+            Retention::Ttl { ttl_ms: 1 },
+        ]);
+        let busiest = self.generator.users().iter().max_by_key(|who| self.rig.model.tail(who));
+        let (user, keeps_messages) = (busiest.unwrap().clone(), self.rng.chance(50));
+        self.apply(1, vec![Command::DeleteUser { user: user.clone(), keeps_messages }]);
+        self.run(Job::Indexing);
+        self.run(Job::Erasure);
+        self.take(Step::Check);
+        self.apply(1, vec![Command::RestoreUser { user }]);
+        if self.rng.chance(30) {
+            self.evict();
+        }
+        let retain = longest.map(|conversation| Command::Retain {
+            actor: Actor::Admin,
+            conversation,
+            retention,
+        });
+        self.apply(1, retain.into_iter().collect());
+        self.run(Job::Release);
+        let value = Some(Kept { items: Some(1), ms: None }.note());
+        self.apply(1, vec![Command::Note { about: About::Queues, value }]);
+        self.every_job();
+        self.writes(10);
+    }
+
+    /// Takes the state through each tier and copy, with writes in between, and reads it back from each.
+    pub(super) fn through_every_tier(&mut self) {
+        for step in [
+            Step::Backup,
+            Step::Cool,
+            Step::Reopen,
+            Step::Snapshot { is_empty: true },
+            Step::Snapshot { is_empty: false },
+            Step::Restore,
+        ] {
+            self.writes(2);
+            self.take(step);
+            self.take(Step::Check);
+        }
+    }
+}

@@ -1,0 +1,342 @@
+//! The store, one that never checkpoints, and the model side by side, and the steps that they take together.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::mpsc::Sender;
+use std::thread::{self, JoinHandle};
+
+use roost_storage::command::{Batch, Command, Effect, Outcome};
+use roost_storage::engine::Engine;
+use roost_storage::engine::fjall::FjallEngine;
+use roost_storage::engine::memory::MemoryEngine;
+use roost_storage::engine::sled::SledEngine;
+use roost_storage::fs::sim::SimDisk;
+use roost_storage::fs::{Disk as _, OpenMode};
+use roost_storage::model::UserId;
+use roost_storage::store::{StoreOptions, check_snapshot_file};
+use tempfile::TempDir;
+
+use super::compare::{self, Depth, brief, same};
+use super::jobs::{Job, Jobs};
+use crate::model::{Model, kind};
+use crate::pausing::{Pause, PausingEngine};
+use crate::support::*;
+
+/// The name of a backup on the disk that keeps it.
+const BACKUP: &str = "backup";
+
+/// What is under a store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Medium {
+    Memory,
+    /// Memory, with checkpoints that can be held in their middle.
+    Pausing,
+    Fjall,
+    Sled,
+}
+
+/// How the stores of a run are made.
+#[derive(Debug, Clone)]
+pub(super) struct Setup {
+    /// Each new store takes the next of these.
+    pub(super) media: &'static [Medium],
+    /// It also bounds the cache of records.
+    pub(super) dirty_bytes: usize,
+    /// Conversations in one step of the search for messages to release.
+    pub(super) release_step: usize,
+}
+
+/// One step of a run. Any list of steps is a valid run, so a failing one can be shrunk.
+#[derive(Debug, Clone)]
+pub(super) enum Step {
+    /// A log entry, stamped so much later than the last.
+    Apply {
+        later_ms: i64,
+        commands: Vec<Command>,
+    },
+    Checkpoint,
+    /// Starts a checkpoint and holds it half written, until a step needs the cold tier to stand still.
+    BeginCheckpoint,
+    /// Pushes everything out of the hot tier.
+    Cool,
+    /// Closes store and engine, opens them again, and replays the log.
+    Reopen,
+    /// Goes on with another store that is sent a snapshot: an empty one, or the one that was left behind last.
+    Snapshot {
+        is_empty: bool,
+    },
+    Backup,
+    /// Goes on with a store made from the last backup and the log since.
+    Restore,
+    /// One step of a job's search. What it finds waits.
+    Search(Job),
+    /// Applies so many of the commands that a job has found.
+    Propose(Job, usize),
+    Check,
+}
+
+/// A node, and where its engine is.
+struct Placed {
+    node: Node,
+    medium: Medium,
+    path: PathBuf,
+}
+
+pub(super) struct Rig {
+    /// A checkpoint that is held, and what lets it go on.
+    held: Option<(Sender<()>, JoinHandle<()>)>,
+    current: Placed,
+    left_behind: Option<Placed>,
+    shadow: Node,
+    pub(super) model: Model,
+    pub(super) jobs: Jobs,
+    backup: Option<SimDisk>,
+    setup: Setup,
+    pause: Pause,
+    stores: usize,
+    checks: usize,
+    /// Whether anything was written under rules by which a deletion may miss it.
+    has_old_data: bool,
+    /// Last, so that it is removed after the engines are closed.
+    folder: TempDir,
+}
+
+fn open_engine(medium: Medium, path: &Path, pause: &Pause) -> Arc<dyn Engine> {
+    match medium {
+        Medium::Memory => Arc::new(MemoryEngine::new()),
+        Medium::Pausing => Arc::new(PausingEngine::under(pause)),
+        Medium::Fjall => Arc::new(FjallEngine::open(path).unwrap()),
+        Medium::Sled => Arc::new(SledEngine::open(path).unwrap()),
+    }
+}
+
+impl Placed {
+    fn new(setup: &Setup, n: usize, folder: &TempDir, pause: &Pause) -> Self {
+        let medium = setup.media[n % setup.media.len()];
+        let path = folder.path().join(n.to_string());
+        let options = StoreOptions { dirty_bytes: setup.dirty_bytes, ..options() };
+        Self { node: Node::with(open_engine(medium, &path, pause), options), medium, path }
+    }
+}
+
+impl Rig {
+    pub(super) fn new(setup: &Setup) -> Self {
+        let (folder, pause) = (tempfile::tempdir().unwrap(), Pause::default());
+        Self {
+            held: None,
+            current: Placed::new(setup, 0, &folder, &pause),
+            left_behind: None,
+            shadow: Node::new(),
+            model: Model::default(),
+            jobs: Jobs::new(setup.release_step),
+            backup: None,
+            setup: setup.clone(),
+            pause,
+            stores: 1,
+            checks: 0,
+            has_old_data: false,
+            folder,
+        }
+    }
+
+    pub(super) fn node(&self) -> &Node {
+        &self.current.node
+    }
+
+    /// Takes a step; returns the commands that it applied, with their outcomes.
+    pub(super) fn take(&mut self, step: &Step) -> Vec<(Command, Outcome)> {
+        match *step {
+            Step::Apply { later_ms, ref commands } => return self.apply(later_ms, commands),
+            Step::Propose(job, count) => return self.propose(job, count),
+            Step::Search(job) => self.jobs.search(job, &self.current.node.store),
+            Step::Check => self.check(Depth::Sample),
+            Step::BeginCheckpoint => self.begin_checkpoint(),
+            Step::Checkpoint => self.checkpoint(),
+            Step::Cool => {
+                // The generation that a checkpoint wrote stays in memory until the next one.
+                self.checkpoint();
+                self.apply(0, &[]);
+                self.checkpoint();
+            }
+            Step::Reopen => self.reopen(),
+            Step::Snapshot { is_empty } => self.snapshot(is_empty),
+            Step::Backup => self.back_up(),
+            Step::Restore => self.restore(),
+        }
+        Vec::new()
+    }
+
+    fn apply(&mut self, later_ms: i64, commands: &[Command]) -> Vec<(Command, Outcome)> {
+        let model = &mut self.model;
+        // Only a majority's word leads behind the settled time: what the dedup window let go of by then depends
+        // on how far it had come.
+        let at_ms = model.now_ms.saturating_add_signed(later_ms).max(model.settled_ms());
+        let before: BTreeMap<UserId, u64> =
+            model.users().map(|who| (who.clone(), model.tail(who))).collect();
+        let (told_before, rules) = (model.feed_tail(), self.shadow.store.rules());
+        let applied = self.current.node.apply_at(at_ms, commands.to_vec());
+        let in_memory = self.shadow.apply_at(at_ms, commands.to_vec());
+        same("outcomes without checkpoints", &applied.outcomes, &in_memory.outcomes);
+        same("effects without checkpoints", &applied.effects, &in_memory.effects);
+        let due = model.apply(Batch { at_ms, commands: commands.to_vec() });
+        assert_eq!(applied.outcomes.len(), due.len());
+        for ((command, found), due) in commands.iter().zip(&applied.outcomes).zip(due) {
+            assert!(kind(found) == due, "outcome: {found:?}, not {due:?}, of {}", brief(command));
+        }
+        let store = &self.current.node.store;
+        self.has_old_data |= rules < 6 && model.users().next().is_some();
+        compare::feed(store, model, told_before);
+        let grown = applied.effects.into_iter().filter_map(|effect| match effect {
+            Effect::QueueGrew { user, seq } => (!user.is_feed()).then_some((user, seq)),
+            Effect::CursorMoved { .. }
+            | Effect::DeviceRemoved { .. }
+            | Effect::Barred { .. }
+            | Effect::Noted { .. } => None,
+        });
+        let mut grown: Vec<(UserId, u64)> = grown.collect();
+        grown.sort();
+        let tails = model.users().map(|who| (who.clone(), model.tail(who)));
+        let due: Vec<(UserId, u64)> =
+            tails.filter(|(who, tail)| *tail > before.get(who).copied().unwrap_or(0)).collect();
+        same("queues that grew", &grown, &due);
+        assert_eq!(store.digest(), self.shadow.store.digest(), "digest without checkpoints");
+        commands.iter().cloned().zip(applied.outcomes).collect()
+    }
+
+    /// Applies what a job has found, and has the model judge what the store then lacks.
+    fn propose(&mut self, job: Job, count: usize) -> Vec<(Command, Outcome)> {
+        // The entry's stamp takes effect before its commands do.
+        self.apply(1, &[]);
+        let commands = self.jobs.found(job, count, &self.current.node.store);
+        let causes = self.model.causes();
+        let outcomes = self.apply(0, &commands);
+        compare::losses(&self.node().store, &causes);
+        outcomes
+    }
+
+    fn check(&mut self, depth: Depth) {
+        self.checks += 1;
+        compare::all(&self.current.node.store, &self.model, depth, self.checks);
+        if !self.has_old_data {
+            compare::erased(&self.current.node.store, &self.model);
+        }
+    }
+
+    fn begin_checkpoint(&mut self) {
+        if self.held.is_some() || self.current.medium != Medium::Pausing {
+            return;
+        }
+        // Without anything to write there would be no middle.
+        self.apply(0, &[]);
+        let (reached, go_on) = self.pause.arm();
+        let store = Arc::clone(&self.node().store);
+        let checkpoint = thread::spawn(move || drop(store.checkpoint().unwrap()));
+        reached.recv().unwrap();
+        self.held = Some((go_on, checkpoint));
+    }
+
+    /// Lets a held checkpoint end; says whether there was one.
+    fn release_checkpoint(&mut self) -> bool {
+        let Some((go_on, checkpoint)) = self.held.take() else { return false };
+        go_on.send(()).unwrap();
+        checkpoint.join().unwrap();
+        true
+    }
+
+    fn checkpoint(&mut self) {
+        if !self.release_checkpoint() {
+            let store = &self.node().store;
+            assert_eq!(store.checkpoint().unwrap(), store.applied_state());
+        }
+    }
+
+    fn reopen(&mut self) {
+        self.release_checkpoint();
+        let Placed { node, medium, path } = &mut self.current;
+        if matches!(medium, Medium::Fjall | Medium::Sled) {
+            let Node { store, engine, .. } = Node::new();
+            (node.store, node.engine) = (store, engine);
+            node.engine = open_engine(*medium, path, &self.pause);
+        }
+        node.reopen();
+    }
+
+    fn empty_store(&mut self) -> Placed {
+        self.stores += 1;
+        Placed::new(&self.setup, self.stores - 1, &self.folder, &self.pause)
+    }
+
+    /// Goes on with another store, which has all entries.
+    fn move_to(&mut self, mut other: Placed) {
+        other.node.log = std::mem::take(&mut self.current.node.log);
+        assert_eq!(other.node.store.digest(), self.node().store.digest(), "digest of the copy");
+        self.left_behind = Some(std::mem::replace(&mut self.current, other));
+    }
+
+    /// As a leader sends one: in parts, from where its newest checkpoint lies.
+    fn snapshot(&mut self, is_empty: bool) {
+        self.release_checkpoint();
+        let other = self.left_behind.take().filter(|_| !is_empty);
+        let other = other.unwrap_or_else(|| self.empty_store());
+        let (from, to) = (&self.node().store, &other.node.store);
+        let mut snapshot = from.open_snapshot().unwrap();
+        let path = to.incoming_snapshot_path();
+        let file = other.node.disk.open(&path, OpenMode::CreateNew).unwrap();
+        loop {
+            let part = from.read_snapshot(&mut snapshot, 100_003).unwrap();
+            if part.is_empty() {
+                break;
+            }
+            file.write_at(file.len().unwrap(), &part).unwrap();
+        }
+        drop(file);
+        assert_eq!(to.import_snapshot(&path).unwrap(), snapshot.state);
+        drop(snapshot);
+        replay(to, &self.node().log);
+        self.move_to(other);
+    }
+
+    fn back_up(&mut self) {
+        self.release_checkpoint();
+        let (node, disk) = (self.node(), SimDisk::new());
+        let file = node.store.export_snapshot().unwrap();
+        copy(&node.disk, &file.path, &disk, Path::new(BACKUP));
+        let state = check_snapshot_file(&disk, Path::new(BACKUP), node.options.shard);
+        assert_eq!(state.unwrap(), file.state);
+        self.backup = Some(disk);
+    }
+
+    /// As `roost restore` does: the backup, the log since with checkpoints as they are due, and a count of everything.
+    fn restore(&mut self) {
+        self.release_checkpoint();
+        let Some(backup) = self.backup.clone() else { return };
+        let other = self.empty_store();
+        let store = &other.node.store;
+        let path = store.incoming_snapshot_path();
+        copy(&backup, Path::new(BACKUP), &other.node.disk, &path);
+        let saved = store.import_snapshot(&path).unwrap().applied;
+        for entry in self.node().log.iter().filter(|entry| Some(entry.position) > saved) {
+            entry.apply(store).unwrap();
+            if store.is_checkpoint_due() {
+                store.checkpoint().unwrap();
+            }
+        }
+        assert_whole(&other.node);
+        self.move_to(other);
+        self.reopen();
+    }
+
+    /// Counts everything again, also in the store that has its first checkpoint only now, and reads it all back.
+    pub(super) fn finish(&mut self) {
+        self.check(Depth::Sample);
+        self.release_checkpoint();
+        for node in [self.node(), &self.shadow] {
+            let ((applied, digest), counts) = (node.store.digest(), node.store.counts());
+            assert_eq!(node.store.recount().unwrap(), (applied, digest, counts), "recount");
+            assert_eq!(node.store.digest(), (applied, digest));
+        }
+        self.reopen();
+        self.check(Depth::All);
+    }
+}

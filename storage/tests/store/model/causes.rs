@@ -1,0 +1,107 @@
+//! Nothing disappears without a cause: how much a background job may have deleted, by the documented settings alone.
+//!
+//! It shares nothing with the model's commands that delete, so it also judges them.
+
+use std::collections::BTreeMap;
+
+use roost_storage::eviction::Eviction;
+use roost_storage::model::{ConversationId, Message, Retention, UserId};
+use roost_storage::note::{About, Kept, Oldest};
+
+use super::feed::Event;
+use super::{Model, Reference, User};
+
+/// Up to where each conversation and each queue is gone already, or has a cause to be.
+#[derive(Debug, Default)]
+pub(crate) struct Causes {
+    pub(crate) messages: BTreeMap<ConversationId, u64>,
+    pub(crate) items: BTreeMap<UserId, u64>,
+}
+
+impl Model {
+    pub(crate) fn causes(&self) -> Causes {
+        let evicted_before_ms = self.evicted_before_ms();
+        let awaited = self.first_awaited();
+        let mut causes = Causes::default();
+        for (id, known) in self.conversations.iter().filter(|(_, known)| !known.deleted) {
+            let delivered_to = match known.retention {
+                Retention::UntilDelivered { .. } => awaited.get(id).map_or(u64::MAX, |it| *it),
+                Retention::Forever | Retention::Ttl { .. } => 0,
+            };
+            let ttl_ms = known.retention.ttl_ms();
+            let has_cause = |message: &&Message| {
+                message.seq <= delivered_to
+                    || ttl_ms.is_some_and(|ttl_ms| message.at_ms + ttl_ms <= self.settled_ms())
+                    || message.at_ms < evicted_before_ms
+            };
+            let more = known.messages[known.gone..].iter().take_while(has_cause).count();
+            causes.messages.insert(id.clone(), (known.gone + more) as u64);
+        }
+        for (id, user) in &self.users {
+            causes.items.insert(id.clone(), self.trimmable(id, user, evicted_before_ms) as u64);
+        }
+        causes
+    }
+
+    /// Eviction needs to be switched on, a running round, and the minimum age.
+    fn evicted_before_ms(&self) -> u64 {
+        let is_on = self.notes().get(&About::Oldest).is_some_and(|note| Oldest::read(note).goes);
+        let Eviction { cutoff_ms, min_age_ms, .. } = self.eviction();
+        match (is_on, min_age_ms) {
+            (false, _) => 0,
+            (true, 0) => cutoff_ms,
+            (true, _) => cutoff_ms.min((self.settled_ms() + 1).saturating_sub(min_age_ms)),
+        }
+    }
+
+    /// How many messages each conversation has before the first that a reader has yet to take.
+    fn first_awaited(&self) -> BTreeMap<&ConversationId, u64> {
+        let hooks = || self.feed.webhooks.values();
+        let mut untaken: Vec<(Option<&UserId>, &Reference)> = Vec::new();
+        for (id, user) in &self.users {
+            let bots = hooks().filter(|hook| hook.settings.user.as_ref() == Some(id));
+            let cursors = user.devices.values().map(|(_, cursor)| *cursor);
+            let taken = cursors.chain(bots.map(|hook| hook.taken)).min().unwrap_or(0) as usize;
+            untaken.extend(user.queue[taken.max(user.trimmed)..].iter().map(|it| (Some(id), it)));
+        }
+        let active =
+            hooks().filter(|it| it.settings.user.is_none() && it.settings.paused.is_none());
+        if let Some(taken) = active.map(|hook| hook.taken as usize).min() {
+            for event in &self.feed.events[taken.max(self.feed.trimmed)..] {
+                if let Event::Told(reference) = event {
+                    untaken.push((None, reference));
+                }
+            }
+        }
+        let mut first = BTreeMap::new();
+        for (reader, reference) in untaken {
+            if let Reference::Message(id, place)
+            | Reference::Revision(id, place)
+            | Reference::Reaction(id, place, ..) = reference
+                && reader.is_none_or(|user| self.is_member(user, id))
+                && *place >= self.conversations[id].gone
+            {
+                let known = first.entry(id).or_insert(u64::MAX);
+                *known = (*place as u64).min(*known);
+            }
+        }
+        first
+    }
+
+    /// How many items of a queue may be gone.
+    fn trimmable(&self, id: &UserId, user: &User, evicted_before_ms: u64) -> usize {
+        if self.check_there([id]).is_err() {
+            return usize::MAX;
+        }
+        let note = self.notes().get(&About::Queue(id.clone())).or(self.notes().get(&About::Queues));
+        let Kept { items, ms } = note.map(|note| Kept::read(note)).unwrap_or_default();
+        let by_count = items.map_or(0, |items| user.queue.len().saturating_sub(items as usize));
+        let is_old = |at_ms: &u64| {
+            *at_ms < evicted_before_ms
+                || ms.is_some_and(|ms| at_ms.saturating_add(ms) <= self.settled_ms())
+        };
+        // What came before an old item is old too, whatever a clock said at the time.
+        let by_age = user.times.iter().rposition(is_old).map_or(0, |place| place + 1);
+        user.trimmed.max(by_count).max(by_age)
+    }
+}

@@ -1,0 +1,70 @@
+//! The model's devices and their cursors.
+
+use roost_storage::command::{Outcome, Rejection, Reply};
+use roost_storage::limits::{DEVICE_USE_MS, MAX_DEVICES_PER_USER};
+use roost_storage::model::{DeviceId, DeviceKind, UserChange, UserId};
+
+use super::feed::Event;
+use super::{Model, bad, too_large};
+
+fn no_device() -> Rejection {
+    Rejection::NotFound("device".to_owned())
+}
+
+impl Model {
+    pub(super) fn register(
+        &mut self,
+        user: &UserId,
+        device: &DeviceId,
+        kind: DeviceKind,
+    ) -> Outcome {
+        self.check_there([user])?;
+        let now_ms = self.now_ms;
+        let known = self.users.entry(user.clone()).or_default();
+        if !known.devices.contains_key(device) {
+            if known.devices.len() == MAX_DEVICES_PER_USER {
+                // Since the second rules the one that was unused for longest makes room.
+                self.clocks.done().map_err(|_| too_large())?;
+                let unused = known.devices.keys().min_by_key(|device| known.used_ms[*device]);
+                let unused = unused.unwrap().clone();
+                self.remove_device(user, &unused)?;
+            }
+            self.users.get_mut(user).unwrap().used_ms.insert(device.clone(), now_ms);
+            self.report(Event::User(user.clone(), UserChange::Devices));
+        }
+        let devices = &mut self.users.get_mut(user).unwrap().devices;
+        let (known_kind, cursor) = devices.entry(device.clone()).or_insert((kind, 0));
+        *known_kind = kind;
+        let cursor = *cursor;
+        self.note_use(user, device);
+        Ok(Reply::Cursor { cursor })
+    }
+
+    pub(super) fn acknowledge(&mut self, user: &UserId, device: &DeviceId, seq: u64) -> Outcome {
+        let known = self.users.get_mut(user).ok_or_else(no_device)?;
+        let (_, cursor) = known.devices.get_mut(device).ok_or_else(no_device)?;
+        if seq > known.queue.len() as u64 {
+            return Err(bad());
+        }
+        if seq <= *cursor {
+            return Ok(Reply::Cursor { cursor: *cursor });
+        }
+        *cursor = seq;
+        self.note_use(user, device);
+        Ok(Reply::Cursor { cursor: seq })
+    }
+
+    pub(super) fn remove_device(&mut self, user: &UserId, device: &DeviceId) -> Outcome {
+        let known = self.users.get_mut(user).and_then(|user| user.devices.remove(device));
+        known.ok_or_else(no_device)?;
+        self.report(Event::User(user.clone(), UserChange::Devices));
+        Ok(Reply::Deleted)
+    }
+
+    fn note_use(&mut self, user: &UserId, device: &DeviceId) {
+        let used_ms = self.users.get_mut(user).unwrap().used_ms.get_mut(device).unwrap();
+        if self.clocks.done().is_ok() && *used_ms + DEVICE_USE_MS <= self.now_ms {
+            *used_ms = self.now_ms;
+        }
+    }
+}

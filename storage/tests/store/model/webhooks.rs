@@ -1,0 +1,116 @@
+//! The model's webhooks: where each stands in the queue that it reads, and what its receiver answers.
+
+use roost_storage::command::{Attempt, Outcome, Rejection, Reply};
+use roost_storage::feed::{Answer, FeedKept, Webhook, WebhookSettings};
+use roost_storage::limits::{
+    MAX_ANSWERS, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, MAX_WEBHOOKS,
+};
+use roost_storage::model::{Extras, UserId, WebhookId};
+
+use super::feed::Event;
+use super::messages::Said;
+use super::{Model, Reference, bad, not_yet, too_large};
+
+fn no_webhook() -> Rejection {
+    Rejection::NotFound("webhook".to_owned())
+}
+
+impl Model {
+    fn knows_webhooks(&self) -> Result<(), Rejection> {
+        if self.feed.is_known { Ok(()) } else { Err(not_yet()) }
+    }
+
+    fn end_of(&self, settings: &WebhookSettings) -> u64 {
+        settings.user.as_ref().map_or(self.feed_tail(), |user| self.tail(user))
+    }
+
+    pub(super) fn set_webhook(
+        &mut self,
+        id: WebhookId,
+        settings: WebhookSettings,
+        after: Option<u64>,
+    ) -> Outcome {
+        self.knows_webhooks()?;
+        let WebhookSettings { user, url, secrets, kinds, paused } = &settings;
+        let known = self.feed.webhooks.get(&id);
+        if url.len() > MAX_URL_BYTES
+            || secrets.len() > MAX_WEBHOOK_SECRETS
+            || kinds.len() > MAX_WEBHOOK_KINDS
+            || secrets.iter().chain(kinds).chain(paused).any(|text| text.len() > 256)
+            || known.is_none() && self.feed.webhooks.len() == MAX_WEBHOOKS
+        {
+            return Err(too_large());
+        }
+        self.check_there_since_sixth(user)?;
+        let tail = self.end_of(&settings);
+        let (taken, next) = match (after, known) {
+            (Some(after), _) if after > tail => return Err(bad()),
+            (Some(after), _) => (after, after),
+            (None, Some(known)) if known.settings.user == *user => (known.taken, known.next),
+            (None, _) => (tail, tail),
+        };
+        if user.is_none() && self.feed.kept.is_none() {
+            self.keep_feed(Some(FeedKept::default()))?;
+        }
+        self.feed.webhooks.insert(id, Webhook { settings, created_at_ms: 0, taken, next, life: 0 });
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn remove_webhook(&mut self, id: &WebhookId) -> Outcome {
+        self.knows_webhooks()?;
+        self.feed.webhooks.remove(id).map(|_| Reply::Deleted).ok_or_else(no_webhook)
+    }
+
+    pub(super) fn deliver(
+        &mut self,
+        id: &WebhookId,
+        (taken, next): (u64, u64),
+        answers: Vec<Answer>,
+    ) -> Outcome {
+        if answers.len() > MAX_ANSWERS {
+            return Err(too_large());
+        }
+        self.knows_webhooks()?;
+        let known = self.feed.webhooks.get(id).ok_or_else(no_webhook)?.clone();
+        let follows = taken == known.next || (taken, next) == (known.taken, known.next);
+        if !follows || !(taken..=self.end_of(&known.settings)).contains(&next) {
+            return Err(bad());
+        }
+        self.feed.webhooks.insert(id.clone(), Webhook { taken, next, ..known.clone() });
+        // Answers count once: with the call that they answer.
+        let Some(user) = known.settings.user.filter(|_| taken > known.taken) else {
+            return Ok(Reply::Done);
+        };
+        let mut refused = Vec::new();
+        for Answer { target, client_id, body, content_type, ttl_ms } in answers {
+            let said = Said { target, body, content_type, ttl_ms, extras: Extras::default() };
+            refused.extend(self.send(user.clone(), client_id, Attempt(0), said, None).err());
+            self.end_events();
+        }
+        Ok(if refused.is_empty() { Reply::Done } else { Reply::Refused(refused) })
+    }
+
+    /// How far the webhooks have come that read a user's queue.
+    pub(super) fn bot_cursors(&self, user: &UserId) -> Vec<u64> {
+        let all = self.feed.webhooks.values();
+        all.filter(|hook| hook.settings.user.as_ref() == Some(user))
+            .map(|hook| hook.taken)
+            .collect()
+    }
+
+    /// What some active webhook has not taken of the feed.
+    pub(super) fn feed_backlog(&self) -> Vec<Option<&Reference>> {
+        let all = self.feed.webhooks.values();
+        let active =
+            all.filter(|hook| hook.settings.user.is_none() && hook.settings.paused.is_none());
+        let taken = active.map(|hook| hook.taken).min().unwrap_or(self.feed_tail());
+        let untaken = self.feed.events[self.feed.trimmed.max(taken as usize)..].iter();
+        untaken.map(|event| if let Event::Told(told) = event { Some(told) } else { None }).collect()
+    }
+
+    /// Each webhook with the last event that it took, and the last one of its next call.
+    pub(crate) fn webhooks(&self) -> Vec<(WebhookId, WebhookSettings, u64, u64)> {
+        let all = self.feed.webhooks.iter();
+        all.map(|(id, hook)| (id.clone(), hook.settings.clone(), hook.taken, hook.next)).collect()
+    }
+}
