@@ -132,3 +132,22 @@ async fn a_back_end_does_in_a_users_name_what_the_user_could() {
         assert!(status >= 400 && code(&answer) == refused, "{request}: {answer}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_newest_message_in_a_list_says_which_reactions_are_the_readers() {
+    let node = TestNode::start().await;
+    let mut alice = node.client("alice", "phone").await;
+    let mut bob = node.client("bob", "phone").await;
+    let hello = json!({ "to": "bob", "client_id": "1", "body": "lunch?" });
+    let id = ask(&mut alice, 10, "send", hello).await["ok"]["conversation"].clone();
+    let yes = json!({ "conversation": id, "seq": 1, "reaction": "yes" });
+    assert!(ask(&mut bob, 10, "react", yes).await["ok"].is_object());
+    for (client, mine) in [(&mut bob, true), (&mut alice, false)] {
+        let list = client.ask(500, "conversations", json!({})).await;
+        let one = client.ask(501, "conversation", json!({ "conversation": id })).await;
+        for shown in [&list["ok"]["conversations"][0], &one["ok"]["conversation"]] {
+            let reaction = &shown["last"]["reactions"][0];
+            assert_eq!((&reaction["count"], reaction["mine"] == true), (&json!(1), mine));
+        }
+    }
+}

@@ -8,6 +8,8 @@ import { closed } from './errors.js'
  * @typedef {{ operation: string, fields: object, resolve: (ok: any) => void, reject: (error: unknown) => void }} Call
  */
 
+const PLACED = ['seq', 'cleared_to', 'reply_to']
+
 export class Calls {
   /** In the order in which they were made. @type {Set<Call>} */
   #open = new Set()
@@ -32,6 +34,15 @@ export class Calls {
   use(connection) {
     this.#connection = connection
     if (connection) for (const call of this.#open) this.#try(call, connection)
+  }
+
+  /** Gives up the open calls that name a message by its `seq`. @param {Error} error */
+  dropPlaced(error) {
+    for (const call of this.#open) {
+      if (!PLACED.some((field) => /** @type {Record<string, unknown>} */ (call.fields)[field])) continue
+      this.#open.delete(call)
+      call.reject(error)
+    }
   }
 
   close() {

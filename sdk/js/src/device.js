@@ -116,7 +116,7 @@ export class Device {
     }
     this.#tabs.start()
     this.#tabs.ask('status', {}).then(
-      (status) => this.hearer.noticed({ status }),
+      (status) => this.#ended || this.hearer.noticed({ status }),
       () => {},
     )
     globalThis.addEventListener?.('online', this.#wake)

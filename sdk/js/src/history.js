@@ -78,7 +78,8 @@ export class History extends Live {
     const id = row?.id ?? ''
     const newest = this.#stored[this.#stored.length - 1]?.seq ?? 0
     // Another conversation, or a hole between what is shown and what is stored.
-    if (id !== this.#id || changes.reset || (row && newest && row.from > newest + 1)) {
+    const isReset = changes.reset || changes.reloaded?.includes(id)
+    if (id !== this.#id || isReset || (row && newest && row.from > newest + 1)) {
       this.#id = id
       this.#from = Infinity
       this.#beginning += 1

@@ -11,10 +11,12 @@
 
 /** So many silent messages are known of a conversation that nobody reads. */
 const KEPT = 1_000
+/** So many different seconds in which unread messages expire are known of a conversation. */
+const ENDS = 200
 
 /** A conversation as the nodes tell it, with what the SDK adds. @param {any} told @param {string} user */
 export function conversation(told, user) {
-  const last = told.last && { ...told.last, conversation: told.id }
+  const last = told.last ? { ...told.last, conversation: told.id } : null
   const other = last && last.sender !== user ? last.sender : undefined
   /** @type {Conversation} */
   const row = {
@@ -69,6 +71,8 @@ const SHOWN = [
 
 /** Takes over what the nodes show of it now. @param {Conversation} row @param {any} told */
 function show(row, told) {
+  if (row.retention === 'until_delivered' && told.retention !== row.retention) row.kept_to = told.tail
+  row.review = true
   Object.assign(row, Object.fromEntries(SHOWN.map((name) => [name, told[name]])))
   const { cleared_to = 0 } = row
   // There is nothing older to ask for.
@@ -89,6 +93,30 @@ export function unknown(state, items) {
     if (id && change !== 'left' && change !== 'removed' && !state.conversations.has(id)) ids.add(id)
   }
   return ids
+}
+
+/** Whether an item ends the user's own membership. @param {Item} item @param {string} user */
+const leaves = (item, user) => item.kind === 'member' && item.user === user && item.change !== 'joined'
+
+/**
+ * Cuts items into runs that can each be one transaction: a conversation that the user left is removed
+ * before the user joins it again.
+ * @param {Item[]} items
+ * @param {string} user
+ */
+export function runs(items, user) {
+  /** @type {Item[][]} */
+  const all = [[]]
+  const left = new Set()
+  for (const item of items) {
+    if (item.conversation && left.has(item.conversation)) {
+      all.push([])
+      left.clear()
+    }
+    if (leaves(item, user)) left.add(item.conversation)
+    all[all.length - 1].push(item)
+  }
+  return all
 }
 
 /**
@@ -120,7 +148,11 @@ export function takeOver(state, items, found, reacted, shown) {
 
   for (const item of items) {
     const id = item.conversation ?? ''
-    if (item.kind === 'member' && item.user === state.user && item.change !== 'joined') {
+    // An own message that was recalled or has expired does not come back as a message.
+    if (item.kind === 'expired' || item.kind === 'recall')
+      for (const { place, seq, conversation } of outbox.values())
+        if (seq && (!id || (conversation === id && seq === item.message?.seq))) settled.push(place)
+    if (leaves(item, state.user)) {
       gone.add(id)
       rows.delete(id)
       continue
@@ -130,8 +162,9 @@ export function takeOver(state, items, found, reacted, shown) {
     const row = { ...known }
     rows.set(id, row)
     const message = item.message && { ...item.message, conversation: id }
+    const isCleared = (message?.seq ?? Infinity) <= (row.cleared_to ?? 0)
     if (item.kind === 'message' && message) {
-      messages.set(key(message), message)
+      if (!isCleared) messages.set(key(message), message)
       // These items reach up to what is stored.
       if (message.seq >= row.from - 1) row.from = Math.min(row.from, begins.get(id) ?? row.from)
       wrote(row, message, state.user)
@@ -142,12 +175,13 @@ export function takeOver(state, items, found, reacted, shown) {
         titled(row)
       }
     } else if (item.kind === 'edit' && message) {
-      if (message.seq >= row.from) messages.set(key(message), message)
+      if (message.seq >= row.from && !isCleared) messages.set(key(message), message)
       if (row.last?.seq === message.seq) row.last = message
     } else if (item.kind === 'recall' && message) {
       messages.delete(key(message))
       recalled.set(key(message), { conversation: id, seq: message.seq })
       tookBack(row, message, state.user)
+      row.review = true
     } else if (item.kind === 'reaction' && item.reaction) {
       const place = key({ conversation: id, seq: item.reaction.seq })
       const old = messages.get(place) ?? stored.get(place)
@@ -156,8 +190,10 @@ export function takeOver(state, items, found, reacted, shown) {
       messages.set(place, message)
       if (row.last?.seq === message.seq) row.last = message
     } else if (item.kind === 'read' && item.read) {
-      if (item.read.user === state.user) readUpTo(row, item.read.seq)
-      else readBy(row, { [item.read.user]: item.read.seq })
+      if (item.read.user === state.user) {
+        readUpTo(row, item.read.seq)
+        row.review ||= item.read.seq < row.tail
+      } else readBy(row, { [item.read.user]: item.read.seq })
     } else if (item.kind === 'conversation') {
       if (shown.has(id)) show(row, shown.get(id))
     } else if (item.kind === 'member' && item.user === state.user) {
@@ -165,6 +201,7 @@ export function takeOver(state, items, found, reacted, shown) {
       if (!state.conversations.has(id)) row.active_ms = Math.max(row.active_ms, newest(state, rows) + 1)
     } else if (item.kind === 'member') {
       row.member_count = row.member_count && row.member_count + (item.change === 'joined' ? 1 : -1)
+      row.review = true
       row.reads = { ...row.reads }
       if (item.change !== 'joined') delete row.reads[item.user ?? '']
       readBy(row, {})
@@ -222,6 +259,10 @@ function wrote(row, message, user) {
     if (row.kind === 'direct') row.with ??= message.sender
     titled(row)
   }
+  if (message.expires_at_ms && message.seq > row.read && message.sender !== user) {
+    const ends = new Set(row.ends).add(Math.ceil(message.expires_at_ms / 1_000) * 1_000)
+    row.ends = [...ends].sort((a, b) => a - b).slice(0, ENDS)
+  }
   if (message.seq <= row.tail) return
   row.tail = message.seq
   row.hidden = undefined
@@ -267,4 +308,5 @@ export function readUpTo(row, seq) {
   row.recalled = row.recalled.filter((taken) => taken > seq)
   row.unread = Math.min(row.unread, Math.max(0, row.tail - seq - row.recalled.length))
   forgetMentions(row, (mentioned) => mentioned <= seq)
+  if (seq >= row.tail) row.ends = undefined
 }

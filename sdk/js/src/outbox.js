@@ -13,6 +13,7 @@ import { pause, sleep } from './backoff.js'
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Message} Message
  * @typedef {import('./types.js').Outgoing} Outgoing
+ * @typedef {Partial<Outgoing> & { duplicate?: boolean }} Answer
  */
 
 /** By how much clocks may differ, in milliseconds. */
@@ -23,6 +24,8 @@ export class Outbox {
   #sending = new Set()
   /** @type {Connection | undefined} */
   #connection
+  /** Counts the `expired` items: each may have stood for a message that is under way. */
+  expired = 0
 
   /** @param {import('./state.js').State} state @param {(change: () => Changes) => Promise<void>} commit */
   constructor(state, commit) {
@@ -52,6 +55,7 @@ export class Outbox {
   /** @param {Connection} connection @param {Outgoing} entry */
   async #send(connection, entry) {
     this.#sending.add(entry)
+    const expired = this.expired
     let outcome = await ask(connection, entry)
     for (let tries = 0; outcome instanceof Error && outcome.code !== 'lost'; tries++) {
       await sleep(pause(tries, outcome.retry_after_ms))
@@ -59,9 +63,14 @@ export class Outbox {
     }
     const lost = outcome instanceof Error
     if (!lost) {
-      const sent = { ...entry, ...outcome }
-      // The queue may have brought it meanwhile.
-      const change = () => (this.state.outbox.has(entry.place) ? { outbox: [sent] } : {})
+      const { duplicate, ...sent } = { ...entry, .../** @type {Answer} */ (outcome) }
+      const change = () => {
+        // The queue may have brought it meanwhile, or passed it as recalled or expired.
+        if (!this.state.outbox.has(entry.place)) return {}
+        const isRecalled = this.state.conversations.get(sent.conversation)?.recalled.includes(sent.seq)
+        const isPassed = sent.seq && (duplicate || isRecalled || expired !== this.expired)
+        return { outbox: [sent], settled: isPassed ? [entry.place] : [] }
+      }
       await this.commit(change).catch((error) => connection.end(error))
     }
     this.#sending.delete(entry)
@@ -112,7 +121,7 @@ export class Outbox {
  * Sends a message once: what the node said of it, or why it said nothing that lasts.
  * @param {Connection} connection
  * @param {Outgoing} entry
- * @returns {Promise<Partial<Outgoing> | RoostError>}
+ * @returns {Promise<Answer | RoostError>}
  */
 async function ask(connection, entry) {
   const { to, conversation, client_id, body, body_base64, content_type, ttl_ms } = entry
@@ -131,9 +140,14 @@ async function ask(connection, entry) {
       data,
       silent,
     })
-    return { conversation: answer.conversation, seq: answer.seq, at_ms: answer.at_ms }
+    return {
+      conversation: answer.conversation,
+      seq: answer.seq,
+      at_ms: answer.at_ms,
+      duplicate: answer.duplicate,
+    }
   } catch (failed) {
     const error = /** @type {RoostError} */ (failed)
-    return error.retry ? error : { error: error.code }
+    return error.retry ? error : { error: error.code, error_message: error.message }
   }
 }

@@ -53,6 +53,9 @@ import { randomId } from './random.js'
 /** How long somebody types after the last sign of it, in milliseconds. */
 const TYPING_MS = 5_000
 
+/** How long a logout waits for the cluster. */
+const LOGOUT_MS = 5_000
+
 /** What few wait for need not tell them that the client is closed. @param {RoostError} error */
 const unlessClosed = (error) => {
   if (error.code !== 'closed') throw error
@@ -165,7 +168,9 @@ export class Roost {
 
   /** The user has read up to this message. @param {Place} message */
   async read({ conversation, seq }) {
-    await this.#device.ask('read', { conversation, seq }).catch(unlessClosed)
+    await this.#device
+      .ask('read', { conversation, seq })
+      .catch((error) => error.code === 'restored' || unlessClosed(error))
   }
 
   // People
@@ -344,8 +349,15 @@ export class Roost {
     return this.#device.close()
   }
 
-  /** Ends the client in all tabs, and removes everything that this device keeps of the user. */
-  logout() {
+  /** Ends the client in all tabs, and removes everything that this device keeps of the user; with a connection, its push token too. */
+  async logout() {
+    if (this.status.value.state === 'online') {
+      /** @type {ReturnType<typeof setTimeout> | undefined} */
+      let timer
+      const late = new Promise((resolve) => (timer = setTimeout(resolve, LOGOUT_MS)))
+      await Promise.race([this.setPush(null).catch(() => {}), late])
+      clearTimeout(timer)
+    }
     return this.#device.logout()
   }
 
@@ -375,7 +387,8 @@ export class Roost {
     }
     for (const history of this.#histories.values()) history.changed(changes)
     for (const entry of outbox) {
-      if (entry.error) this.#settle(entry, new RoostError(entry.error, 'the message was not taken'))
+      if (entry.error)
+        this.#settle(entry, new RoostError(entry.error, entry.error_message ?? 'the message was not taken'))
       else if (entry.seq) this.#settle(entry, stored(entry))
     }
     for (const entry of answered) {

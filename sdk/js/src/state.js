@@ -55,7 +55,9 @@ export class State {
 
   /** The conversation that a message goes to; none before the first one to somebody. @param {Target} target */
   find({ conversation = '', to = '' }) {
-    return this.conversations.get(conversation) ?? this.conversations.get(this.#direct.get(to) ?? '')
+    const direct = this.conversations.get(this.#direct.get(to) ?? '')
+    // The conversation with a user who was deleted is not the one with whoever has the name now.
+    return this.conversations.get(conversation) ?? (direct?.with === to ? direct : undefined)
   }
 
   /** What is on its way to the same place keeps its order. @param {Target} target */

@@ -6,13 +6,14 @@
 import { pause } from './backoff.js'
 import { Calls } from './calls.js'
 import { Connection } from './connection.js'
-import { lost } from './errors.js'
-import { conversation, readBy, readUpTo, takeOver, unknown } from './items.js'
+import { lost, RoostError } from './errors.js'
+import { readBy, readUpTo, runs, takeOver, unknown } from './items.js'
+import * as lookups from './lookups.js'
 import { Outbox } from './outbox.js'
 import { PATIENCE } from './pulse.js'
+import { hasExpired, reviewAt, reviewed } from './review.js'
 
 /**
- * @typedef {import('./errors.js').RoostError} RoostError
  * @typedef {import('./types.js').Changes} Changes
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Item} Item
@@ -28,6 +29,12 @@ const ACK_MS = 1_000
 const READS_TOLD = 20
 /** A fresh token needs a new connection; the node is as good as before. */
 const RENEWED = lost('the token is renewed')
+const RESTORED = new RoostError(
+  'restored',
+  'the cluster was restored from a backup: this seq may be another message now',
+)
+/** At a time. */
+const REVIEWS = 32
 
 export class Sync {
   /** @type {Status} */
@@ -46,11 +53,15 @@ export class Sync {
   #inbox = []
   /** @type {Promise<void> | undefined} */
   #taking
+  /** Places in the outbox of messages that the cluster had stored by then. @type {number[]} */
+  #sent = []
   #acknowledged = 0
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #ackTimer
   /** Conversations in the queue that this user is no longer in. @type {Set<string>} */
   #absent = new Set()
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #reviewTimer
   #wake = () => {}
   #wakeAt = 0
 
@@ -141,8 +152,23 @@ export class Sync {
   async read({ conversation: id, seq }) {
     const row = this.state.conversations.get(id)
     if (seq <= (row?.read ?? 0) && !row?.marked_unread) return
-    await this.#change(id, (row) => readUpTo(row, seq))
-    await this.#calls.make('read', { conversation: id, seq })
+    await this.#change(id, (row) => {
+      readUpTo(row, seq)
+      row.unsent = Math.max(seq, row.unsent ?? 0)
+    })
+    await this.#sendRead(id, seq)
+  }
+
+  /** A read mark stays in the store until the cluster has answered it. @param {string} id @param {number} seq */
+  async #sendRead(id, seq) {
+    try {
+      await this.#calls.make('read', { conversation: id, seq })
+    } finally {
+      if (this.#running && this.state.conversations.get(id)?.unsent === seq)
+        await this.#change(id, (row) => {
+          if (row.unsent === seq) row.unsent = undefined
+        })
+    }
   }
 
   /** A tab on screen calls this each second, since the timers of a hidden one are late. */
@@ -161,6 +187,9 @@ export class Sync {
 
   /** Serves until `stop`, or until the device is connected elsewhere. */
   async run() {
+    for (const { id, unsent } of this.state.conversations.values())
+      if (unsent) this.#sendRead(id, unsent).catch(() => {})
+    this.#planReview()
     while (this.#running) {
       const node = this.parts.nodes[this.#turn % this.parts.nodes.length]
       const error = await this.#session(node).catch((error) => error)
@@ -178,6 +207,7 @@ export class Sync {
   /** Another tab goes on, or none: what is not answered yet is `closed`. */
   stop() {
     this.#running = false
+    clearTimeout(this.#reviewTimer)
     const seq = this.state.position?.after ?? 0
     if (seq > this.#acknowledged) this.#connection?.request('ack', { seq }).catch(() => {})
     this.#connection?.end()
@@ -200,7 +230,9 @@ export class Sync {
         device: { id: state.device, kind },
         count: true,
         // A new device begins at the end of the queue, and must hear first where that is.
-        ...(position ?? { window: 0 }),
+        ...(position
+          ? { after: position.after, mark: position.mark, applied: position.applied }
+          : { window: 0 }),
       })
       tokens.ahead_ms = answer.server_time_ms - Date.now()
       if (!this.#running) return
@@ -217,7 +249,7 @@ export class Sync {
       if (tokens.due() < 2 ** 31) renewal = setTimeout(renew, Math.max(1_000, tokens.due()))
       this.#tellStatus({ state: 'online', node: answer.node, address: node })
       this.#calls.use(connection)
-      this.#caughtUp(connection)
+      this.#sent = [...state.outbox.values()].flatMap(({ seq, place }) => (seq ? place : []))
       this.#acknowledge(connection)
       this.#take()
       await connection.ended
@@ -272,16 +304,23 @@ export class Sync {
     this.#take()
   }
 
-  /** Takes over what was pushed, in one transaction for all that waits. */
+  /** Takes over what was pushed, in one transaction for all that waits, and then reviews what needs it. */
   #take() {
     const connection = this.#connection
     if (!connection || this.#taking) return
     const all = async () => {
-      while (this.#inbox.length) await this.#takeOver(connection, this.#inbox.splice(0))
+      do {
+        await this.#takeOver(connection, this.#inbox.splice(0))
+        await this.#caughtUp(connection)
+      } while (this.#inbox.length)
     }
     this.#taking = all()
       .catch((error) => connection.end(error))
-      .finally(() => (this.#taking = undefined))
+      .finally(() => {
+        this.#taking = undefined
+        if (this.#inbox.length && !connection.why) this.#take()
+        else this.#planReview()
+      })
   }
 
   /** @param {Connection} connection @param {{ items: Item[], applied: number, mark?: string }[]} pushes */
@@ -294,24 +333,27 @@ export class Sync {
       after = seq
     }
     const { applied, mark } = pushes[pushes.length - 1]
-    const position = { after, mark, applied }
-    // Items that stand for many don't say what these were: what is stored has holes from here on.
-    const skipped = items.filter(({ kind, count = 1 }) => count > 1 && kind !== 'expired')
-    if (skipped.some((item) => !item.conversation)) {
-      await this.#begin(connection, { cursor: after, head: 1, ...position })
-    } else {
-      const found = await this.#find(connection, items, skipped)
-      const shown = await this.#shown(connection, items)
-      await this.parts.commit(async () => {
-        const reacted = await this.#reacted(items)
-        const changes = takeOver(this.state, items, found, reacted, shown)
-        return { ...changes, recalled: await this.#cleared(changes, shown), position }
-      })
-      for (const { kind, conversation: id } of items)
-        if (kind === 'recall' && id) this.#findLast(id).catch(() => {})
-    }
+    if (items.some((item) => isSkipped(item) && !item.conversation))
+      await this.#begin(connection, { cursor: after, head: 1, mark, applied })
+    else for (const run of runs(items, this.state.user)) await this.#takeRun(connection, run, mark, applied)
     this.#acknowledge(connection)
-    this.#caughtUp(connection)
+  }
+
+  /** @param {Connection} connection @param {Item[]} items @param {string | undefined} mark @param {number} applied */
+  async #takeRun(connection, items, mark, applied) {
+    const { state, parts } = this
+    const found = await this.#find(connection, items, items.filter(isSkipped))
+    const shown = await lookups.shown(connection, items, state.user)
+    await parts.commit(async () => {
+      const expired = items.some(({ kind }) => kind === 'expired')
+      if (expired) this.outbox.expired += 1
+      const changes = takeOver(state, items, found, await this.#reacted(items), shown)
+      const review = expired || state.position?.review
+      const position = { after: items[items.length - 1].seq, mark, applied, review }
+      return { ...(await lookups.withStored(changes, shown, state.conversations, parts.page)), position }
+    })
+    for (const { kind, conversation: id } of items)
+      if (kind === 'recall' && id) this.#findLast(id).catch(() => {})
   }
 
   /** What is stored of the messages that items tell reactions to. @param {Item[]} items */
@@ -325,38 +367,75 @@ export class Sync {
     return found
   }
 
-  /** Conversations as they are now, of which items say that they changed. @param {Connection} connection @param {Item[]} items */
-  async #shown(connection, items) {
-    /** @type {Map<string, Conversation>} */
-    const shown = new Map()
-    const look = async (/** @type {string} */ id) => {
-      try {
-        shown.set(id, (await connection.request('conversation', { conversation: id })).conversation)
-      } catch (failed) {
-        // This user may have left it since; an older node can't tell.
-        if (/** @type {RoostError} */ (failed).retry) throw failed
-      }
-    }
-    const changed = items.filter(({ kind }) => kind === 'conversation')
-    await Promise.all([...new Set(changed.map((item) => item.conversation ?? ''))].map(look))
-    return shown
+  /** Once the queue has told all that happened before this connection, the outbox is sent. @param {Connection} connection */
+  async #caughtUp(connection) {
+    if (connection !== this.#connection || (this.state.position?.after ?? 0) < this.#tail) return
+    // What the queue did not bring back was recalled or has expired.
+    const settled = this.#sent.splice(0).filter((place) => this.state.outbox.has(place))
+    if (settled.length) await this.parts.commit(() => ({ settled }))
+    if (connection === this.#connection) this.outbox.use(connection)
+    await this.#review(connection)
   }
 
-  /** What is gone from the conversations that changed, with what this user cleared. @param {Changes} changes @param {Map<string, Conversation>} shown */
-  async #cleared({ messages = [], recalled = [] }, shown) {
-    const gone = [...recalled]
-    for (const [conversation, { cleared_to = 0 }] of shown) {
-      const stored = cleared_to ? await this.parts.page(conversation, cleared_to + 1, cleared_to) : []
-      const fresh = messages.filter((one) => one.conversation === conversation && one.seq <= cleared_to)
-      for (const { seq } of [...stored, ...fresh]) gone.push({ conversation, seq })
-    }
-    return gone
+  /** The server's time. */
+  get #now() {
+    return Date.now() + this.parts.tokens.ahead_ms
   }
 
-  /** Has the outbox sent once the queue told all that was sent before. @param {Connection} connection */
-  #caughtUp(connection) {
-    if (connection === this.#connection && (this.state.position?.after ?? 0) >= this.#tail)
-      this.outbox.use(connection)
+  /** Asks for the conversations whose review is due, or for all. No item is taken over meanwhile. @param {Connection} connection */
+  async #review(connection) {
+    const { state } = this
+    const asked_ms = this.#now
+    /** @type {Map<string, Conversation | undefined>} */
+    const told = new Map()
+    const position = state.position?.review && { ...state.position, review: undefined }
+    if (position) for await (const row of lookups.list(connection, state.user)) told.set(row.id, row)
+    const due = [...state.conversations.values()].filter(
+      (row) => reviewAt(row) <= asked_ms && !told.has(row.id),
+    )
+    const ask = async (/** @type {Conversation} */ { id }) =>
+      told.set(id, await lookups.one(connection, id, state.user))
+    await Promise.all(due.slice(0, REVIEWS).map(ask))
+    if (!position && !told.size) return
+    await this.parts.commit(() => {
+      const conversations = [...told].flatMap(([id, row]) => {
+        const known = state.conversations.get(id)
+        return known ? reviewed(known, row, asked_ms) : (row ?? [])
+      })
+      const messages = conversations.flatMap(({ id, last }) =>
+        state.conversations.has(id) ? [] : (last ?? []),
+      )
+      return { conversations, messages, ...(position && { position }) }
+    })
+  }
+
+  /** Without a connection, only expiry is due. */
+  #planReview() {
+    clearTimeout(this.#reviewTimer)
+    const isCaughtUp = this.#connection && (this.state.position?.after ?? 0) >= this.#tail
+    let next = Infinity
+    for (const row of this.state.conversations.values())
+      next = Math.min(next, isCaughtUp ? reviewAt(row) : (row.last?.expires_at_ms ?? Infinity))
+    if (!this.#running || next === Infinity) return
+    const review = async () => {
+      await this.#dropExpired()
+      if (this.#connection) this.#take()
+      else this.#planReview()
+    }
+    const wait = Math.min(Math.max(next - this.#now, 20), 2 ** 30)
+    this.#reviewTimer = setTimeout(() => review().catch(() => {}), wait)
+  }
+
+  /** Replaces each newest message that has expired by the stored one before it. */
+  async #dropExpired() {
+    const now = this.#now
+    for (const { id, last } of [...this.state.conversations.values()]) {
+      if (!hasExpired(last, now)) continue
+      const lasting = (await this.parts.page(id, Infinity, 50)).filter((message) => !hasExpired(message, now))
+      await this.#change(id, (row) => {
+        if (hasExpired(row.last, now)) Object.assign(row, { last: lasting.pop() ?? null, review: true })
+      })
+    }
   }
 
   /** @param {Connection} connection */
@@ -384,12 +463,12 @@ export class Sync {
    * Begins anew from what the nodes say now: on a new device, and where the queue doesn't go on.
    * Messages are read again when somebody looks at them.
    * @param {Connection} connection
-   * @param {{ head: number, tail?: number, cursor: number, mark?: string, applied?: number }} answer
+   * @param {{ head: number, tail?: number, cursor: number, mark?: string, applied?: number, restored?: boolean }} answer
    */
-  async #begin(connection, { head, tail = 0, cursor, mark, applied }) {
+  async #begin(connection, { head, tail = 0, cursor, mark, applied, restored }) {
     /** @type {Conversation[]} */
     const conversations = []
-    for await (const row of this.#list(connection)) {
+    for await (const row of lookups.list(connection, this.state.user)) {
       // One without a message stands where the list has it.
       row.active_ms ||= conversations[conversations.length - 1]?.active_ms ?? Date.now()
       conversations.push(row)
@@ -397,13 +476,20 @@ export class Sync {
     const settled = await this.outbox.stored(connection, conversations)
     const after = cursor && cursor >= head - 1 ? cursor : tail
     const messages = conversations.flatMap(({ last }) => last ?? [])
-    await this.parts.commit(() => ({
-      reset: true,
-      position: { after, mark, applied },
-      conversations,
-      messages,
-      settled,
-    }))
+    await this.parts.commit(() => {
+      /** @type {import('./types.js').Outgoing[]} */
+      const outbox = []
+      for (const entry of this.state.outbox.values())
+        if (restored && entry.reply_to && !settled.includes(entry.place))
+          outbox.push({ ...entry, error: RESTORED.code, error_message: RESTORED.message })
+      for (const row of conversations) {
+        row.unsent = restored ? undefined : this.state.conversations.get(row.id)?.unsent
+        if (row.unsent) readUpTo(row, row.unsent)
+      }
+      return { reset: true, position: { after, mark, applied }, conversations, messages, outbox, settled }
+    })
+    // Not earlier: until now the screen showed the messages from before.
+    if (restored) this.#calls.dropPlaced(RESTORED)
   }
 
   /** Conversations that items name and the device lacks. @param {Connection} connection @param {Item[]} items @param {Item[]} skipped */
@@ -416,23 +502,13 @@ export class Sync {
     for (const { conversation: id } of skipped) if (id) wanted.add(id)
     const found = []
     if (wanted.size) {
-      for await (const row of this.#list(connection)) {
+      for await (const row of lookups.list(connection, this.state.user)) {
         if (wanted.delete(row.id)) found.push(row)
         if (!wanted.size) break
       }
     }
     for (const id of wanted) this.#absent.add(id)
     return found
-  }
-
-  /** All conversations, the newest first. @param {Connection} connection */
-  async *#list(connection) {
-    for (let after; ; ) {
-      const page = await connection.request('conversations', { order: 'activity', after, limit: 200 })
-      for (const told of page.conversations) yield conversation(told, this.state.user)
-      if (!page.more) return
-      after = page.next
-    }
   }
 
   /** The newest message of a conversation, after that was taken back. @param {string} id */
@@ -461,3 +537,6 @@ export class Sync {
     })
   }
 }
+
+/** An item that stands for many does not say what these were: what is stored has holes from here on. @param {Item} item */
+const isSkipped = ({ kind, count = 1 }) => count > 1 && kind !== 'expired'

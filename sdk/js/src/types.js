@@ -20,6 +20,7 @@
  * @property {boolean} [system] the same, and the application speaks, not the sender
  * @property {Reaction[]} [reactions]
  * @property {string} [error] the code of why the cluster refused it for good
+ * @property {string} [error_message] the reason in words, such as a filter's
  * @property {number} [place] its turn in the outbox, while it is there
  */
 
@@ -62,6 +63,11 @@
  * @property {number} from for the SDK: the stored messages are complete from here on; all at 0 or 1
  * @property {number[]} recalled for the SDK: which messages after `read` don't count, as they were taken back or are silent
  * @property {number[]} mentioned for the SDK: which messages it counted in `mentions`
+ * @property {boolean} [review] for the SDK: its counts are estimates until the server is asked
+ * @property {number} [reviewed_ms] for the SDK: when the server was last asked
+ * @property {number[]} [ends] for the SDK: when unread messages expire, ascending
+ * @property {number} [unsent] for the SDK: a read mark that the cluster has not confirmed
+ * @property {number} [kept_to] for the SDK: the newest message of the time when it kept them until delivered
  */
 
 /**
@@ -117,8 +123,8 @@
 
 /**
  * How far this device is: the queue's last item that was taken over, and what the nodes want to
- * hear with it.
- * @typedef {{ after: number, mark?: string, applied?: number }} Position
+ * hear with it. With `review`, items were passed whose conversations are not known.
+ * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean }} Position
  */
 
 /**
@@ -128,6 +134,7 @@
  * @property {Position} [position]
  * @property {Conversation[]} [conversations]
  * @property {string[]} [gone] conversations that this user has left
+ * @property {string[]} [reloaded] conversations whose stored messages were dropped, to be read again
  * @property {Message[]} [messages]
  * @property {{ conversation: string, seq: number }[]} [recalled]
  * @property {Outgoing[]} [outbox]

@@ -2,7 +2,16 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -41,22 +50,25 @@ after(async () => {
 const run = (program, words, cwd) =>
   execFileSync(program, words, { cwd, stdio: ['ignore', 'pipe', 'inherit'] }).toString()
 
+/** The SDK's part of a fresh clone: nothing is installed in it. @param {string} name */
+function clone(name) {
+  const root = join(folder, name)
+  mkdirSync(join(root, 'sdk'), { recursive: true })
+  cpSync(join(ROOT, 'package.json'), join(root, 'package.json'))
+  cpSync(SDK, join(root, 'sdk/js'), { recursive: true, filter: (path) => !path.includes('node_modules') })
+  return root
+}
+
 /** Each way to install it, with what npm is given. @type {Record<string, () => string>} */
 const ways = {
-  'the folder': () => SDK,
+  'the folder': () => join(clone('folder'), 'sdk/js'),
   'a packed tarball': () =>
     join(
       folder,
       run('npm', ['pack', '--silent', '--pack-destination', folder], SDK).trim().split('\n').pop() ?? '',
     ),
   'a git URL': () => {
-    const repository = join(folder, 'repository')
-    mkdirSync(join(repository, 'sdk'), { recursive: true })
-    cpSync(join(ROOT, 'package.json'), join(repository, 'package.json'))
-    cpSync(SDK, join(repository, 'sdk/js'), {
-      recursive: true,
-      filter: (path) => !/node_modules|types$/.test(path),
-    })
+    const repository = clone('repository')
     run('git', ['init', '--quiet'], repository)
     run('git', ['add', '.'], repository)
     run(
@@ -155,6 +167,12 @@ test('both packages of this repository are the same one', () => {
   for (const name of ['name', 'version', 'license', 'type', 'engines'])
     assert.deepEqual(root[name], sdk[name])
   assert.deepEqual(root.exports, moved)
-  for (const [name, version] of Object.entries(root.devDependencies))
-    assert.equal(sdk.devDependencies[name], version)
+})
+
+test('the types in the repository are those of the source: `npm run types` writes them', () => {
+  const fresh = join(folder, 'types')
+  run(join(SDK, 'node_modules/.bin/tsc'), ['-p', 'tsconfig.types.json', '--outDir', fresh], SDK)
+  const read = (/** @type {string} */ from) =>
+    readdirSync(from).map((name) => [name, readFileSync(join(from, name), 'utf8')])
+  assert.deepEqual(read(join(SDK, 'types')), read(fresh))
 })

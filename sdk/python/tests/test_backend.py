@@ -184,9 +184,9 @@ def test_an_administrator_says_what_users_may_do(cluster: Cluster, named: Named)
     ann, ben = named("ann"), named("ben")
     with Backend(cluster.addresses, token=cluster.token("p", "--admin")) as calls:
         assert calls.policies() == Policies()
-        calls.set_policies(Policies(direct="contacts", user_rate=600))
+        calls.set_policies(Policies(direct="contacts", user_rate=600, profiles="back_end"))
         try:
-            assert calls.policies() == Policies(direct="contacts", user_rate=600)
+            assert calls.policies() == Policies(direct="contacts", user_rate=600, profiles="back_end")
             with (
                 Client(cluster.addresses, token=cluster.token_of(ann)) as client,
                 pytest.raises(Forbidden),

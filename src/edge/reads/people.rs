@@ -9,9 +9,9 @@ use roost_storage::model::UserId;
 use roost_storage::note::About;
 use roost_storage::store::HistoryRange;
 
-use super::pieces::{fitting, shown_ms};
+use super::pieces::{fitting, own_summary, shown_ms};
 use super::{Reads, check_reader, page_limit};
-use crate::edge::convert::{conversation_id, relation_out, summary_out, user_id, user_ids};
+use crate::edge::convert::{conversation_id, relation_out, user_id, user_ids};
 use crate::edge::errors::error;
 
 /// Users whose profiles one request may ask for.
@@ -74,7 +74,8 @@ impl Reads {
                 Some(summary) if summary.role.runs() => view.banned(&id)?,
                 _ => Default::default(),
             };
-            Ok(Ok(summary.map(|summary| (summary_out(summary), banned))))
+            let summary = summary.map(|summary| own_summary(view, &user, summary)).transpose()?;
+            Ok(Ok(summary.map(|summary| (summary, banned))))
         });
         // Who left a moment ago is no member either.
         let gone = || error(ErrorCode::NotAMember, "not a member of this conversation");

@@ -137,6 +137,20 @@ fn own_item(view: &View<'_>, user: &UserId, item: model::Item) -> Result<Item, F
     Ok(item)
 }
 
+/// A conversation in a member's list, with how that member reacts to its newest message.
+pub(super) fn own_summary(
+    view: &View<'_>,
+    user: &UserId,
+    summary: roost_storage::store::ConversationSummary,
+) -> Result<roost_protocol::ConversationSummary, Fault> {
+    let own = summary.last.as_ref().map(|last| view.reacts(user, &summary.id, last)).transpose()?;
+    let mut summary = summary_out(summary);
+    if let Some((last, own)) = summary.last.as_mut().zip(own) {
+        mark_own(last, &own);
+    }
+    Ok(summary)
+}
+
 /// Says which of a message's reactions are the reader's own.
 fn mark_own(message: &mut Message, own: &[CompactString]) {
     for reaction in message.more.iter_mut().flat_map(|more| &mut more.reactions) {
@@ -258,7 +272,7 @@ pub(super) fn conversations_piece(
         };
         let empty = page.is_empty();
         for (place, summary) in page {
-            let summary = summary_out(summary);
+            let summary = own_summary(view, user, summary)?;
             if !room.take(summary.encoded_bound(), found.is_empty()) {
                 return Ok((found, after.next()));
             }

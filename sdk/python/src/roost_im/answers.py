@@ -145,7 +145,7 @@ class Policies:
 
     With whom a user may begin a direct conversation, who makes groups, whom a user may add to them,
     and whom a user sees come and go. The rates are how often a user, or a connection, may change
-    something in a minute at each node; None: as often as it likes.
+    something in a minute at each node; None: as often as it likes. `profiles` is who sets them.
     """
 
     direct: Whom = "anyone"
@@ -154,6 +154,7 @@ class Policies:
     presence: Whom = "anyone"
     user_rate: int | None = None
     connection_rate: int | None = None
+    profiles: Literal["anyone", "back_end"] = "anyone"
 
     @classmethod
     def parse(cls, found: Json) -> Policies:

@@ -1,0 +1,100 @@
+// What waits on a device, across a restart, a restore, a refusal and a logout.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { MemoryStore } from '../src/node.js'
+import { until } from './cluster.js'
+import { bodies, message, online, ScriptedNode, withBob } from './scripted.js'
+
+const conversation = 'd-bob'
+
+test('after a restore, nothing that waits hits the message that has its seq now', async () => {
+  const node = new ScriptedNode(withBob([message(1, 'after the backup')]))
+  const roost = node.client()
+  await online(roost)
+  const place = { conversation, seq: 1 }
+  const waiting = [
+    roost.recall(place),
+    roost.edit({ ...place, body: 'other' }),
+    roost.react(conversation, 1, 'yes'),
+    roost.pin(place),
+    roost.arrange(conversation, { cleared_to: 1 }),
+    roost.send({ conversation, body: 'an answer', reply_to: 1 }),
+  ].map((call) => call.catch((error) => error.code))
+  const [read, left] = [roost.read(place), roost.leave(conversation)]
+  await until('all were asked', () => node.count('send') && node.count('read') && node.count('leave'))
+  node.asked.length = 0
+  Object.assign(node.answers, withBob([message(1, 'another')]), {
+    connect: (/** @type {{ mark?: string }} */ { mark }) =>
+      mark === 'new' ? {} : { resumed: false, restored: true, mark: 'new' },
+    leave: () => ({}),
+  })
+  node.socket.onclose({})
+  assert.deepEqual(await Promise.all(waiting), Array(6).fill('restored'))
+  await Promise.all([read, left])
+  for (const operation of ['recall', 'edit', 'react', 'pin', 'arrange', 'send', 'read'])
+    assert.equal(node.count(operation), 0, operation)
+  await roost.close()
+})
+
+test('a read mark that got no answer is sent again after a restart, and then no more', async () => {
+  const store = new MemoryStore()
+  const first = new ScriptedNode(withBob([message(1, 'hello')]))
+  const before = first.client({ store })
+  await online(before)
+  before.read({ conversation, seq: 1 })
+  await until('the first try', () => first.count('read'))
+  await before.close()
+  const second = new ScriptedNode({ ...withBob([message(1, 'hello')]), read: () => ({ seq: 1 }) })
+  const after = second.client({ store })
+  const { fields } = await until('the second', () =>
+    second.asked.find(({ operation }) => operation === 'read'),
+  )
+  assert.deepEqual(fields, { conversation, seq: 1 })
+  await until('it is forgotten', async () => !(await store.load()).conversations[0].unsent)
+  await after.close()
+})
+
+test('a message whose answer was lost, and that was recalled meanwhile, leaves the screen', async () => {
+  const node = new ScriptedNode(withBob([message(1, 'hello')], { tail: 1 }))
+  const roost = node.client()
+  await online(roost)
+  const sent = roost.send({ conversation, body: 'ghost' })
+  await until('it is shown', () => node.count('send') && bodies(roost).length === 2)
+  node.answers.send = () => ({ conversation, seq: 2, at_ms: Date.now(), duplicate: true })
+  node.socket.onclose({})
+  assert.equal((await sent).seq, 2)
+  assert.deepEqual(bodies(roost), ['hello'])
+  await roost.close()
+})
+
+test('a refusal keeps its text', async () => {
+  const refusal = { code: 'forbidden', message: 'no phone numbers here' }
+  const roost = new ScriptedNode({ ...withBob([]), send: () => refusal }).client()
+  await assert.rejects(roost.send({ conversation, body: 'call me' }), refusal)
+  const shown = await until('it is shown', () => roost.history({ conversation }).value[0])
+  assert.deepEqual([shown.error, shown.error_message], [refusal.code, refusal.message])
+  await roost.close()
+})
+
+test('a logout removes the push token first, and works without a network too', async () => {
+  const node = new ScriptedNode({ ...withBob([]), set_push: () => ({}) })
+  const roost = node.client()
+  await online(roost)
+  await roost.logout()
+  assert.deepEqual(node.asked.find(({ operation }) => operation === 'set_push')?.fields, { token: null })
+  const offline = new ScriptedNode({ connect: () => ({ code: 'not_available', retry: true }) }).client()
+  await offline.logout()
+  assert.equal(offline.status.value.error?.code, 'logged_out')
+})
+
+test('the conversation with a deleted user is not the one with whoever has the name next', async () => {
+  const node = new ScriptedNode(withBob([message(1, 'hello')]))
+  const roost = node.client()
+  await until('the message', () => bodies(roost).length === 1)
+  Object.assign(node.answers, withBob([message(1, 'hello')], { with: 'deleted-1' }))
+  node.push({ seq: 1, kind: 'conversation', conversation })
+  await until('the successor', () => roost.conversations.value[0].title === 'deleted-1')
+  assert.deepEqual(bodies(roost), [])
+  await roost.close()
+})

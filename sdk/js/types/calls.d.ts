@@ -1,0 +1,22 @@
+export type Connection = import('./connection.js').Connection;
+export type Call = {
+    operation: string;
+    fields: object;
+    resolve: (ok: any) => void;
+    reject: (error: unknown) => void;
+};
+export declare class Calls {
+    #private;
+    /**
+     * Asks the cluster, again after each answer that says "later", until there is one.
+     * @param {string} operation
+     * @param {object} [fields]
+     * @returns {Promise<any>}
+     */
+    make(operation: string, fields?: object): Promise<any>;
+    /** All that is open is asked here; nothing is without a connection. @param {Connection} [connection] */
+    use(connection?: Connection): void;
+    /** Gives up the open calls that name a message by its `seq`. @param {Error} error */
+    dropPlaced(error: Error): void;
+    close(): void;
+}

@@ -1,0 +1,40 @@
+import { Pulse } from './pulse.js';
+export type Asked = {
+    at: number;
+    resolve: (ok: any) => void;
+    reject: (error: Error) => void;
+};
+export declare class Connection {
+    #private;
+    socket: WebSocket;
+    pushed: (push: any) => void;
+    pulse: Pulse;
+    /** Settles when the connection has ended. @type {Promise<void>} */
+    ended: Promise<void>;
+    /** How many requests were granted. */
+    answered: number;
+    /** Why it ended. @type {Error | undefined} */
+    why: Error | undefined;
+    /**
+     * @param {WebSocket} socket open
+     * @param {number} patience how long a sign of life may take, in milliseconds
+     * @param {(push: any) => void} pushed
+     */
+    constructor(socket: WebSocket, patience: number, pushed: (push: any) => void);
+    /**
+     * @param {string} node
+     * @param {typeof WebSocket} Socket
+     * @param {number} patience
+     * @param {(push: any) => void} pushed
+     * @returns {Promise<Connection>}
+     */
+    static open(node: string, Socket: typeof WebSocket, patience: number, pushed: (push: any) => void): Promise<Connection>;
+    /** Ends it from here. What was asked may have been done. @param {Error} [why] */
+    end(why?: Error): void;
+    /** @param {string} operation @param {object} [fields] @returns {Promise<any>} */
+    request(operation: string, fields?: object): Promise<any>;
+    /** Looks whether the node lives. Tabs that are not hidden call it for one whose timers are late. */
+    look: () => void;
+}
+/** Where a node takes WebSockets. @param {string} node `host:port` or a URL */
+export declare function address(node: string): string;

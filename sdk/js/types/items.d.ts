@@ -1,0 +1,33 @@
+export type Changes = import('./types.js').Changes;
+export type Conversation = import('./types.js').Conversation;
+export type Item = import('./types.js').Item;
+export type Message = import('./types.js').Message;
+export type State = import('./state.js').State;
+/** A conversation as the nodes tell it, with what the SDK adds. @param {any} told @param {string} user */
+export declare function conversation(told: any, user: string): import("./types.js").Conversation;
+/** Others have read so far. @param {Conversation} row @param {Record<string, number>} reads */
+export declare function readBy(row: Conversation, reads: Record<string, number>): import("./types.js").Conversation;
+/**
+ * Which conversations these items name that the device does not know.
+ * @param {State} state
+ * @param {Item[]} items
+ */
+export declare function unknown(state: State, items: Item[]): Set<string>;
+/**
+ * Cuts items into runs that can each be one transaction: a conversation that the user left is removed
+ * before the user joins it again.
+ * @param {Item[]} items
+ * @param {string} user
+ */
+export declare function runs(items: Item[], user: string): import("./types.js").Item[][];
+/**
+ * @param {State} state
+ * @param {Item[]} items in order, all newer than the state
+ * @param {Conversation[]} found conversations that the state does not have yet
+ * @param {Message[]} reacted stored messages that items tell reactions to
+ * @param {Map<string, object>} shown conversations as they are now, of which items say that they changed
+ * @returns {Changes}
+ */
+export declare function takeOver(state: State, items: Item[], found: Conversation[], reacted: Message[], shown: Map<string, object>): Changes;
+/** @param {Conversation} row @param {number} seq */
+export declare function readUpTo(row: Conversation, seq: number): void;

@@ -1,0 +1,28 @@
+export type Connection = import('./connection.js').Connection;
+export type RoostError = import('./errors.js').RoostError;
+export type Changes = import('./types.js').Changes;
+export type Conversation = import('./types.js').Conversation;
+export type Message = import('./types.js').Message;
+export type Outgoing = import('./types.js').Outgoing;
+export type Answer = Partial<Outgoing> & {
+    duplicate?: boolean;
+};
+export declare class Outbox {
+    #private;
+    state: import("./state.js").State;
+    commit: (change: () => Changes) => Promise<void>;
+    /** Counts the `expired` items: each may have stood for a message that is under way. */
+    expired: number;
+    /** @param {import('./state.js').State} state @param {(change: () => Changes) => Promise<void>} commit */
+    constructor(state: import('./state.js').State, commit: (change: () => Changes) => Promise<void>);
+    /** Sends here, once the queue has told all that was sent before. @param {Connection} [connection] */
+    use(connection?: Connection): void;
+    /** Sends the next message of each conversation in which none is under way. */
+    pump(): void;
+    /**
+     * Which messages are among one's own already, where the queue no longer tells.
+     * @param {Connection} connection
+     * @param {Conversation[]} conversations
+     */
+    stored(connection: Connection, conversations: Conversation[]): Promise<number[]>;
+}

@@ -1,0 +1,24 @@
+/** How long a sign of life may take at least, in milliseconds. */
+export declare const PATIENCE = 800;
+export declare class Pulse {
+    #private;
+    patience: number;
+    /**
+     * @param {number} now in milliseconds, as all times here
+     * @param {number} patience how long the first answer may take
+     */
+    constructor(now: number, patience: number);
+    /** Anything came. @param {number} now */
+    heard(now: number): void;
+    /** An answer took so long. Far nodes get more time, and none keeps what one slow moment gave it. @param {number} took */
+    answered(took: number): void;
+    /**
+     * What to do now.
+     * @param {number} now
+     * @param {number} asked when the oldest open request was sent; `Infinity` for none
+     * @returns {'ping' | 'dead' | 'wait'}
+     */
+    look(now: number, asked: number): 'ping' | 'dead' | 'wait';
+    /** In how many milliseconds to look again. @param {boolean} waiting whether an answer is awaited */
+    next(waiting: boolean): number;
+}

@@ -1,0 +1,2 @@
+/** 128 random bits in hexadecimal. */
+export declare const randomId: () => string;

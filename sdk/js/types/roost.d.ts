@@ -1,0 +1,256 @@
+import { History } from './history.js';
+import { Live } from './live.js';
+export type Changes = import('./types.js').Changes;
+export type Conversation = import('./types.js').Conversation;
+export type Member = import('./types.js').Member;
+export type Message = import('./types.js').Message;
+export type Profile = import('./types.js').Profile;
+export type Relation = import('./types.js').Relation;
+export type Store = import('./types.js').Store;
+export type Status = import('./types.js').Status;
+export type Terms = import('./types.js').Terms;
+export type Retention = import('./types.js').Retention;
+export type Target = {
+    conversation: string;
+    to?: undefined;
+} | {
+    to: string;
+    conversation?: undefined;
+};
+export type Place = {
+    conversation: string;
+    seq: number;
+};
+export type Options = {
+    /**
+     * addresses such as `10.0.0.1:7070` or `https://chat.example.org`; in a
+     * page, where it came from by default
+     */
+    nodes?: string[];
+    /**
+     * a token, or how to get a fresh one
+     */
+    token: string | (() => string | Promise<string>);
+    /**
+     * whom the tokens name: then what is stored shows before the first token is there
+     */
+    user?: string;
+    /**
+     * a lasting name for this device; by default a random one, kept with the rest
+     */
+    device?: string;
+    kind?: 'app' | 'web' | 'official_account' | 'mini_program';
+    /**
+     * where to keep things; by default IndexedDB, or memory where there is none
+     */
+    store?: Store;
+    /**
+     * tells clusters apart that are used from one web origin
+     */
+    name?: string;
+    WebSocket?: typeof WebSocket;
+};
+export type Events = {
+    /**
+     * somebody else wrote
+     */
+    message: Message;
+    edit: Message;
+    recall: Place & {
+        sender: string;
+        at_ms: number;
+    };
+    read: Place & {
+        user: string;
+    };
+    /**
+     * somebody reacts to a
+     * message, or no longer does; `count` do so now
+     */
+    reaction: Place & {
+        user: string;
+        text: string;
+        on: boolean;
+        count: number;
+    };
+    member: {
+        conversation: string;
+        user: string;
+        change: 'joined' | 'left' | 'removed';
+    };
+    /**
+     * one shows something else, or its members have other roles
+     */
+    conversation: {
+        conversation: string;
+    };
+    /**
+     * another user is something else to this one
+     */
+    relation: Relation;
+    typing: {
+        conversation: string;
+        user: string;
+    };
+};
+/** A user's connection to a Roost cluster, with all that this device keeps of it. */
+export declare class Roost {
+    #private;
+    /** The user's conversations, by newest activity. @type {Live<Conversation[]>} */
+    conversations: Live<Conversation[]>;
+    /** Whether a node serves this device now, which one, and what went wrong last. @type {Live<Status>} */
+    status: Live<Status>;
+    /** Who is online, of those that were given to `watch`. @type {Live<Record<string, boolean>>} */
+    online: Live<Record<string, boolean>>;
+    /** @param {Options} options */
+    constructor(options: Options);
+    /** The user's name, once the first token or the option `user` tells it. */
+    get user(): string;
+    /**
+     * Sends a message into a `conversation`, or `to` a user. It is in `history` at once, and goes out
+     * when there is a connection, also after a restart. `reply_to` is the `seq` of the message that it answers.
+     * @param {Target & Pick<Message, 'body' | 'body_base64' | 'content_type' | 'reply_to' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number }} message
+     * @returns {Promise<Message>} resolves when the cluster has stored it, rejects if it refuses
+     */
+    send({ conversation, to, body, body_base64, content_type, ttl_ms, reply_to, mentions, data, silent }: Target & Pick<Message, 'body' | 'body_base64' | 'content_type' | 'reply_to' | 'mentions' | 'data' | 'silent'> & {
+        ttl_ms?: number;
+    }): Promise<Message>;
+    /** Takes a message out of the outbox that was refused, or could not be sent yet. @param {Message} message */
+    discard({ place }: Message): Promise<void>;
+    /** The messages of a conversation, live; the same object each time. @param {Target} target @returns {History} */
+    history({ conversation, to }: Target): History;
+    /** Gives a message another body. @param {Place & { body: string }} message */
+    edit({ conversation, seq, body }: Place & {
+        body: string;
+    }): Promise<void>;
+    /** Takes a message back. @param {Place} message */
+    recall({ conversation, seq }: Place): Promise<void>;
+    /**
+     * Reacts to a message with an emoji or the application's own word, or takes that back.
+     * @param {string} conversation
+     * @param {number} seq the message's
+     * @param {string} reaction
+     * @param {boolean} [on]
+     */
+    react(conversation: string, seq: number, reaction: string, on?: boolean): Promise<void>;
+    /** Who reacts to a message, and how. @param {Place} message @returns {Promise<{ user: string, texts: string[] }[]>} */
+    reactions({ conversation, seq }: Place): Promise<{
+        user: string;
+        texts: string[];
+    }[]>;
+    /** Pins a message for all members, or no longer. @param {Place} message @param {boolean} [on] */
+    pin({ conversation, seq }: Place, on?: boolean): Promise<void>;
+    /** The user has read up to this message. @param {Place} message */
+    read({ conversation, seq }: Place): Promise<void>;
+    /** Makes a group or channel. @param {{ kind?: 'group' | 'channel', name?: string, members: string[], retention?: Retention }} wish @returns {Promise<string>} its id */
+    create({ kind, ...wish }: {
+        kind?: 'group' | 'channel';
+        name?: string;
+        members: string[];
+        retention?: Retention;
+    }): Promise<string>;
+    /**
+     * Changes what a group or channel shows, and its terms. What is not named stays, and an empty text takes away what was there.
+     * @param {string} conversation
+     * @param {{ version?: number, name?: string, picture?: string, data?: Record<string, string>, terms?: Terms }} change with
+     *   `version`, only if it still has that one
+     * @returns {Promise<{ version: number, done: boolean }>} the version now, and whether it was changed
+     */
+    changeConversation(conversation: string, change: {
+        version?: number;
+        name?: string;
+        picture?: string;
+        data?: Record<string, string>;
+        terms?: Terms;
+    }): Promise<{
+        version: number;
+        done: boolean;
+    }>;
+    /** One conversation as it is now, and for who runs it whom it has banned. @param {string} id @returns {Promise<Conversation & { banned: string[] }>} */
+    conversation(id: string): Promise<Conversation & {
+        banned: string[];
+    }>;
+    /** How many messages the user has not read, in all conversations. @returns {Promise<number>} */
+    unread(): Promise<number>;
+    /**
+     * Where the user wants a conversation, on all devices: at the top of the list, out of it until the next message, or marked as
+     * unread. What was said up to the message `cleared_to` is gone for this user alone. What is not named stays.
+     * @param {string} conversation
+     * @param {{ pinned?: boolean, hidden?: boolean, unread?: boolean, cleared_to?: number }} wish
+     */
+    arrange(conversation: string, wish: {
+        pinned?: boolean;
+        hidden?: boolean;
+        unread?: boolean;
+        cleared_to?: number;
+    }): Promise<void>;
+    /** Who belongs to a conversation, and how far each has read. @param {string} conversation @returns {Promise<Member[]>} */
+    members(conversation: string): Promise<Member[]>;
+    /** @param {string} conversation @param {string[]} members */
+    addMembers(conversation: string, members: string[]): Promise<void>;
+    /** @param {string} conversation @param {string[]} members */
+    removeMembers(conversation: string, members: string[]): Promise<void>;
+    /** @param {string} conversation */
+    leave(conversation: string): Promise<void>;
+    /** Changes how long a conversation keeps its messages, those that are there too. @param {string} conversation @param {Retention} retention */
+    setRetention(conversation: string, retention: Retention): Promise<void>;
+    /** Gives a member other rights; a new owner takes the place of the old one. @param {string} conversation @param {string} user @param {Member['role']} role */
+    setRole(conversation: string, user: string, role: Member['role']): Promise<void>;
+    /** Keeps a member from writing, until a time or until it is taken back. @param {string} conversation @param {string} user @param {{ until_ms?: number, on?: boolean }} [how] */
+    mute(conversation: string, user: string, { until_ms, on }?: {
+        until_ms?: number;
+        on?: boolean;
+    }): Promise<void>;
+    /** Removes a user for good, or lets them be added again. @param {string} conversation @param {string} user @param {boolean} [on] */
+    ban(conversation: string, user: string, on?: boolean): Promise<void>;
+    /** Replaces all that the user shows of itself. @param {Profile} profile */
+    setProfile(profile: Profile): Promise<void>;
+    /** What users show of themselves; those who show nothing are left out. @param {string[]} users @returns {Promise<Record<string, Profile>>} */
+    profiles(users: string[]): Promise<Record<string, Profile>>;
+    /**
+     * Changes what another user is to this one. What is not named stays.
+     * @param {string} user
+     * @param {{ contact?: boolean, text?: string, remark?: string, blocked?: boolean }} change `contact` asks to be contacts or says
+     *   yes, or with `false` ends it; `text` goes with the question
+     */
+    setRelation(user: string, change: {
+        contact?: boolean;
+        text?: string;
+        remark?: string;
+        blocked?: boolean;
+    }): Promise<void>;
+    /** What all others are to this user. @returns {Promise<Relation[]>} */
+    relations(): Promise<Relation[]>;
+    /** Says that the user types. Call it at each key: it is passed on every few seconds. @param {string} conversation */
+    typing(conversation: string): void;
+    /**
+     * Says how this device is notified while it is away: what its push service calls the application here; `null` for not
+     * at all. `service` is your back end's own name for that service.
+     * @param {string | null} token
+     * @param {string} [service]
+     */
+    setPush(token: string | null, service?: string): Promise<void>;
+    /** Turns the notifications of a conversation off or on, for all devices of the user. @param {string} conversation @param {boolean} on */
+    setNotifications(conversation: string, on: boolean): Promise<void>;
+    /** Has `online` tell of these users too. @param {string[]} users */
+    watch(users: string[]): Promise<void>;
+    /**
+     * Calls `listener` for each event from now on, until the function that it returns is called.
+     * @template {keyof Events} Name
+     * @param {Name} name
+     * @param {(event: Events[Name]) => void} listener
+     * @returns {() => void}
+     */
+    on<Name extends keyof Events>(name: Name, listener: (event: Events[Name]) => void): () => void;
+    /**
+     * Any operation of the protocol; its answer comes when a node gave one.
+     * @param {string} operation
+     * @param {object} [fields]
+     * @returns {Promise<any>}
+     */
+    request(operation: string, fields?: object): Promise<any>;
+    /** Ends this client. What waits in the outbox is sent by another tab, or next time. */
+    close(): Promise<void>;
+    /** Ends the client in all tabs, and removes everything that this device keeps of the user; with a connection, its push token too. */
+    logout(): Promise<void>;
+}

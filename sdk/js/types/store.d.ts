@@ -1,0 +1,72 @@
+export type Changes = import('./types.js').Changes;
+export type Message = import('./types.js').Message;
+export type Outgoing = import('./types.js').Outgoing;
+export type Store = import('./types.js').Store;
+/** Memory: gone with the program. Back ends may keep the same things elsewhere. @implements {Store} */
+export declare class MemoryStore implements Store {
+    #private;
+    load(): Promise<{
+        device: string;
+        position: import("./types.js").Position | undefined;
+        conversations: import("./types.js").Conversation[];
+        outbox: import("./types.js").Outgoing[];
+    }>;
+    /** @param {string} conversation @param {number} before @param {number} limit */
+    page(conversation: string, before: number, limit: number): Promise<import("./types.js").Message[]>;
+    /** @param {Changes} changes */
+    commit({ reset, position, conversations, messages, recalled, gone, outbox, settled, }: Changes): Promise<void>;
+    /** @param {Omit<Outgoing, 'place'>} message */
+    enqueue(message: Omit<Outgoing, 'place'>): Promise<{
+        conversation: string;
+        seq: number;
+        sender: string;
+        at_ms: number;
+        body?: string;
+        body_base64?: string;
+        content_type?: string;
+        client_id?: string;
+        expires_at_ms?: number;
+        edited_at_ms?: number;
+        reply_to?: number;
+        mentions?: string[];
+        data?: Record<string, string>;
+        silent?: boolean;
+        system?: boolean;
+        reactions?: import("./types.js").Reaction[];
+        error?: string;
+        error_message?: string;
+        to?: string;
+        ttl_ms?: number;
+        place: number;
+    }>;
+    close(): void;
+    clear(): Promise<void>;
+}
+/** The browser's own database, shared by all tabs. @implements {Store} */
+export declare class IndexedStore implements Store {
+    #private;
+    db: IDBDatabase;
+    /** @param {IDBDatabase} db */
+    constructor(db: IDBDatabase);
+    /**
+     * @param {string} name
+     * @param {(outdated: boolean) => void} gone another tab logs out, or has a newer version of the SDK
+     */
+    static open(name: string, gone: (outdated: boolean) => void): Promise<IndexedStore>;
+    load(): Promise<{
+        device: any;
+        position: any;
+        conversations: any[];
+        outbox: any[];
+    }>;
+    /** @param {string} conversation @param {number} before @param {number} limit */
+    page(conversation: string, before: number, limit: number): Promise<any>;
+    /** @param {Changes} changes @param {number} [term] */
+    commit(changes: Changes, term?: number): Promise<void>;
+    /** @param {Omit<Outgoing, 'place'>} message @returns {Promise<Outgoing>} */
+    enqueue(message: Omit<Outgoing, 'place'>): Promise<Outgoing>;
+    lead(): Promise<any>;
+    close(): void;
+    /** Empties the database at once, and removes it when no tab has it open any more. */
+    clear(): Promise<void>;
+}

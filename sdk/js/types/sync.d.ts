@@ -1,0 +1,74 @@
+import { RoostError } from './errors.js';
+import { Outbox } from './outbox.js';
+export type Changes = import('./types.js').Changes;
+export type Conversation = import('./types.js').Conversation;
+export type Item = import('./types.js').Item;
+export type Member = import('./types.js').Member;
+export type Status = import('./types.js').Status;
+export declare class Sync {
+    #private;
+    parts: {
+        nodes: string[];
+        tokens: import('./token.js').Tokens;
+        state: import('./state.js').State;
+        kind: string;
+        Socket: typeof WebSocket;
+        page: import('./types.js').Store['page'];
+        commit: (change: () => Changes | Promise<Changes>) => Promise<void>;
+        tell: (notice: object) => void;
+        refused: (error: RoostError) => Promise<void>;
+    };
+    state: import("./state.js").State;
+    outbox: Outbox;
+    /** @type {Status} */
+    status: Status;
+    /**
+     * @param {object} parts
+     * @param {string[]} parts.nodes as the application names them
+     * @param {import('./token.js').Tokens} parts.tokens
+     * @param {import('./state.js').State} parts.state
+     * @param {string} parts.kind the device's
+     * @param {typeof WebSocket} parts.Socket
+     * @param {import('./types.js').Store['page']} parts.page
+     * @param {(change: () => Changes | Promise<Changes>) => Promise<void>} parts.commit calls `change` when its turn has come
+     * @param {(notice: object) => void} parts.tell what is not stored: typing, presence, the status
+     * @param {(error: RoostError) => Promise<void>} parts.refused the device is connected elsewhere, or its
+     *   only token is not taken: stops this, unless trying again makes sense
+     */
+    constructor(parts: {
+        nodes: string[];
+        tokens: import('./token.js').Tokens;
+        state: import('./state.js').State;
+        kind: string;
+        Socket: typeof WebSocket;
+        page: import('./types.js').Store['page'];
+        commit: (change: () => Changes | Promise<Changes>) => Promise<void>;
+        tell: (notice: object) => void;
+        refused: (error: RoostError) => Promise<void>;
+    });
+    /** @param {{ operation: string, fields: object }} request */
+    call({ operation, fields }: {
+        operation: string;
+        fields: object;
+    }): Promise<any>;
+    /** Fetches the messages before those that are stored. @param {{ conversation: string, limit: number }} page */
+    older({ conversation: id, limit }: {
+        conversation: string;
+        limit: number;
+    }): Promise<void>;
+    /** Who belongs to a conversation; all of them, and how far each has read. @param {string} id @returns {Promise<Member[]>} */
+    members(id: string): Promise<Member[]>;
+    /** @param {{ conversation: string, seq: number }} message */
+    read({ conversation: id, seq }: {
+        conversation: string;
+        seq: number;
+    }): Promise<void>;
+    /** A tab on screen calls this each second, since the timers of a hidden one are late. */
+    tick(): void;
+    /** The network or the screen is back: does the node still answer? */
+    wake(): Promise<void>;
+    /** Serves until `stop`, or until the device is connected elsewhere. */
+    run(): Promise<void>;
+    /** Another tab goes on, or none: what is not answered yet is `closed`. */
+    stop(): void;
+}

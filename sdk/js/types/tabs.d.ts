@@ -1,0 +1,71 @@
+export type Role = {
+    /**
+     * this tab leads from now on
+     */
+    lead: (term: number) => void;
+    /**
+     * it does no longer
+     */
+    follow: () => void;
+    /**
+     * does what a tab asks of the leader
+     */
+    serve: (what: string, input: any) => Promise<any>;
+    tick: () => void;
+    /**
+     * something that another tab told all
+     */
+    heard: (said: any) => void;
+    /**
+     * this tab slept while something was told
+     */
+    missed: () => void;
+};
+export type Asked = {
+    what: string;
+    input: any;
+    resolve: (ok: any) => void;
+    reject: (error: Error) => void;
+};
+export type Result = {
+    ok?: any;
+    error?: {
+        code: string;
+        message: string;
+    };
+};
+/**
+ * @typedef {object} Role
+ * @property {(term: number) => void} lead this tab leads from now on
+ * @property {() => void} follow it does no longer
+ * @property {(what: string, input: any) => Promise<any>} serve does what a tab asks of the leader
+ * @property {() => void} tick
+ * @property {(said: any) => void} heard something that another tab told all
+ * @property {() => void} missed this tab slept while something was told
+ */
+/**
+ * @typedef {{ what: string, input: any, resolve: (ok: any) => void, reject: (error: Error) => void }} Asked
+ * @typedef {{ ok?: any, error?: { code: string, message: string } }} Result
+ */
+export declare class Tabs {
+    #private;
+    name: string;
+    claim: (() => Promise<number>) | undefined;
+    role: Role;
+    /**
+     * @param {string} name shared by the tabs
+     * @param {(() => Promise<number>) | undefined} claim takes the next term; without it, this client is alone
+     * @param {Role} role
+     */
+    constructor(name: string, claim: (() => Promise<number>) | undefined, role: Role);
+    get leads(): boolean;
+    /** Joins the others, or leads alone. */
+    start(): void;
+    /** Tells every other tab. @param {object} said */
+    tell(said: object): void;
+    /** Has the leading tab do something, or the next one that leads. @param {string} what @param {any} input @returns {Promise<any>} */
+    ask(what: string, input: any): Promise<any>;
+    close(): void;
+    /** Leaves the lead to whoever has it by now. */
+    follow(): void;
+}

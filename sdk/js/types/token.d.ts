@@ -1,0 +1,22 @@
+/** What a JWT says of itself. @param {string} token @returns {{ sub: string, exp: number, iat?: number }} */
+export declare function claims(token: string): {
+    sub: string;
+    exp: number;
+    iat?: number;
+};
+export declare class Tokens {
+    #private;
+    source: string | (() => string | Promise<string>);
+    /** Whose tokens they are: another's would mix two users' messages. */
+    user: string;
+    /** How far the nodes' clock is ahead of this machine's. */
+    ahead_ms: number;
+    /** @param {string | (() => string | Promise<string>)} source */
+    constructor(source: string | (() => string | Promise<string>));
+    /** A token that will be good for a while. */
+    get(): Promise<string>;
+    /** Milliseconds until the token should be replaced; never for a fixed one. */
+    due(): number;
+    /** A node did not take it. */
+    drop(): void;
+}

@@ -1,0 +1,524 @@
+export type Message = {
+    /**
+     * empty while the first message to somebody is on its way
+     */
+    conversation: string;
+    /**
+     * its place in the conversation; 0 until the cluster has it
+     */
+    seq: number;
+    sender: string;
+    /**
+     * when it was stored, or written
+     */
+    at_ms: number;
+    body?: string;
+    /**
+     * a body that is no text
+     */
+    body_base64?: string;
+    content_type?: string;
+    client_id?: string;
+    expires_at_ms?: number;
+    /**
+     * when it got its present body
+     */
+    edited_at_ms?: number;
+    /**
+     * the `seq` of the message that it answers
+     */
+    reply_to?: number;
+    /**
+     * users
+     */
+    mentions?: string[];
+    /**
+     * the application's own
+     */
+    data?: Record<string, string>;
+    /**
+     * it doesn't count as unread, and nobody is notified of it
+     */
+    silent?: boolean;
+    /**
+     * the same, and the application speaks, not the sender
+     */
+    system?: boolean;
+    reactions?: Reaction[];
+    /**
+     * the code of why the cluster refused it for good
+     */
+    error?: string;
+    /**
+     * the reason in words, such as a filter's
+     */
+    error_message?: string;
+    /**
+     * its turn in the outbox, while it is there
+     */
+    place?: number;
+};
+export type Reaction = {
+    text: string;
+    count: number;
+    mine?: boolean;
+};
+export type Conversation = {
+    id: string;
+    kind: 'direct' | 'group' | 'channel';
+    name: string | null;
+    /**
+     * its name, or whom it is with
+     */
+    title: string;
+    /**
+     * in a direct conversation, the other user
+     */
+    with?: string;
+    member_count?: number;
+    role: 'owner' | 'admin' | 'member';
+    /**
+     * the newest sequence
+     */
+    tail: number;
+    /**
+     * up to where this user has read
+     */
+    read: number;
+    unread: number;
+    /**
+     * how many of the unread messages mention this user
+     */
+    mentions: number;
+    /**
+     * up to where all others have read, as far as that is told
+     */
+    seen: number;
+    /**
+     * the newest message
+     */
+    last: Message | null;
+    /**
+     * there, and false, if this user turned them off
+     */
+    notifications?: false;
+    /**
+     * where its picture is
+     */
+    picture?: string;
+    /**
+     * the application's own
+     */
+    data?: Record<string, string>;
+    /**
+     * how often name, picture, data or terms were changed
+     */
+    version?: number;
+    /**
+     * who may do what, where that was said
+     */
+    terms?: Terms;
+    /**
+     * the `seq` of each message that is pinned for all
+     */
+    pins?: number[];
+    /**
+     * until when this user may not write; past all dates where no end was named
+     */
+    muted_until_ms?: number;
+    /**
+     * this user wants it at the top of the list
+     */
+    pinned?: boolean;
+    /**
+     * this user wants it out of the list until the next message
+     */
+    hidden?: boolean;
+    /**
+     * this user marked it so
+     */
+    marked_unread?: boolean;
+    /**
+     * the newest message that is gone for this user alone
+     */
+    cleared_to?: number;
+    /**
+     * how long it keeps messages, if not for ever
+     */
+    retention?: Retention;
+    /**
+     * who types now
+     */
+    typing: string[];
+    /**
+     * when something was last said
+     */
+    active_ms: number;
+    /**
+     * how far each of the others has read, as far as that is told
+     */
+    reads: Record<string, number>;
+    /**
+     * for the SDK: the stored messages are complete from here on; all at 0 or 1
+     */
+    from: number;
+    /**
+     * for the SDK: which messages after `read` don't count, as they were taken back or are silent
+     */
+    recalled: number[];
+    /**
+     * for the SDK: which messages it counted in `mentions`
+     */
+    mentioned: number[];
+    /**
+     * for the SDK: its counts are estimates until the server is asked
+     */
+    review?: boolean;
+    /**
+     * for the SDK: when the server was last asked
+     */
+    reviewed_ms?: number;
+    /**
+     * for the SDK: when unread messages expire, ascending
+     */
+    ends?: number[];
+    /**
+     * for the SDK: a read mark that the cluster has not confirmed
+     */
+    unsent?: number;
+    /**
+     * for the SDK: the newest message of the time when it kept them until delivered
+     */
+    kept_to?: number;
+};
+export type Member = {
+    user: string;
+    role: 'owner' | 'admin' | 'member';
+    /**
+     * how far this one has read
+     */
+    read: number;
+    /**
+     * until when this one may not write
+     */
+    muted_until_ms?: number;
+};
+export type Retention = 'forever' | 'until_delivered' | {
+    ttl_ms: number;
+};
+export type Terms = {
+    write?: 'members' | 'admins';
+    /**
+     * members
+     */
+    add?: 'members' | 'admins';
+    /**
+     * what it shows, and which messages are pinned
+     */
+    change?: 'members' | 'admins';
+    /**
+     * what newcomers see: all, or what is said after they joined
+     */
+    history?: 'all' | 'joined';
+};
+export type Profile = {
+    name?: string;
+    picture?: string;
+    data?: Record<string, string>;
+};
+export type Relation = {
+    /**
+     * the other one
+     */
+    user: string;
+    /**
+     * this user asked to be contacts, the other one asks, or they are
+     */
+    contact?: 'asked' | 'asks' | 'yes';
+    /**
+     * what was said with the question
+     */
+    text?: string;
+    /**
+     * this user's own name for the other
+     */
+    remark?: string;
+    /**
+     * this user takes nothing from the other
+     */
+    blocked?: boolean;
+};
+export type Status = {
+    state: 'connecting' | 'online' | 'closed';
+    /**
+     * its number in the cluster
+     */
+    node?: number;
+    /**
+     * as it was given in `nodes`
+     */
+    address?: string;
+    error?: {
+        code?: string;
+        message: string;
+    };
+};
+export type Outgoing = Message & {
+    place: number;
+    to?: string;
+    ttl_ms?: number;
+};
+export type Position = {
+    after: number;
+    mark?: string;
+    applied?: number;
+    review?: boolean;
+};
+export type Changes = {
+    /**
+     * conversations and messages begin anew
+     */
+    reset?: boolean;
+    position?: Position;
+    conversations?: Conversation[];
+    /**
+     * conversations that this user has left
+     */
+    gone?: string[];
+    /**
+     * conversations whose stored messages were dropped, to be read again
+     */
+    reloaded?: string[];
+    messages?: Message[];
+    recalled?: {
+        conversation: string;
+        seq: number;
+    }[];
+    outbox?: Outgoing[];
+    /**
+     * places in the outbox that are free again
+     */
+    settled?: number[];
+    /**
+     * what brought this about
+     */
+    items?: Item[];
+};
+export type Item = {
+    seq: number;
+    /**
+     * stands for so many sequences, `seq` being the last
+     */
+    count?: number;
+    kind: string;
+    conversation?: string;
+    message?: Omit<Message, 'conversation'>;
+    read?: {
+        user: string;
+        seq: number;
+    };
+    /**
+     * `count` react so now
+     */
+    reaction?: {
+        seq: number;
+        user: string;
+        text: string;
+        on: boolean;
+        count: number;
+    };
+    relation?: Relation;
+    user?: string;
+    change?: 'joined' | 'left' | 'removed';
+};
+export type Store = {
+    load: () => Promise<Stored>;
+    /**
+     * the
+     * newest messages below `before`, in ascending order
+     */
+    page: (conversation: string, before: number, limit: number) => Promise<Message[]>;
+    /**
+     * with `term`, fails if
+     * another tab leads since
+     */
+    commit: (changes: Changes, term?: number) => Promise<void>;
+    enqueue: (message: Omit<Outgoing, 'place'>) => Promise<Outgoing>;
+    /**
+     * the next term; a store without it belongs to one client
+     */
+    lead?: () => Promise<number>;
+    close: () => void;
+    clear: () => Promise<void>;
+};
+export type Stored = {
+    device: string;
+    position?: Position;
+    conversations: Conversation[];
+    outbox: Outgoing[];
+};
+/**
+ * A message. It has what `edit`, `recall`, `read` and `history` ask for, so it can be given to them.
+ * @typedef {object} Message
+ * @property {string} conversation empty while the first message to somebody is on its way
+ * @property {number} seq its place in the conversation; 0 until the cluster has it
+ * @property {string} sender
+ * @property {number} at_ms when it was stored, or written
+ * @property {string} [body]
+ * @property {string} [body_base64] a body that is no text
+ * @property {string} [content_type]
+ * @property {string} [client_id]
+ * @property {number} [expires_at_ms]
+ * @property {number} [edited_at_ms] when it got its present body
+ * @property {number} [reply_to] the `seq` of the message that it answers
+ * @property {string[]} [mentions] users
+ * @property {Record<string, string>} [data] the application's own
+ * @property {boolean} [silent] it doesn't count as unread, and nobody is notified of it
+ * @property {boolean} [system] the same, and the application speaks, not the sender
+ * @property {Reaction[]} [reactions]
+ * @property {string} [error] the code of why the cluster refused it for good
+ * @property {string} [error_message] the reason in words, such as a filter's
+ * @property {number} [place] its turn in the outbox, while it is there
+ */
+/**
+ * How many react to a message so, and whether this user does.
+ * @typedef {{ text: string, count: number, mine?: boolean }} Reaction
+ */
+/**
+ * A conversation as this user sees it.
+ * @typedef {object} Conversation
+ * @property {string} id
+ * @property {'direct' | 'group' | 'channel'} kind
+ * @property {string | null} name
+ * @property {string} title its name, or whom it is with
+ * @property {string} [with] in a direct conversation, the other user
+ * @property {number} [member_count]
+ * @property {'owner' | 'admin' | 'member'} role
+ * @property {number} tail the newest sequence
+ * @property {number} read up to where this user has read
+ * @property {number} unread
+ * @property {number} mentions how many of the unread messages mention this user
+ * @property {number} seen up to where all others have read, as far as that is told
+ * @property {Message | null} last the newest message
+ * @property {false} [notifications] there, and false, if this user turned them off
+ * @property {string} [picture] where its picture is
+ * @property {Record<string, string>} [data] the application's own
+ * @property {number} [version] how often name, picture, data or terms were changed
+ * @property {Terms} [terms] who may do what, where that was said
+ * @property {number[]} [pins] the `seq` of each message that is pinned for all
+ * @property {number} [muted_until_ms] until when this user may not write; past all dates where no end was named
+ * @property {boolean} [pinned] this user wants it at the top of the list
+ * @property {boolean} [hidden] this user wants it out of the list until the next message
+ * @property {boolean} [marked_unread] this user marked it so
+ * @property {number} [cleared_to] the newest message that is gone for this user alone
+ * @property {Retention} [retention] how long it keeps messages, if not for ever
+ * @property {string[]} typing who types now
+ * @property {number} active_ms when something was last said
+ * @property {Record<string, number>} reads how far each of the others has read, as far as that is told
+ * @property {number} from for the SDK: the stored messages are complete from here on; all at 0 or 1
+ * @property {number[]} recalled for the SDK: which messages after `read` don't count, as they were taken back or are silent
+ * @property {number[]} mentioned for the SDK: which messages it counted in `mentions`
+ * @property {boolean} [review] for the SDK: its counts are estimates until the server is asked
+ * @property {number} [reviewed_ms] for the SDK: when the server was last asked
+ * @property {number[]} [ends] for the SDK: when unread messages expire, ascending
+ * @property {number} [unsent] for the SDK: a read mark that the cluster has not confirmed
+ * @property {number} [kept_to] for the SDK: the newest message of the time when it kept them until delivered
+ */
+/**
+ * @typedef {object} Member
+ * @property {string} user
+ * @property {'owner' | 'admin' | 'member'} role
+ * @property {number} read how far this one has read
+ * @property {number} [muted_until_ms] until when this one may not write
+ */
+/**
+ * How long a conversation keeps its messages; `until_delivered`: until all devices of all members have them, 30 days at most.
+ * @typedef {'forever' | 'until_delivered' | { ttl_ms: number }} Retention
+ */
+/**
+ * Who may do what in a conversation: all `members`, or its owner and `admins`.
+ * @typedef {object} Terms
+ * @property {'members' | 'admins'} [write]
+ * @property {'members' | 'admins'} [add] members
+ * @property {'members' | 'admins'} [change] what it shows, and which messages are pinned
+ * @property {'all' | 'joined'} [history] what newcomers see: all, or what is said after they joined
+ */
+/**
+ * What a user shows of itself: `picture` is where that is, `data` the application's own.
+ * @typedef {{ name?: string, picture?: string, data?: Record<string, string> }} Profile
+ */
+/**
+ * What another user is to this one.
+ * @typedef {object} Relation
+ * @property {string} user the other one
+ * @property {'asked' | 'asks' | 'yes'} [contact] this user asked to be contacts, the other one asks, or they are
+ * @property {string} [text] what was said with the question
+ * @property {string} [remark] this user's own name for the other
+ * @property {boolean} [blocked] this user takes nothing from the other
+ */
+/**
+ * Whether a node serves this device now, which one, and what went wrong last.
+ * @typedef {object} Status
+ * @property {'connecting' | 'online' | 'closed'} state
+ * @property {number} [node] its number in the cluster
+ * @property {string} [address] as it was given in `nodes`
+ * @property {{ code?: string, message: string }} [error]
+ */
+/**
+ * A message on its way.
+ * @typedef {Message & { place: number, to?: string, ttl_ms?: number }} Outgoing
+ */
+/**
+ * How far this device is: the queue's last item that was taken over, and what the nodes want to
+ * hear with it. With `review`, items were passed whose conversations are not known.
+ * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean }} Position
+ */
+/**
+ * What one transaction changes. The store writes it as a whole; then every tab hears of it.
+ * @typedef {object} Changes
+ * @property {boolean} [reset] conversations and messages begin anew
+ * @property {Position} [position]
+ * @property {Conversation[]} [conversations]
+ * @property {string[]} [gone] conversations that this user has left
+ * @property {string[]} [reloaded] conversations whose stored messages were dropped, to be read again
+ * @property {Message[]} [messages]
+ * @property {{ conversation: string, seq: number }[]} [recalled]
+ * @property {Outgoing[]} [outbox]
+ * @property {number[]} [settled] places in the outbox that are free again
+ * @property {Item[]} [items] what brought this about
+ */
+/**
+ * What the nodes push of a queue.
+ * @typedef {object} Item
+ * @property {number} seq
+ * @property {number} [count] stands for so many sequences, `seq` being the last
+ * @property {string} kind
+ * @property {string} [conversation]
+ * @property {Omit<Message, 'conversation'>} [message]
+ * @property {{ user: string, seq: number }} [read]
+ * @property {{ seq: number, user: string, text: string, on: boolean, count: number }} [reaction] `count` react so now
+ * @property {Relation} [relation]
+ * @property {string} [user]
+ * @property {'joined' | 'left' | 'removed'} [change]
+ */
+/**
+ * Where a device keeps what it has. Each call of `commit` is all or nothing.
+ * @typedef {object} Store
+ * @property {() => Promise<Stored>} load
+ * @property {(conversation: string, before: number, limit: number) => Promise<Message[]>} page the
+ *   newest messages below `before`, in ascending order
+ * @property {(changes: Changes, term?: number) => Promise<void>} commit with `term`, fails if
+ *   another tab leads since
+ * @property {(message: Omit<Outgoing, 'place'>) => Promise<Outgoing>} enqueue
+ * @property {() => Promise<number>} [lead] the next term; a store without it belongs to one client
+ * @property {() => void} close
+ * @property {() => Promise<void>} clear
+ */
+/**
+ * @typedef {object} Stored
+ * @property {string} device
+ * @property {Position} [position]
+ * @property {Conversation[]} conversations
+ * @property {Outgoing[]} outbox
+ */
+export {};
