@@ -165,6 +165,7 @@ def test_a_user_is_exported_deleted_and_made_anew(cluster: Cluster, named: Named
         assert client.conversation(room).retention == 60_000
     backend.send("hi", sender=ann, conversation=room)
     backend.send("ho", sender=ben, conversation=room)
+    assert backend.dry_run_retention(room, "forever") == 0
     with Backend(cluster.addresses, token=cluster.token("p", "--admin")) as calls:
         lines = calls.export_user(ann)
         written = [line["message"]["body"] for line in lines if line["kind"] == "message"]

@@ -190,6 +190,12 @@ class Backend:
         place = path("conversations", conversation, "retention")
         self._http.request("PUT", place, {"retention": as_written(retention)})
 
+    def dry_run_retention(self, conversation: str, retention: Retention) -> int:
+        """Counts the messages that `set_retention` would delete now, and changes nothing."""
+        place = path("conversations", conversation, "retention", "dry-run")
+        counted = self._http.request("POST", place, {"retention": as_written(retention)})
+        return int(counted["messages"])
+
     def set_role(self, conversation: str, user: str, role: Role) -> None:
         """Gives a member other rights; a new owner takes the place of the old one."""
         place = path("conversations", conversation, "members", user, "role")
@@ -451,6 +457,7 @@ class AsyncBackend:
     add_member = in_thread(Backend.add_member)
     remove_member = in_thread(Backend.remove_member)
     set_retention = in_thread(Backend.set_retention)
+    dry_run_retention = in_thread(Backend.dry_run_retention)
     set_role = in_thread(Backend.set_role)
     mute = in_thread(Backend.mute)
     ban = in_thread(Backend.ban)
