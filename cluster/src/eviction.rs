@@ -13,7 +13,6 @@ use roost_raft::host;
 use roost_storage::Fault;
 use roost_storage::command::Command;
 use roost_storage::eviction::{EvictStep, Eviction};
-use roost_storage::log::LogOptions;
 use roost_storage::store::{EvictionPlan, EvictionSurvey};
 use tokio::time::{Instant, sleep};
 
@@ -97,41 +96,32 @@ impl Evictor {
             return Ok(Some(why).filter(|_| enabled));
         }
         let began = Instant::now();
-        let returned =
-            self.reclaim(route, gauge, is_owed || is_awaited && gauge.is_short()).await?;
+        let peak = self.reclaim(route, gauge, is_owed || is_awaited && gauge.is_short()).await?;
         self.reclaimed_rounds = Some(eviction.rounds);
-        let blocked = decide(cluster, eviction, enabled, returned).await?;
+        let blocked = decide(cluster, eviction, enabled, peak).await?;
         let until = Instant::now() + RETRY_AFTER.max(REST * began.elapsed());
         self.blocked = blocked.map(|why| (eviction.version, why, until));
         Ok(blocked.filter(|_| enabled))
     }
 
-    /// Returns to the disk whatever needs no deletion; tells by how many bytes the store shrank.
+    /// Returns to the disk whatever needs no deletion; tells the most that the store took on the way.
     async fn reclaim(&mut self, route: &Route, gauge: Gauge, is_owed: bool) -> io::Result<u64> {
-        let store = route.replica.store().clone();
-        let compacts =
-            is_owed || !self.has_reclaimed || gauge.is_progress(store.letting_go_bytes());
-        let work = move || {
-            let before = store.tier_stats().cold_bytes;
-            store.checkpoint()?;
-            let before = before.max(store.tier_stats().cold_bytes);
-            if compacts {
-                store.reclaim()?;
-            }
-            Ok::<_, Fault>(before.saturating_sub(store.tier_stats().cold_bytes))
-        };
-        let returned = host::blocking(work).await?;
+        let store = route.replica.store();
+        let stored = async || route.upkeep.measure(store).await.map_or(0, |it| it.usage.store);
+        let before = stored().await;
+        let working = store.clone();
+        host::blocking(move || working.checkpoint()).await?;
+        let peak = before.max(stored().await);
+        if is_owed || !self.has_reclaimed || gauge.is_progress(store.letting_go_bytes()) {
+            let working = store.clone();
+            host::blocking(move || working.reclaim()).await?;
+        }
         self.has_reclaimed = true;
-        if gauge.is_short() && gauge.is_progress(spare_log_bytes(gauge)) {
+        if gauge.is_short() && gauge.spare_log() > 0 {
             route.replica.shorten_log().await;
         }
-        Ok(returned)
+        Ok(peak)
     }
-}
-
-/// What the log takes beyond the file that it writes and the one that it has prepared.
-fn spare_log_bytes(gauge: Gauge) -> u64 {
-    gauge.usage.log.saturating_sub(2 * LogOptions::default().segment_bytes)
 }
 
 /// Measures again after space was reclaimed, and takes the next step. `eviction` was read before that, so the step is
@@ -140,13 +130,15 @@ async fn decide(
     cluster: &Cluster,
     eviction: Eviction,
     enabled: bool,
-    returned: u64,
+    peak: u64,
 ) -> io::Result<Option<EvictionBlocked>> {
     let route = &cluster.inner.route;
     let Some(gauge) = route.upkeep.measure(route.replica.store()).await else { return Ok(None) };
+    let gauge = gauge.with_held_log();
     let held = gauge.usage.own();
     if let Some(awaited) = eviction.waiting.filter(|awaited| awaited.node == route.node_id) {
-        let returned = returned.max(awaited.held.saturating_sub(held));
+        let returned =
+            peak.saturating_sub(gauge.usage.store).max(awaited.held.saturating_sub(held));
         if gauge.is_short() && !gauge.is_progress(returned) {
             return Ok(Some(EvictionBlocked::SpaceNotBack));
         }
@@ -221,11 +213,8 @@ impl Cluster {
         }
         let Some(mut gauge) = route.upkeep.measure(self.store()).await else { return Ok(Ok(None)) };
         // A real round would reclaim these first.
-        let (spare, garbage) = (spare_log_bytes(gauge), self.store().letting_go_bytes());
-        if gauge.is_short() && gauge.is_progress(spare) {
-            gauge.usage.log -= spare;
-        }
-        gauge.usage.store = gauge.usage.store.saturating_sub(garbage);
+        gauge.usage.log -= gauge.spare_log();
+        gauge.usage.store = gauge.usage.store.saturating_sub(self.store().letting_go_bytes());
         plan(route, gauge, Eviction { min_age_ms, ..Eviction::default() }).await
     }
 }

@@ -4,6 +4,7 @@
 
 use std::fmt;
 
+use roost_storage::log::LogOptions;
 use roost_storage::planted::{self, Bug};
 use serde::{Deserialize, Serialize};
 
@@ -128,6 +129,21 @@ impl Gauge {
         bytes > percent(self.allowance(), EVICT_FROM - EVICT_AT_LEAST_TO) / 2
     }
 
+    /// What the log takes beyond the file that it writes and the one that it has prepared, if that is worth purging.
+    pub(crate) fn spare_log(self) -> u64 {
+        let spare = self.usage.log.saturating_sub(2 * LogOptions::default().segment_bytes);
+        if self.is_progress(spare) { spare } else { 0 }
+    }
+
+    /// The same right after a purge. What is left of the spare log is held for a follower or a backup, and is as
+    /// temporary as a backup's own files.
+    pub(crate) fn with_held_log(mut self) -> Self {
+        let held = self.spare_log();
+        self.usage.log -= held;
+        self.usage.other += held;
+        self
+    }
+
     pub(crate) fn need(self) -> Need {
         let Room { used, most } = self.usage.room();
         let is_nearly_full = used >= percent(most, EVICT_FROM);
@@ -184,6 +200,13 @@ mod tests {
         }
         let slowly: Vec<_> = (0..=600).map(|foreign| (400, 0, foreign)).collect();
         assert_eq!(need(&slowly), Need::OtherFiles);
+    }
+
+    #[test]
+    fn a_log_that_is_held_for_others_never_causes_eviction() {
+        let (store, log, limit) = (500 << 20, 450 << 20, 1_000 << 20);
+        let usage = DiskUsage { store, log, limit, capacity: u64::MAX, ..DiskUsage::default() };
+        assert_eq!(Gauge::after(None, usage).with_held_log().need(), Need::OtherFiles);
     }
 
     #[test]

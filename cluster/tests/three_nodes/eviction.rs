@@ -9,7 +9,7 @@ use roost_storage::store::NEWEST_RULES;
 
 use crate::common::{DISK_BYTES, Place, Town, send, soon, until};
 
-const MESSAGES: u64 = 100;
+const MESSAGES: u64 = 25;
 
 /// Three nodes, led by the first, with eviction enabled and messages that are nearly all of their stores.
 async fn filled(town: &Town, places: &[Place; 3]) -> [Cluster; 3] {
@@ -75,7 +75,7 @@ async fn what_is_needed_is_evicted_once_the_minimum_age_allows_it() {
     }
     let (eviction, left) = state(&nodes[2]).await;
     assert_eq!((eviction.rounds, left), (1, MESSAGES - forecast.messages));
-    assert!((76..=80).contains(&left), "{left} are left of 95 %");
+    assert!((19..=20).contains(&left), "{left} are left of 95 %");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -288,12 +288,12 @@ fn a_dry_run_counts_what_the_setting_then_deletes() {
     let id = node.group("alice", &["bob"]);
     for day in 1..=10 {
         node.run_at(day * DAY, send("alice", &id, &day.to_string(), "hi")).unwrap();
+        propose(&mut node, day * DAY, Vec::new());
         if day == 4 {
             acknowledge_all(&mut node, &["alice", "bob"]);
         }
     }
     let (now_ms, week) = (10 * DAY, Retention::Ttl { ttl_ms: 7 * DAY });
-    propose(&mut node, now_ms, Vec::new());
     let count = |node: &Node, retention| {
         node.store.view(|view| view.would_release(&conversation(&id), retention, now_ms)).unwrap()
     };
