@@ -11,6 +11,7 @@ mod plan;
 mod cases;
 
 use roost_generator::Burst;
+use roost_storage::limits::MAX_MEMBERS_TOLD_OF_CHANGES;
 
 use self::cases::cases;
 use self::plan::Plan;
@@ -117,6 +118,21 @@ fn so_it_does_with_more_members_than_a_step_handles() {
 }
 
 #[test]
+fn so_it_does_with_more_members_than_are_told_of_changes() {
+    cases(
+        1,
+        |_| &[Medium::Fjall],
+        |plan| {
+            plan.upgrade();
+            plan.burst(Burst::Members, MAX_MEMBERS_TOLD_OF_CHANGES + 1_100);
+            plan.writes(8);
+            plan.take(Step::Cool);
+            plan.writes(8);
+        },
+    );
+}
+
+#[test]
 fn so_it_does_with_more_conversations_than_a_step_handles() {
     after_a_burst(Burst::Conversations);
 }
@@ -145,7 +161,7 @@ fn so_it_does_past_every_other_limit() {
 /// The tests above find planted bugs of the store, though none of them was written for one.
 #[cfg(feature = "planted")]
 #[test]
-fn planted_bugs_are_found_and_shrunk() {
+fn planted_bugs_are_found() {
     use roost_storage::planted::Bug;
     for (bug, test, verdict) in [
         (Bug::SegmentsWithoutData, "so_it_does_with_many_full_sized_messages", "segment"),
@@ -155,6 +171,7 @@ fn planted_bugs_are_found_and_shrunk() {
         let child = std::process::Command::new(std::env::current_exe().unwrap())
             .args(["--exact", &format!("against_model::{test}")])
             .env(cases::PLANTED, bug.name())
+            .env("ROOST_TEST_SHRINK", "2000")
             .env_remove(cases::CASE)
             .output()
             .unwrap();

@@ -109,6 +109,19 @@ fn what_is_too_old_goes_and_so_does_all_of_a_feed_that_ended() {
     assert_whole(&node);
 }
 
+#[test]
+fn a_feed_that_ended_is_emptied_and_counts_as_no_user() {
+    let mut node = Node::new();
+    new_rules(&mut node);
+    let ends = Command::Feed { kept: None };
+    node.apply_at(1, vec![keep(HOUR, 10), group("alice", &["bob"], "g"), ends]);
+    node.apply_at(2, Vec::new());
+    let QueueBounds { head, tail } = bounds(&node);
+    assert!(tail > 0 && head > tail, "{head} to {tail}");
+    assert_eq!(node.store.counts().users, 2);
+    assert_eq!(node.store.recount().unwrap().2, node.store.counts());
+}
+
 fn hook(url: &str) -> WebhookSettings {
     WebhookSettings {
         user: None,

@@ -25,7 +25,7 @@ pub enum Burst {
     LongMessages,
     /// Ordinary messages in one conversation, some with a lifetime.
     Messages,
-    /// New users as members of one group.
+    /// New users as members of one group, of whom some are then removed at once.
     Members,
     /// Devices of one user.
     Devices,
@@ -71,7 +71,7 @@ impl Burst {
             Self::FullMessages => MAX_MENTIONS_KEPT,
             Self::LongMessages => SEGMENT_CACHE_BYTES / MAX_BODY_BYTES,
             Self::Messages => TRIM_STEP as usize,
-            Self::Members => TRIM_STEP_USERS + 100,
+            Self::Members => TRIM_STEP_USERS + 200,
             Self::Devices => MAX_DEVICES_PER_USER,
             Self::Conversations => RELEASE_STEP,
             Self::Reactions => MAX_REACTIONS,
@@ -159,6 +159,12 @@ impl Generator {
                     }
                 }));
                 all.push(self.send(owner, here, 10, None));
+                let members = new[..(count / 11).min(MAX_MEMBERS_PER_COMMAND)].to_vec();
+                all.push(Command::RemoveMembers {
+                    actor: Actor::Admin,
+                    conversation: conversation(),
+                    members,
+                });
             }
             Burst::Devices => all.extend((0..count).map(|_| Command::RegisterDevice {
                 user: user(),

@@ -297,7 +297,9 @@ impl Generator {
     /// A device that may be registered or not.
     pub(crate) fn any_device(&mut self) -> (UserId, DeviceId) {
         let n = self.rng.below(3);
-        (self.user(), self.name("d", n))
+        // The command line's device is not waited for until it acknowledges something.
+        let is_passive = self.options.prefix.is_empty() && self.rng.chance(10);
+        (self.user(), if is_passive { id("cli-send") } else { self.name("d", n) })
     }
 
     /// Mostly a registered device.

@@ -17,7 +17,7 @@ pub(super) const CASE: &str = "ROOST_TEST_CASE";
 /// The name of a planted bug to run with.
 #[cfg(feature = "planted")]
 pub(super) const PLANTED: &str = "ROOST_TEST_PLANTED";
-/// Steps and commands that shrinking may replay in all.
+/// Steps and commands that shrinking may replay in all, unless `ROOST_TEST_SHRINK` says otherwise.
 const SHRINK_BUDGET: usize = 30_000;
 /// Lines of a run that a report shows, from its end.
 const SHOWN: usize = 80;
@@ -60,11 +60,7 @@ pub(super) fn cases(
             plan.finish();
         });
         if let Some(failure) = failure {
-            let (steps, failure) = if std::env::var("NOSHRINK").is_ok() {
-                (steps, failure)
-            } else {
-                shrink(&setup, steps, failure)
-            };
+            let (steps, failure) = shrink(&setup, steps, failure);
             let steps = report(&steps);
             panic!(
                 "replay with ROOST_TEST_SEED={seed} {CASE}={case}; {setup:?}\n{steps}\n{failure}"
@@ -114,10 +110,11 @@ fn shrink(setup: &Setup, mut steps: Vec<Step>, mut failure: String) -> (Vec<Step
     let size = |steps: &[Step]| steps.len() + steps.iter().map(commands_of).sum::<usize>();
     let sort = |failure: &str| failure.split(':').next().map(str::to_owned);
     let (mut count, mut spent) = (size(&steps) / 2, 0);
-    while count > 0 && spent < SHRINK_BUDGET {
+    let budget = number("ROOST_TEST_SHRINK").unwrap_or(SHRINK_BUDGET);
+    while count > 0 && spent < budget {
         // From the end: what comes early has given the later commands their ids.
         let mut end = size(&steps);
-        while end > 0 && spent < SHRINK_BUDGET {
+        while end > 0 && spent < budget {
             let first = end.saturating_sub(count);
             let fewer = without(&steps, first, end - first);
             spent += size(&fewer) + 20;

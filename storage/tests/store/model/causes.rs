@@ -60,7 +60,8 @@ impl Model {
         let mut untaken: Vec<(Option<&UserId>, &Reference)> = Vec::new();
         for (id, user) in &self.users {
             let bots = hooks().filter(|hook| hook.settings.user.as_ref() == Some(id));
-            let cursors = user.devices.values().map(|(_, cursor)| *cursor);
+            let cursors = user.devices.iter().map(|(id, (_, cursor))| (id.as_str(), *cursor));
+            let cursors = cursors.filter(|device| *device != ("cli-send", 0)).map(|(_, it)| it);
             let taken = cursors.chain(bots.map(|hook| hook.taken)).min().unwrap_or(0) as usize;
             untaken.extend(user.queue[taken.max(user.trimmed)..].iter().map(|it| (Some(id), it)));
         }
