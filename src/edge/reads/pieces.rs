@@ -10,7 +10,7 @@ use roost_protocol::{
 use roost_storage::Fault;
 use roost_storage::model::{self, ConversationId, UserId};
 use roost_storage::planted::{self, Bug};
-use roost_storage::store::{Activity, HistoryRange, QueueBounds, View};
+use roost_storage::store::{Activity, HistoryRange, QueueBounds, QueuePage, View};
 
 use crate::edge::convert::{
     conversation_id, item_out, mark_out, member_out, message_out, relation_out, summary_out,
@@ -94,23 +94,39 @@ pub(super) fn queue_piece(
     limit: usize,
 ) -> Result<QueuePiece, Fault> {
     let now_ms = shown_ms(view, clock_ms);
+    let read = |after, limit| view.queue_page(user, after, limit, now_ms);
+    let piece = gather(after, limit, read, |item| own_item(view, user, item))?;
+    Ok(QueuePiece { mark: view.mark().map(mark_out), ..piece })
+}
+
+/// Joins pieces of a queue into a page without a gap, although the queue may be trimmed between two of them.
+fn gather(
+    after: u64,
+    limit: usize,
+    mut read: impl FnMut(u64, usize) -> Result<QueuePage, Fault>,
+    convert: impl Fn(model::Item) -> Result<Item, Fault>,
+) -> Result<QueuePiece, Fault> {
     let mut room = ItemRoom::new();
     let mut items: Vec<Item> = Vec::with_capacity(PIECE.min(limit));
+    let mut first_head = None;
     loop {
         let after = items.last().map_or(after, |item| item.seq);
-        let page = view.queue_page(user, after, PIECE.min(limit - items.len()), now_ms)?;
+        let page = read(after, PIECE.min(limit - items.len()))?;
+        let head = *first_head.get_or_insert(page.bounds.head);
+        let bounds = QueueBounds { head, ..page.bounds };
+        if !items.is_empty() && page.bounds.head > after + 1 {
+            return Ok(QueuePiece { items, bounds, more: true, mark: None });
+        }
         let empty = page.items.is_empty();
         for item in page.items {
-            let item = own_item(view, user, item)?;
+            let item = convert(item)?;
             if !room.take(&items, &item) {
-                let mark = view.mark().map(mark_out);
-                return Ok(QueuePiece { items, bounds: page.bounds, more: true, mark });
+                return Ok(QueuePiece { items, bounds, more: true, mark: None });
             }
             items.push(item);
         }
         if !page.more || empty || items.len() >= limit {
-            let mark = view.mark().map(mark_out);
-            return Ok(QueuePiece { items, bounds: page.bounds, more: page.more, mark });
+            return Ok(QueuePiece { items, bounds, more: page.more, mark: None });
         }
     }
 }
@@ -315,6 +331,23 @@ pub(super) fn fitting<T>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_queue_that_is_trimmed_between_two_pieces_gives_a_page_without_a_gap() {
+        for (later_head, last) in [(10, 200), (100, PIECE as u64)] {
+            let read = |after: u64, limit| {
+                let head = if after == 0 { 1 } else { later_head };
+                let seqs = (head.max(after + 1)..=200).take(limit);
+                let item = |seq| model::Item { seq, content: model::ItemContent::Expired };
+                let items: Vec<_> = seqs.map(item).collect();
+                let more = items.last().is_some_and(|item| item.seq < 200);
+                Ok(QueuePage { items, bounds: QueueBounds { head, tail: 200 }, more })
+            };
+            let page = gather(0, 500, read, |item| Ok(item_out(item))).unwrap();
+            assert!(page.items.iter().map(|item| item.seq).eq(1..=last));
+            assert_eq!((page.bounds.head, page.more), (1, last < 200));
+        }
+    }
 
     #[test]
     fn a_page_of_items_is_cut_by_what_they_really_take() {
