@@ -1,10 +1,18 @@
 //! What the checks look things up in, made in one pass over the history.
 
+mod bounds;
+pub(crate) mod causes;
+pub(crate) mod changes;
+mod delivery;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use roost_protocol::limits::DEDUP_WINDOW_MS;
 use roost_protocol::{Item, ItemContent, Message};
 
+use self::bounds::Bounds;
+use self::changes::Changes;
+use self::delivery::Receivers;
 use crate::history::{Answer, Event, History, Op, Stage};
 
 /// A message's own name: its sender's, and the sender's name for the send.
@@ -33,14 +41,18 @@ pub(crate) struct Seen<'h> {
     pub(crate) event: usize,
     pub(crate) user: &'h str,
     pub(crate) items: &'h [Item],
+    /// The index that the node had applied; 0 if unknown.
+    pub(crate) applied: u64,
 }
 
 /// Messages of a conversation that somebody saw in its history.
 #[derive(Debug)]
 pub(crate) struct SeenMessages<'h> {
     pub(crate) event: usize,
+    pub(crate) user: &'h str,
     pub(crate) conversation: &'h str,
     pub(crate) messages: &'h [Message],
+    pub(crate) applied: u64,
 }
 
 /// What the last reading found of one queue at one node.
@@ -82,6 +94,18 @@ pub(crate) struct Attempts {
     pub(crate) calls: Vec<usize>,
 }
 
+/// What is known of the message at a position.
+#[derive(Debug)]
+pub(crate) struct Stored<'h> {
+    pub(crate) key: Key<'h>,
+    /// Its first attempt, and where that began.
+    pub(crate) op: &'h Op,
+    pub(crate) begin: usize,
+    pub(crate) at_ms: u64,
+    /// The shortest lifetime of its attempts.
+    pub(crate) ttl_ms: Option<u64>,
+}
+
 /// The index.
 #[derive(Debug, Default)]
 pub(crate) struct Index<'h> {
@@ -90,7 +114,7 @@ pub(crate) struct Index<'h> {
     pub(crate) attempts: HashMap<Key<'h>, Attempts>,
     pub(crate) seen: Vec<Seen<'h>>,
     pub(crate) histories: Vec<SeenMessages<'h>>,
-    /// Queue → sequence → the first sight of it.
+    /// Queue → sequence → the first of the sights that say most about it.
     pub(crate) queues: HashMap<&'h str, BTreeMap<u64, (&'h Item, usize)>>,
     /// Conversation → sequence → the first sight of it, in a queue or a history.
     pub(crate) conversations: HashMap<&'h str, BTreeMap<u64, (&'h Message, usize)>>,
@@ -99,10 +123,11 @@ pub(crate) struct Index<'h> {
     /// Message → every position that a reply or a sight gave it, with its time and the event. More
     /// than one is no violation where the dedup window had ended between them.
     pub(crate) positions: HashMap<Key<'h>, BTreeMap<Position<'h>, (u64, usize)>>,
-    /// Conversations that keep messages until they are delivered.
-    pub(crate) fleeting: BTreeSet<&'h str>,
-    /// Conversations with messages that expire.
-    pub(crate) expiring: BTreeSet<&'h str>,
+    /// The messages that a reply or a sight gave a position.
+    pub(crate) stored: HashMap<Position<'h>, Stored<'h>>,
+    pub(crate) changes: Changes<'h>,
+    receivers: Receivers<'h>,
+    bounds: Bounds<'h>,
     groups: HashMap<&'h str, Group<'h>>,
     /// Queue → node → the last reading.
     pub(crate) drains: HashMap<&'h str, BTreeMap<u64, Drain>>,
@@ -117,9 +142,13 @@ impl<'h> Index<'h> {
         }
         for at in 0..index.calls.len() {
             index.take_change(at);
+            index.changes.take(&index.calls[at]);
+            index.receivers.take(&index.calls[at]);
         }
         index.seen.sort_by_key(|seen| seen.event);
         index.first_sights();
+        index.note_stored();
+        index.bounds = Bounds::new(&index.calls, &index.places);
         index
     }
 
@@ -156,26 +185,21 @@ impl<'h> Index<'h> {
         let (begin, end, node, op, answer) =
             (call.begin, call.end.unwrap_or(call.begin), call.node, call.op, call.answer);
         match (op, answer) {
-            (Op::Send { user, client_id, ttl_ms, .. }, answer) => {
+            (Op::Send { user, client_id, .. }, answer) => {
                 self.attempts.entry((user, client_id)).or_default().calls.push(at);
                 if let Some(Answer::Sent { conversation, seq, at_ms, .. }) = answer {
                     let positions = self.positions.entry((user, client_id)).or_default();
                     positions.entry((conversation, *seq)).or_insert((*at_ms, end));
-                    self.expiring.extend(ttl_ms.map(|_| conversation.as_str()));
                 }
             }
-            (
-                Op::Create { members, until_delivered, .. },
-                Some(Answer::Created { conversation }),
-            ) => {
+            (Op::Create { members, .. }, Some(Answer::Created { conversation })) => {
                 self.groups.entry(conversation).or_default().initial = members;
-                self.fleeting.extend(until_delivered.then_some(conversation.as_str()));
             }
             (
                 Op::Pull { user, last, after, .. },
-                Some(Answer::Items { items, head, tail, more, .. }),
+                Some(Answer::Items { items, head, tail, more, applied }),
             ) => {
-                self.seen.push(Seen { event: end, user, items });
+                self.seen.push(Seen { event: end, user, items, applied: *applied });
                 if *last {
                     let drain = self.drains.entry(user).or_default().entry(node).or_default();
                     drain.seqs.extend(items.iter().map(|item| item.seq));
@@ -187,10 +211,20 @@ impl<'h> Index<'h> {
                 }
             }
             (Op::Push { user, .. }, Some(Answer::Items { items, .. })) => {
-                self.seen.push(Seen { event: begin, user, items });
+                self.seen.push(Seen { event: begin, user, items, applied: 0 });
             }
-            (Op::History { conversation, .. }, Some(Answer::Messages { messages, .. })) => {
-                self.histories.push(SeenMessages { event: end, conversation, messages });
+            (
+                Op::History { user, conversation, .. },
+                Some(Answer::Messages { messages, applied, .. }),
+            ) => {
+                let applied = *applied;
+                self.histories.push(SeenMessages {
+                    event: end,
+                    user,
+                    conversation,
+                    messages,
+                    applied,
+                });
             }
             _ => {}
         }
@@ -203,6 +237,7 @@ impl<'h> Index<'h> {
             Op::AddMembers { conversation, members, .. } => (conversation, &members[..], true),
             Op::RemoveMembers { conversation, members, .. } => (conversation, &members[..], false),
             Op::Leave { user, conversation } => (conversation, std::slice::from_ref(user), false),
+            Op::Ban { conversation, member } => (conversation, std::slice::from_ref(member), false),
             _ => return,
         };
         if call.stage == Stage::Fail {
@@ -218,30 +253,85 @@ impl<'h> Index<'h> {
             for item in seen.items {
                 let queue = self.queues.entry(seen.user).or_default();
                 let first = queue.entry(item.seq).or_insert((item, seen.event));
-                if first.0.content == ItemContent::Expired {
-                    // Somebody may have seen it while it was shown.
+                if detail(first.0) < detail(item) {
+                    // A node that is behind may still show it.
                     *first = (item, seen.event);
                 }
-                if let ItemContent::Message { conversation, message } = &item.content {
+                if let Some((conversation, message)) = content_of(item) {
                     let messages = self.conversations.entry(conversation).or_default();
                     messages.entry(message.seq).or_insert((message, seen.event));
-                    let position = (conversation.as_str(), message.seq);
-                    self.places.entry((seen.user, position)).or_insert((item.seq, seen.event));
-                    let positions = self.positions.entry(key_of(message)).or_default();
+                    let position = (conversation, message.seq);
+                    if message_of(item).is_some() {
+                        self.places.entry((seen.user, position)).or_insert((item.seq, seen.event));
+                    }
+                    let key = self.key(conversation, message);
+                    let positions = self.positions.entry(key).or_default();
                     positions.entry(position).or_insert((message.at_ms, seen.event));
-                    self.expiring.extend(message.expires_at_ms.map(|_| conversation.as_str()));
                 }
             }
         }
         for seen in &self.histories {
-            let messages = self.conversations.entry(seen.conversation).or_default();
             for message in seen.messages {
+                let messages = self.conversations.entry(seen.conversation).or_default();
                 messages.entry(message.seq).or_insert((message, seen.event));
-                let positions = self.positions.entry(key_of(message)).or_default();
+                let key = self.key(seen.conversation, message);
+                let positions = self.positions.entry(key).or_default();
                 let position = (seen.conversation, message.seq);
                 positions.entry(position).or_insert((message.at_ms, seen.event));
             }
         }
+    }
+
+    fn note_stored(&mut self) {
+        for (&key, positions) in &self.positions {
+            let Some(attempts) = self.attempts.get(&key) else { continue };
+            let calls = attempts.calls.iter().map(|&at| &self.calls[at]);
+            let Some(&Call { op, begin, .. }) = calls.clone().next() else { continue };
+            let lifetimes = calls.filter_map(|call| match call.op {
+                Op::Send { ttl_ms, .. } => *ttl_ms,
+                _ => None,
+            });
+            let ttl_ms = lifetimes.min();
+            for (&position, &(at_ms, _)) in positions {
+                self.stored.insert(position, Stored { key, op, begin, at_ms, ttl_ms });
+            }
+        }
+    }
+
+    /// A message's own name. The message of a deleted user shows another sender, and is named as it was sent.
+    pub(crate) fn key(&self, conversation: &'h str, message: &'h Message) -> Key<'h> {
+        let shown: Key<'h> = (&message.sender, &message.client_id);
+        if self.changes.users.is_empty() || self.attempts.contains_key(&shown) {
+            return shown;
+        }
+        let deleted = self.changes.users.keys().map(|user| (*user, shown.1));
+        let likeness = |key: &Key<'h>| {
+            let positions = self.positions.get(key);
+            let mut ops = self.attempts[key].calls.iter().map(|&at| self.calls[at].op);
+            let text = message.body.text();
+            (
+                positions.is_some_and(|all| all.contains_key(&(conversation, message.seq))),
+                ops.any(|op| matches!(op, Op::Send { body, .. } if Some(body.as_str()) == text)),
+                *key,
+            )
+        };
+        deleted.filter(|key| self.attempts.contains_key(key)).max_by_key(likeness).unwrap_or(shown)
+    }
+
+    /// Whether a user may have joined or left a conversation between two events.
+    pub(crate) fn may_join_or_leave(
+        &self,
+        conversation: &str,
+        user: &str,
+        (from, until): (usize, usize),
+    ) -> bool {
+        let mut changes = self.groups.get(conversation).into_iter().flat_map(|all| &all.changes);
+        self.changes.may_be_deleted(user, until)
+            || changes.any(|change| {
+                change.user == user
+                    && change.begin < until
+                    && change.end.is_none_or(|end| end > from)
+            })
     }
 
     /// Who must get what a send sends that took effect within the span of events: nobody of whom
@@ -251,6 +341,7 @@ impl<'h> Index<'h> {
         if let Op::Send { conversation: Some(conversation), .. } = op {
             candidates.retain(|user| self.is_member(conversation, user, span) == Some(true));
         }
+        candidates.retain(|user| !self.changes.may_be_deleted(user, span.1));
         candidates
     }
 
@@ -279,6 +370,9 @@ impl<'h> Index<'h> {
         (from, until): (usize, usize),
     ) -> Option<bool> {
         let group = self.groups.get(conversation).filter(|group| !group.initial.is_empty())?;
+        if self.changes.may_be_deleted(user, until) {
+            return None;
+        }
         let mut member = group.initial.iter().any(|name| name == user);
         let mut settled = 0;
         let changes = group.changes.iter().filter(|change| change.user == user);
@@ -337,9 +431,30 @@ impl<'h> Index<'h> {
     }
 }
 
-/// A message's own name.
-pub(crate) fn key_of(message: &Message) -> Key<'_> {
-    (&message.sender, &message.client_id)
+/// How much a sight of an item says about it.
+fn detail(item: &Item) -> u8 {
+    match item.content {
+        ItemContent::Expired => 0,
+        ItemContent::Recall { .. } => 1,
+        _ => 2,
+    }
+}
+
+/// The message that an item shows, as new or as edited.
+pub(crate) fn content_of(item: &Item) -> Option<(&str, &Message)> {
+    match &item.content {
+        ItemContent::Edit { conversation, message } => Some((conversation, message)),
+        _ => message_of(item),
+    }
+}
+
+/// The message that an item refers to, if any.
+pub(crate) fn position_of(item: &Item) -> Option<Position<'_>> {
+    match &item.content {
+        ItemContent::Recall { conversation, message } => Some((conversation, message.seq)),
+        ItemContent::Reaction { conversation, reaction } => Some((conversation, reaction.seq)),
+        _ => content_of(item).map(|(conversation, message)| (conversation, message.seq)),
+    }
 }
 
 /// The message of an item, if it is one.

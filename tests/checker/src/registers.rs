@@ -113,6 +113,7 @@ fn cursors(index: &Index<'_>, report: &mut Report) {
         let timed = timed(call, cursor);
         devices.entry((key.0, key.1)).or_default().push(timed);
     }
+    devices.retain(|(user, device), _| !index.may_lose_cursor(user, device));
     for ((user, device), calls) in devices {
         let found = search(&Cursor, &calls, MOST_CONFIGURATIONS);
         say(report, 12, &format!("the cursor of {user}'s {device}"), found, &calls);

@@ -21,12 +21,12 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
 }
 
 /// Every message that somebody saw, at each of its positions.
-fn at_the_end(index: &Index<'_>, report: &mut Report, key: Key<'_>, attempts: &Attempts) {
+fn at_the_end<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attempts: &Attempts) {
     let Some(&first) = attempts.calls.first() else { return };
     let op = index.calls[first].op;
-    // What expired can't be told from what is not there; and of a message that was stored again after
-    // the dedup window, nobody knows which attempt did it, and so who was a member then.
-    if matches!(op, Op::Send { ttl_ms: Some(_), .. }) || !index.is_stored_once(key) {
+    // Of a message that was stored again after the dedup window, nobody knows which attempt did it, and so who was a
+    // member then.
+    if !index.is_stored_once(key) {
         return;
     }
     // Unless it was acknowledged, it may have taken effect at any time.
@@ -40,9 +40,9 @@ fn at_the_end(index: &Index<'_>, report: &mut Report, key: Key<'_>, attempts: &A
             let Some(drain) = drains.find(|drain| drain.whole) else { continue };
             match index.places.get(&(user, position)) {
                 Some(&(_, event)) => has = Some((user, event)),
-                // What was trimmed may have been there.
-                None if drain.head <= 1 => lacks = Some((user, drain.event)),
-                None => {}
+                // What was trimmed, or is gone for a cause, may have been there.
+                None if drain.head > 1 || index.may_be_gone(position, Some(user), drain.event) => {}
+                None => lacks = Some((user, drain.event)),
             }
         }
         if let (Some((with, seen)), Some((without, read))) = (has, lacks) {

@@ -36,6 +36,9 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         let (Op::Ack { user, device, .. } | Op::Connect { user, device, .. }) = call.op else {
             continue;
         };
+        if index.may_lose_cursor(user, device) {
+            continue;
+        }
         let state = devices.entry((user, device)).or_default();
         if is_end {
             end(report, call, state, floors.remove(&at).unwrap_or_default(), event);

@@ -1,12 +1,13 @@
 //! Promise 4: sequences have no gaps.
 //!
 //! *Gap*: at the last reading a queue lacks a sequence between its head and its tail, or a
-//! conversation lacks one below the newest message that anybody saw.
+//! conversation lacks one below the newest message that anybody saw, and nothing removed it.
 
 use std::collections::{BTreeSet, HashMap};
 
-use crate::history::Op;
-use crate::index::Index;
+use crate::history::{Answer, Op};
+use crate::index::causes::{Miss, Place, Unexplained};
+use crate::index::{Index, Position};
 use crate::report::Report;
 
 const PROMISE: u8 = 4;
@@ -16,7 +17,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     for (user, drains) in &index.drains {
         for (node, drain) in drains.iter().filter(|(_, drain)| drain.whole) {
             let mut expected = drain.head.max(1);
-            for &seq in &drain.seqs {
+            for &seq in drain.seqs.range(drain.head..) {
                 if seq > expected {
                     let what =
                         || format!("{user}'s queue on node {node} lacks {expected} to {}", seq - 1);
@@ -41,33 +42,44 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
 
 /// Conversations that were read to the end.
 fn conversations(index: &Index<'_>, report: &mut Report) {
-    let mut read: HashMap<&str, (BTreeSet<u64>, usize)> = HashMap::new();
-    for call in &index.calls {
-        let Op::History { conversation, last: true, .. } = call.op else { continue };
-        let Some(end) = call.end else { continue };
-        let Some(crate::history::Answer::Messages { messages, .. }) = call.answer else { continue };
-        let (seqs, event) = read.entry(conversation).or_default();
-        seqs.extend(messages.iter().map(|message| message.seq));
-        *event = end;
-    }
-    // What has expired is left out of histories.
-    for (conversation, (seqs, event)) in
-        read.into_iter().filter(|(conversation, _)| !index.expiring.contains(conversation))
-    {
-        let mut expected = 1;
-        for &seq in &seqs {
-            if seq != expected {
-                let what = || format!("{conversation} lacks {expected} to {}", seq - 1);
-                report.add(PROMISE, ANOMALY, what, &[event]);
-            }
-            expected = seq + 1;
-        }
+    for (conversation, read) in last_histories(index) {
         let seen = index.conversations.get(conversation).and_then(|all| all.last_key_value());
-        if let Some((&newest, &(_, sight))) = seen
-            && newest >= expected
-        {
-            let what = || format!("{conversation} ends at {} of {newest}", expected - 1);
-            report.add(PROMISE, ANOMALY, what, &[sight, event]);
+        let Some((&newest, &(_, sight))) = seen else { continue };
+        if let Some(seq) = (1..=newest).find(|seq| read.lacks(index, (conversation, *seq))) {
+            let what = || format!("{conversation} lacks {seq} of {newest}");
+            report.add(PROMISE, ANOMALY, what, &[sight, read.event]);
         }
     }
+}
+
+/// What the last readings found of one conversation.
+#[derive(Default)]
+pub(super) struct LastHistory<'h> {
+    seqs: BTreeSet<u64>,
+    reader: &'h str,
+    /// The place of the last page.
+    pub(super) event: usize,
+}
+
+impl<'h> LastHistory<'h> {
+    /// Whether a message is not there, and nothing explains it.
+    pub(super) fn lacks(&self, index: &Index<'h>, position: Position<'h>) -> bool {
+        let miss = Miss { event: self.event, reader: Some(self.reader), place: Place::History };
+        !self.seqs.contains(&position.1)
+            && matches!(index.explain(position, miss), Err(Unexplained::NoCause))
+    }
+}
+
+pub(super) fn last_histories<'h>(index: &Index<'h>) -> HashMap<&'h str, LastHistory<'h>> {
+    let mut all: HashMap<&str, LastHistory<'_>> = HashMap::new();
+    for call in &index.calls {
+        if let (Op::History { user, conversation, last: true, .. }, Some(end)) = (call.op, call.end)
+            && let Some(Answer::Messages { messages, .. }) = call.answer
+        {
+            let read = all.entry(conversation).or_default();
+            read.seqs.extend(messages.iter().map(|message| message.seq));
+            (read.reader, read.event) = (user, end);
+        }
+    }
+    all
 }

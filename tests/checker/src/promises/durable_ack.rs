@@ -2,11 +2,11 @@
 //!
 //! *Lost write*: it is not there, on some node, at the last reading. *Lost after seen*: an item
 //! that some reader saw is gone from a node. What no last reading covers is counted as *unseen*. A
-//! message whose lifetime may have ended before anybody saw it can't be told from others.
+//! message that may have been removed before anybody saw it is left to promise 20.
 
 use std::collections::BTreeSet;
 
-use crate::history::{Answer, Op};
+use crate::history::Answer;
 use crate::index::{Attempts, Drain, Index, Key, message_of};
 use crate::report::Report;
 
@@ -20,7 +20,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
 }
 
 /// A message, at each place where it was said to be.
-fn check_message(index: &Index<'_>, report: &mut Report, key: Key<'_>, attempts: &Attempts) {
+fn check_message<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attempts: &Attempts) {
     let mut looked = BTreeSet::new();
     for (call, end) in index.acknowledged(attempts) {
         let Some(Answer::Sent { conversation, seq, .. }) = call.answer else { continue };
@@ -28,7 +28,6 @@ fn check_message(index: &Index<'_>, report: &mut Report, key: Key<'_>, attempts:
         if !looked.insert(position) {
             continue;
         }
-        let expires = matches!(call.op, Op::Send { ttl_ms: Some(_), .. });
         for user in index.recipients(call.op, index.span(attempts, end)) {
             let drains = index.drains.get(user).into_iter().flatten();
             let whole: Vec<_> = drains.filter(|(_, drain)| drain.whole).collect();
@@ -37,7 +36,8 @@ fn check_message(index: &Index<'_>, report: &mut Report, key: Key<'_>, attempts:
                 continue;
             }
             let place = index.places.get(&(user, position)).map(|(seq, _)| *seq);
-            if place.is_none() && expires {
+            let event = whole.iter().map(|(_, drain)| drain.event).min().unwrap_or(end);
+            if place.is_none() && index.may_be_gone(position, Some(user), event) {
                 continue;
             }
             report.looked_for += 1;
@@ -63,7 +63,9 @@ fn check_message(index: &Index<'_>, report: &mut Report, key: Key<'_>, attempts:
 /// Whether a message that nobody saw may have been below the queue's head: unless an older one of its conversation is
 /// there, nobody can tell.
 fn may_be_trimmed(index: &Index<'_>, user: &str, drain: &Drain, (id, seq): (&str, u64)) -> bool {
-    let Some(queue) = index.queues.get(user).filter(|_| drain.head > 1) else { return false };
+    let Some(queue) = index.queues.get(user).filter(|_| drain.head > 1) else {
+        return drain.head > 1;
+    };
     let kept = drain.seqs.range(drain.head..).filter_map(|kept| message_of(queue.get(kept)?.0));
     !kept.into_iter().any(|(conversation, message)| conversation == id && message.seq < seq)
 }

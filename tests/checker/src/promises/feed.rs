@@ -66,8 +66,10 @@ fn hear<'h>(
     let Some((before, then)) = follower.newest.insert(conversation, (seq, event)) else { return };
     let anomaly = match seq {
         _ if seq <= before => "told twice",
-        // What had expired by then says no more where it was.
-        _ if seq > before + 1 && !index.expiring.contains(conversation) => "feed skip",
+        // What was gone by then says no more where it was.
+        _ if (before + 1..seq).any(|seq| !index.may_be_gone((conversation, seq), None, event)) => {
+            "feed skip"
+        }
         _ => return,
     };
     let what = || format!("{conversation}: message {seq} follows {before}");
@@ -87,8 +89,8 @@ fn untold(
         return;
     };
     let is_due = call.begin > follower.begun && end < ended;
-    let expires = index.expiring.contains(conversation.as_str());
-    if is_due && !expires && !follower.heard.contains(&(conversation.as_str(), *seq)) {
+    let position = (conversation.as_str(), *seq);
+    if is_due && !follower.heard.contains(&position) && !index.may_be_gone(position, None, ended) {
         let what = || format!("{conversation}: nobody told of message {seq}");
         let events: Vec<usize> = index.both_ends(call).into_iter().chain([ended]).collect();
         report.add(PROMISE, "untold write", what, &events);

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, HashMap};
 use roost_protocol::limits::DEDUP_WINDOW_MS;
 
 use crate::history::{Answer, Op};
-use crate::index::{Attempts, Index, Key, Position, key_of, message_of};
+use crate::index::{Attempts, Index, Key, Position, message_of};
 use crate::report::Report;
 
 const PROMISE: u8 = 5;
@@ -86,7 +86,7 @@ fn queues(index: &Index<'_>, report: &mut Report) {
             let Some((conversation, message)) = message_of(item) else { continue };
             let (first, sight) = index.places[&(*user, (conversation, message.seq))];
             if first != seq {
-                let key = key_of(message);
+                let key = index.key(conversation, message);
                 let what = || {
                     format!("{}'s send {} is in {user}'s queue at {first} and {seq}", key.0, key.1)
                 };

@@ -1,13 +1,13 @@
 //! Promise 3: (user, sequence) names one item, on all nodes, for ever; (conversation, sequence)
 //! names one message.
 //!
-//! *Inconsistent offset*: two looks at the same place show different things; that a message with a
-//! lifetime has expired is none.
+//! *Inconsistent offset*: two looks at the same place show different things. That a message is gone is left to
+//! promise 20, and what edits and reactions change to promises 2 and 7.
 
 use roost_protocol::{Item, ItemContent, Message};
 
 use crate::history::{Answer, Op};
-use crate::index::{Index, key_of, message_of};
+use crate::index::{Index, content_of, position_of};
 use crate::report::Report;
 
 const PROMISE: u8 = 3;
@@ -18,12 +18,12 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         let Some(queue) = index.queues.get(seen.user) else { continue };
         for item in seen.items {
             let (first, event) = queue[&item.seq];
-            if first != item && !has_expired(first, item) {
+            if !is_same(first, item) {
                 let what =
                     || format!("item {} of {}'s queue has two contents", item.seq, seen.user);
                 report.add(PROMISE, ANOMALY, what, &[event, seen.event]);
             }
-            if let Some((conversation, message)) = message_of(item) {
+            if let Some((conversation, message)) = content_of(item) {
                 check_message(index, report, conversation, message, seen.event);
             }
         }
@@ -36,10 +36,35 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     check_replies(index, report);
 }
 
-/// Whether the one is what the other became when its lifetime ended.
-fn has_expired(shown: &Item, item: &Item) -> bool {
-    let expires = message_of(shown).is_some_and(|(_, message)| message.expires_at_ms.is_some());
-    expires && item.content == ItemContent::Expired
+/// Whether an item is the one that is known, or what became of it. Their messages are compared apart from this.
+fn is_same(known: &Item, item: &Item) -> bool {
+    use ItemContent::{Edit, Expired, Message, Reaction, Recall, Relation};
+    match (&known.content, &item.content) {
+        (_, Expired) if position_of(known).is_some() => true,
+        (Message { .. }, Message { .. })
+        | (Edit { .. }, Edit { .. })
+        | (Message { .. } | Edit { .. } | Recall { .. }, Recall { .. }) => {
+            position_of(known) == position_of(item)
+        }
+        // These show the count, and the relation, of the moment.
+        (Reaction { reaction: one, .. }, Reaction { reaction: other, .. }) => {
+            position_of(known) == position_of(item)
+                && (&one.user, &one.text, one.on) == (&other.user, &other.text, other.on)
+        }
+        (Relation { relation: one }, Relation { relation: other }) => one.user == other.user,
+        (one, other) => one == other,
+    }
+}
+
+/// Whether two sights of a message differ only in what some call may have changed.
+fn is_revised(index: &Index<'_>, conversation: &str, one: &Message, other: &Message) -> bool {
+    let changes = index.changes.messages.get(&(conversation, one.seq));
+    let retained = index.changes.conversations.get(conversation);
+    index.key(conversation, one) == index.key(conversation, other)
+        && one.at_ms == other.at_ms
+        && (one.body == other.body || changes.is_some_and(|changes| !changes.edits.is_empty()))
+        && (one.expires_at_ms == other.expires_at_ms
+            || retained.is_some_and(|changes| !changes.retained.is_empty()))
 }
 
 fn check_message(
@@ -50,7 +75,7 @@ fn check_message(
     event: usize,
 ) {
     let (first, seen) = index.conversations[conversation][&message.seq];
-    if first != message {
+    if first != message && !is_revised(index, conversation, first, message) {
         let what = || format!("message {} of {conversation} has two contents", message.seq);
         report.add(PROMISE, ANOMALY, what, &[seen, event]);
     }
@@ -66,7 +91,7 @@ fn check_replies(index: &Index<'_>, report: &mut Report) {
         };
         let found = index.conversations.get(conversation.as_str()).and_then(|all| all.get(seq));
         let Some(&(message, event)) = found else { continue };
-        if key_of(message) != (user.as_str(), client_id.as_str()) {
+        if index.key(conversation, message) != (user.as_str(), client_id.as_str()) {
             let what = || {
                 format!(
                     "{user}'s send {client_id} was said to be message {seq} of {conversation}, which is another one"

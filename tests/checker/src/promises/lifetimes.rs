@@ -28,6 +28,10 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         let Some(&(at, now_ms, event)) = upto.checked_sub(1).map(|last| &times[last]) else {
             continue;
         };
+        if *applied > at && times[upto].1 > now_ms.saturating_add(CLOCK_SKEW_MS) {
+            // The next stamp is after a jump, which may hide that stamps had come back.
+            continue;
+        }
         for (_, message) in items.iter().filter_map(message_of) {
             if let Some(expires_at_ms) = message.expires_at_ms.filter(|ends| *ends <= now_ms) {
                 let what = || {
@@ -46,23 +50,20 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
 /// Applied index → the time that it was at least, and the event that says so; both ascend.
 fn times(index: &Index<'_>) -> Vec<(u64, u64, usize)> {
     let sent = index.calls.iter().filter_map(|call| match call.answer {
-        Some(Answer::Sent { applied, at_ms, .. }) => Some((*applied, *at_ms, call.end?)),
+        Some(Answer::Sent { applied, at_ms, duplicate: false, .. }) => {
+            Some((*applied, *at_ms, call.end?))
+        }
         _ => None,
     });
     let mut times: Vec<_> = sent.collect();
     times.sort_unstable();
-    // Where a clock was ahead that was set right later, the time was not yet what it said.
+    // A stamp above a later one is of a clock that was ahead: nobody knows when, and to what, the time came back.
     let mut later_ms = u64::MAX;
-    for (_, at_ms, _) in times.iter_mut().rev() {
-        if *at_ms > later_ms.saturating_add(CLOCK_SKEW_MS) {
-            *at_ms = later_ms;
-        }
+    times.reverse();
+    times.retain(|(_, at_ms, _)| {
         later_ms = later_ms.min(*at_ms);
-    }
-    for at in 1..times.len() {
-        if times[at - 1].1 > times[at].1 {
-            (times[at].1, times[at].2) = (times[at - 1].1, times[at - 1].2);
-        }
-    }
+        *at_ms == later_ms
+    });
+    times.reverse();
     times
 }

@@ -10,6 +10,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use roost_protocol::{ItemContent, MemberChange};
 
+use crate::history::Op;
 use crate::index::Index;
 use crate::report::Report;
 
@@ -39,7 +40,14 @@ fn groups<'h>(index: &Index<'h>) -> BTreeSet<&'h str> {
         ItemContent::Member { conversation, .. } => Some(conversation.as_str()),
         _ => None,
     });
-    changed.collect()
+    // The deletion of a direct conversation, or of one of its users, is told in the same way.
+    let mut groups: BTreeSet<&str> = changed.collect();
+    for ((conversation, _), stored) in &index.stored {
+        if matches!(stored.op, Op::Send { to: Some(_), .. }) {
+            groups.remove(conversation);
+        }
+    }
+    groups
 }
 
 fn walk(index: &Index<'_>, report: &mut Report, user: &str, groups: &BTreeSet<&str>) {
@@ -51,7 +59,7 @@ fn walk(index: &Index<'_>, report: &mut Report, user: &str, groups: &BTreeSet<&s
     let mut standings: HashMap<&str, Standing> = HashMap::new();
     for (&seq, &(item, event)) in queue {
         let conversation = match &item.content {
-            ItemContent::Expired => {
+            ItemContent::Expired | ItemContent::Recall { .. } => {
                 expired += 1;
                 continue;
             }

@@ -3,8 +3,8 @@
 mod atomic_fan_out;
 mod bounds;
 mod cursors;
-mod delivered;
 mod density;
+mod disappearance;
 mod durable_ack;
 mod equal_states;
 mod feed;
@@ -18,6 +18,7 @@ mod no_skip;
 mod reads;
 mod real_time_order;
 mod references;
+mod revisions;
 
 use crate::index::Index;
 use crate::report::Report;
@@ -36,10 +37,11 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     references::check(index, report);
     log_time::check(index, report);
     lifetimes::check(index, report);
-    delivered::check(index, report);
+    revisions::check(index, report);
     cursors::check(index, report);
     equal_states::check(index, report);
     membership::check(index, report);
     bounds::check(index, report);
     feed::check(index, report);
+    disappearance::check(index, report);
 }

@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use crate::index::{Index, Key, key_of, message_of};
+use crate::index::{Index, Key, message_of};
 use crate::report::Report;
 
 const PROMISE: u8 = 8;
@@ -30,11 +30,12 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         })
         .collect();
     for (user, queue) in &index.queues {
-        let messages = queue.values().filter_map(|(item, _)| Some(message_of(item)?.1));
-        walk(report, &format!("{user}'s queue"), messages.map(key_of), &spans);
+        let messages = queue.values().filter_map(|(item, _)| message_of(item));
+        let keys = messages.map(|(conversation, message)| index.key(conversation, message));
+        walk(report, &format!("{user}'s queue"), keys, &spans);
     }
     for (conversation, messages) in &index.conversations {
-        let keys = messages.values().map(|(message, _)| key_of(message));
+        let keys = messages.values().map(|(message, _)| index.key(conversation, message));
         walk(report, conversation, keys, &spans);
     }
 }

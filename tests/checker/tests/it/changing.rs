@@ -5,10 +5,10 @@ use roost_protocol::limits::DEDUP_WINDOW_MS;
 use roost_protocol::{Item, ItemContent, MemberChange};
 
 use crate::by_hand::{breaks, holds, sound};
-use crate::support::{Script, ack, connected, item, item_with, page, pull, send, sent};
+use crate::support::{Script, ack, connected, item, item_with, page, pull, send, sent, sent_at};
 
 /// A direct send of alice's with a lifetime, and its item.
-fn brief_send(client_id: &str, ttl_ms: u64) -> Op {
+pub(crate) fn brief_send(client_id: &str, ttl_ms: u64) -> Op {
     match send(client_id) {
         Op::Send { user, client_id, body, conversation, to, .. } => {
             Op::Send { user, client_id, body, conversation, to, ttl_ms: Some(ttl_ms), extras: None }
@@ -25,7 +25,7 @@ fn brief_item(seq: u64, client_id: &str, message: u64, expires_at_ms: u64) -> It
     item
 }
 
-fn expired(seq: u64) -> Item {
+pub(crate) fn expired(seq: u64) -> Item {
     Item { seq, content: ItemContent::Expired }
 }
 
@@ -41,7 +41,7 @@ fn a_message_with_a_lifetime_may_expire_and_no_other_may() {
     }
     holds(&script);
     script.drain(2, "bob", vec![expired(1), expired(2)]);
-    breaks(&script, 3, "inconsistent offset");
+    breaks(&script, 20, "expired without a cause");
 }
 
 #[test]
@@ -75,6 +75,20 @@ fn a_message_is_not_shown_once_the_logs_time_has_passed_its_lifetime() {
     };
     assert!(!shown_at(1).report().found("outlived"));
     breaks(&shown_at(2), 11, "outlived");
+}
+
+#[test]
+fn a_clock_that_was_ahead_says_nothing_of_when_lifetimes_ended() {
+    let mut script = Script::default();
+    script.call(1, brief_send("a", 500), sent(1));
+    script.call(1, send("b"), sent_at(2, 4_000_000));
+    // The time has come back, to less than the next stamp.
+    script.call(2, pull("bob", 0, false, None), page(vec![brief_item(1, "a", 1, 501)], 2));
+    script.call(1, send("c"), sent_at(3, 900));
+    script.call(1, send("d"), sent_at(4, 901));
+    assert!(!script.report().found("outlived"));
+    script.call(2, pull("bob", 0, false, None), page(vec![brief_item(1, "a", 1, 501)], 3));
+    breaks(&script, 11, "outlived");
 }
 
 #[test]
@@ -125,7 +139,7 @@ fn pushes_stay_within_the_window() {
 }
 
 /// A group of alice's and bob's: alice's sends into it, and what queues say of it.
-fn group_send(client_id: &str) -> Op {
+pub(crate) fn group_send(client_id: &str) -> Op {
     match send(client_id) {
         Op::Send { user, client_id, body, .. } => {
             let conversation = Some("d".to_owned());

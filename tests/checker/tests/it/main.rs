@@ -5,6 +5,8 @@
 
 mod by_hand;
 mod changing;
+mod disappearing;
 mod properties;
+mod revising;
 mod service;
 mod support;

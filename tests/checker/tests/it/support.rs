@@ -58,6 +58,23 @@ impl Script {
         self.ok(begun, answer);
     }
 
+    /// A call that succeeds, and shows from this applied index on.
+    pub(crate) fn done(&mut self, op: Op, applied: u64) {
+        self.call(1, op, Answer::Done { applied });
+    }
+
+    /// Bob reads his whole queue at a node that has applied this index.
+    pub(crate) fn bob_reads(&mut self, items: Vec<Item>, applied: u64) {
+        self.call(2, pull("bob", 0, false, None), page(items, applied));
+    }
+
+    /// Checks that no promise is broken, whether or not everything was read at the end.
+    #[track_caller]
+    pub(crate) fn breaks_nothing(&self) {
+        let report = self.report();
+        assert!(report.violations.is_empty(), "{}", report.text(&self.history()));
+    }
+
     /// What a node pushed.
     pub(crate) fn pushed(&mut self, user: &str, connection: Begun, items: Vec<Item>) {
         self.calls += 1;

@@ -1,0 +1,82 @@
+//! Where in a queue a message must be that nobody saw there: between its neighbours, and the tails that were seen.
+
+use std::collections::{BTreeMap, HashMap};
+
+use super::{Call, Index, Position};
+use crate::history::{Answer, Op};
+
+/// What is known of the order of each queue.
+#[derive(Debug, Default)]
+pub(crate) struct Bounds<'h> {
+    /// Queue and conversation → a message's sequence → its item's.
+    places: HashMap<(&'h str, &'h str), BTreeMap<u64, u64>>,
+    /// Queue → event → the highest tail that was seen up to there.
+    reached: HashMap<&'h str, Vec<(usize, u64)>>,
+    /// Queue → applied index → the lowest tail that was seen from there on.
+    applied: HashMap<&'h str, Vec<(u64, u64)>>,
+}
+
+impl<'h> Bounds<'h> {
+    pub(crate) fn new(
+        calls: &[Call<'h>],
+        places: &HashMap<(&'h str, Position<'h>), (u64, usize)>,
+    ) -> Self {
+        let mut bounds = Self::default();
+        for (&(user, (conversation, seq)), &(place, _)) in places {
+            bounds.places.entry((user, conversation)).or_default().insert(seq, place);
+        }
+        for call in calls {
+            if let (
+                Op::Pull { user, .. } | Op::Push { user, .. },
+                Some(Answer::Items { tail, applied, .. }),
+                Some(end),
+            ) = (call.op, call.answer, call.end)
+            {
+                bounds.reached.entry(user).or_default().push((end, *tail));
+                if matches!(call.op, Op::Pull { .. }) {
+                    bounds.applied.entry(user).or_default().push((*applied, *tail));
+                }
+            }
+        }
+        for tails in bounds.reached.values_mut() {
+            tails.sort_unstable();
+            for at in 1..tails.len() {
+                tails[at].1 = tails[at].1.max(tails[at - 1].1);
+            }
+        }
+        for tails in bounds.applied.values_mut() {
+            tails.sort_unstable();
+            for at in (1..tails.len()).rev() {
+                tails[at - 1].1 = tails[at - 1].1.min(tails[at].1);
+            }
+        }
+        bounds
+    }
+}
+
+impl<'h> Index<'h> {
+    /// The lowest sequence that a message can have in a user's queue.
+    pub(crate) fn lowest_place(&self, user: &'h str, position: Position<'h>) -> u64 {
+        let begin = self.stored.get(&position).map_or(0, |stored| stored.begin);
+        let tails = self.bounds.reached.get(user).map_or(&[][..], Vec::as_slice);
+        let tail = tails[..tails.partition_point(|(event, _)| *event < begin)].last();
+        let places = self.bounds.places.get(&(user, position.0));
+        let before = places.and_then(|places| places.range(..position.1).next_back());
+        tail.map(|(_, tail)| *tail).max(before.map(|(_, place)| *place)).unwrap_or(0) + 1
+    }
+
+    /// The highest one, for a message that shows from this applied index on; none if nothing that was read bounds it.
+    pub(crate) fn highest_place(
+        &self,
+        user: &'h str,
+        position: Position<'h>,
+        applied: u64,
+    ) -> Option<u64> {
+        let tails = self.bounds.applied.get(user).map_or(&[][..], Vec::as_slice);
+        let tail = tails.get(tails.partition_point(|(at, _)| *at < applied));
+        let tail = tail.filter(|_| applied > 0).map(|(_, tail)| *tail);
+        let places = self.bounds.places.get(&(user, position.0));
+        let after = places.and_then(|places| places.range(position.1..).next());
+        tail.into_iter().chain(after.map(|(_, place)| place.saturating_sub(1))).min()
+    }
+}

@@ -1,0 +1,158 @@
+//! Whether something in the history explains that a message is gone.
+//!
+//! A cause counts from the moment at which its call began, so a stale read needs none that a fresh one would not.
+
+use roost_protocol::Retention;
+
+use super::changes::Effect;
+use super::delivery::Awaited;
+use super::{Index, Position, Stored};
+
+/// How long a conversation that keeps messages until they are delivered keeps them at most, in milliseconds.
+const UNDELIVERED_MS: u64 = 30 * 24 * 3_600_000;
+
+/// Who missed a message, where and when.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Miss<'h> {
+    /// The place of the event that shows it.
+    pub(crate) event: usize,
+    /// Nobody for the feed.
+    pub(crate) reader: Option<&'h str>,
+    pub(crate) place: Place,
+}
+
+/// Where a message is missed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Place {
+    /// In the reader's queue, at this sequence.
+    Item(u64),
+    /// Somewhere in a queue, or in the feed.
+    Queue,
+    /// In the conversation's history.
+    History,
+}
+
+/// Why nothing explains it.
+#[derive(Debug)]
+pub(crate) enum Unexplained<'h> {
+    /// Nothing could have removed it.
+    NoCause,
+    /// It was to be kept until it is delivered, and it was not.
+    Awaited(Awaited<'h>),
+}
+
+impl<'h> Index<'h> {
+    /// Whether a message may be gone by this event from a user's queue, or from the feed.
+    pub(crate) fn may_be_gone(
+        &self,
+        position: Position<'h>,
+        reader: Option<&'h str>,
+        event: usize,
+    ) -> bool {
+        self.explain(position, Miss { event, reader, place: Place::Queue }).is_ok()
+    }
+
+    /// Looks for the cause of a missing message.
+    pub(crate) fn explain(
+        &self,
+        position: Position<'h>,
+        miss: Miss<'h>,
+    ) -> Result<(), Unexplained<'h>> {
+        let stored = self.stored.get(&position);
+        let span = (stored.map_or(0, |stored| stored.begin), miss.event);
+        let retentions = self.retentions(position.0, span);
+        if self.may_be_recalled(position, miss.event)
+            || self.may_be_deleted(position.0, span)
+            || self.may_be_hidden(position, miss, span)
+            || self.may_have_ended(position.0, stored, &retentions, miss.event)
+        {
+            return Ok(());
+        }
+        if !retentions.contains(&Retention::UntilDelivered) {
+            return Err(Unexplained::NoCause);
+        }
+        let awaited = stored.and_then(|stored| self.awaited(position, stored, miss));
+        awaited.map_or(Ok(()), |awaited| Err(Unexplained::Awaited(awaited)))
+    }
+
+    /// Whether it may be recalled by this event: by a call, or with its sender's deletion.
+    pub(crate) fn may_be_recalled(&self, position: Position<'h>, event: usize) -> bool {
+        let changes = self.changes.messages.get(&position);
+        let stored = self.stored.get(&position);
+        let span = (stored.map_or(0, |stored| stored.begin), event);
+        let removes = |(keeps, effect): &(bool, Effect)| !keeps && effect.may_be_within(span);
+        let mut deleted = self.changes.users.iter();
+        changes.is_some_and(|changes| changes.recalls.iter().any(|recall| recall.begin < event))
+            || deleted.any(|(user, deletions)| {
+                stored.is_none_or(|stored| stored.key.0 == *user) && deletions.iter().any(removes)
+            })
+    }
+
+    /// Whether its conversation may have been deleted, or its messages evicted.
+    fn may_be_deleted(&self, conversation: &str, span: (usize, usize)) -> bool {
+        let changes = self.changes.conversations.get(conversation);
+        let deletions = changes.into_iter().flat_map(|changes| &changes.deletions);
+        deletions.chain(&self.changes.evictions).any(|effect| effect.may_be_within(span))
+    }
+
+    /// Whether it may be gone for this reader alone.
+    fn may_be_hidden(&self, position: Position<'h>, miss: Miss<'h>, span: (usize, usize)) -> bool {
+        let Some(reader) = miss.reader else { return false };
+        let conversation = self.changes.conversations.get(position.0);
+        let mut cleared = conversation.into_iter().flat_map(|changes| &changes.cleared);
+        let is_cleared = miss.place == Place::History
+            && cleared
+                .any(|&(user, to, begin)| user == reader && position.1 <= to && begin < miss.event);
+        let hides_past =
+            conversation.and_then(|changes| changes.hidden).is_some_and(|begin| begin < miss.event);
+        // A former member's queue does not show what was edited since.
+        let edits = self.changes.messages.get(&position).map(|changes| &changes.edits);
+        let is_edited = miss.place != Place::History
+            && edits.into_iter().flatten().any(|edit| edit.effect.begin < miss.event);
+        is_cleared
+            || self.changes.may_be_deleted(reader, miss.event)
+            || (hides_past || is_edited) && self.may_join_or_leave(position.0, reader, span)
+    }
+
+    /// Whether its own lifetime, or one of its conversation's, may have ended.
+    fn may_have_ended(
+        &self,
+        conversation: &'h str,
+        stored: Option<&Stored<'h>>,
+        retentions: &[Retention],
+        event: usize,
+    ) -> bool {
+        let mut kept = retentions.iter().filter_map(|retention| match retention {
+            Retention::Forever => None,
+            Retention::UntilDelivered => Some(UNDELIVERED_MS),
+            Retention::Ttl { ttl_ms } => Some(*ttl_ms),
+        });
+        let Some(stored) = stored else {
+            // Nobody saw it, and its send was not answered.
+            let direct = (!self.groups.contains_key(conversation)).then_some(None);
+            let targets = direct.into_iter().chain([Some(conversation)]);
+            let mut sends = targets.filter_map(|to| self.changes.unanswered_lifetimes.get(&to));
+            return kept.next().is_some() || sends.any(|begin| *begin < event);
+        };
+        kept.chain(stored.ttl_ms).min().is_some_and(|ttl_ms| {
+            self.changes.may_have_reached(stored.at_ms.saturating_add(ttl_ms), event)
+        })
+    }
+
+    /// The retentions that a conversation may have had at some time between two events.
+    fn retentions(&self, conversation: &str, (from, until): (usize, usize)) -> Vec<Retention> {
+        let changes = self.changes.conversations.get(conversation);
+        let retained = changes.map_or(&[][..], |changes| &changes.retained);
+        let created = match changes {
+            Some(changes) if !changes.created.is_empty() => &changes.created,
+            _ => &self.changes.unanswered,
+        };
+        // What ended before this began had been replaced by `from`.
+        let replacing = retained.iter().filter(|(_, effect)| effect.is_before(from));
+        let replaced = replacing.map(|(_, effect)| effect.begin).max().unwrap_or(0);
+        let all = created.iter().chain(retained);
+        all.filter(|(_, effect)| effect.may_be_within((replaced, until)))
+            .map(|(retention, _)| *retention)
+            .collect()
+    }
+}

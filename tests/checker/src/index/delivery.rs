@@ -1,0 +1,182 @@
+//! Who still waits for a message in a conversation that keeps messages until they are delivered.
+//!
+//! An acknowledgement counts from the moment at which it was attempted, a device or webhook only if it surely was
+//! there from before the send.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+
+use super::causes::{Miss, Place};
+use super::changes::Effect;
+use super::{Call, Index, Position, Stored};
+use crate::history::{Answer, Op, Stage};
+
+/// Devices that a user may have; with more, the least recently used one is removed.
+const MOST_DEVICES: usize = 64;
+
+/// Who had not got it.
+#[derive(Debug)]
+pub(crate) enum Awaited<'h> {
+    /// A user's device, which had not acknowledged this item.
+    Device(&'h str, &'h str, u64),
+    /// A user, none of whose devices had.
+    User(&'h str, u64),
+    /// A webhook.
+    Webhook(&'h str),
+}
+
+impl fmt::Display for Awaited<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Device(user, device, seq) => {
+                write!(f, "{user}'s {device} had not acknowledged item {seq}")
+            }
+            Self::User(user, seq) => write!(f, "no device of {user} had acknowledged item {seq}"),
+            Self::Webhook(name) => write!(f, "the webhook {name} had not been told of it"),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+struct Device {
+    /// The event that says that it is registered.
+    registered: Option<usize>,
+    /// When an acknowledgement began that went further than all before, and how far.
+    acks: Vec<(usize, u64)>,
+}
+
+impl Device {
+    fn may_have(&self, seq: u64, event: usize) -> bool {
+        let first = self.acks.partition_point(|(_, acknowledged)| *acknowledged < seq);
+        self.acks.get(first).is_some_and(|(begin, _)| *begin < event)
+    }
+}
+
+#[derive(Debug, Default)]
+struct Webhook<'h> {
+    /// Each time that it was set up, with the user whose queue it reads.
+    set: Vec<(Option<&'h str>, Effect)>,
+    removed: Vec<Effect>,
+    /// When its receiver was first told of each message.
+    told: HashMap<Position<'h>, usize>,
+}
+
+/// The devices and webhooks of a history.
+#[derive(Debug, Default)]
+pub(crate) struct Receivers<'h> {
+    devices: HashMap<&'h str, BTreeMap<&'h str, Device>>,
+    webhooks: BTreeMap<&'h str, Webhook<'h>>,
+}
+
+impl<'h> Receivers<'h> {
+    /// Takes in a call; they come in the order of their beginnings.
+    pub(crate) fn take(&mut self, call: &Call<'h>) {
+        if call.stage == Stage::Fail {
+            return;
+        }
+        let effect = Effect::of(call);
+        match (call.op, call.answer) {
+            (Op::Connect { user, device, .. }, _) => {
+                let device = self.devices.entry(user).or_default().entry(device).or_default();
+                device.registered = device.registered.or(effect.end);
+            }
+            (Op::Ack { user, device, seq }, _) => {
+                let device = self.devices.entry(user).or_default().entry(device).or_default();
+                if device.acks.last().is_none_or(|(_, before)| before < seq) {
+                    device.acks.push((call.begin, *seq));
+                }
+            }
+            (Op::SetWebhook { name, user }, _) => {
+                self.webhooks.entry(name).or_default().set.push((user.as_deref(), effect));
+            }
+            (Op::RemoveWebhook { name }, _) => {
+                self.webhooks.entry(name).or_default().removed.push(effect);
+            }
+            (Op::Webhook { name }, Some(Answer::Heard { messages, .. })) => {
+                let told = &mut self.webhooks.entry(name).or_default().told;
+                for (conversation, seq) in messages {
+                    told.entry((conversation, *seq)).or_insert(call.begin);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+impl<'h> Index<'h> {
+    /// Whether a device may have lost its cursor at some time.
+    pub(crate) fn may_lose_cursor(&self, user: &str, device: &str) -> bool {
+        self.changes.may_be_removed(user, device)
+            || self.receivers.devices.get(user).is_some_and(|all| all.len() > MOST_DEVICES)
+    }
+
+    /// Somebody who surely did not have a message yet when it was missed.
+    pub(super) fn awaited(
+        &self,
+        position: Position<'h>,
+        stored: &Stored<'h>,
+        miss: Miss<'h>,
+    ) -> Option<Awaited<'h>> {
+        let span = (stored.begin, miss.event);
+        let mut members = Vec::new();
+        for user in self.recipients(stored.op, span) {
+            let known = self.places.get(&(user, position)).map(|(seq, _)| *seq);
+            let seq = match (known, miss.place) {
+                (Some(seq), _) => seq,
+                (None, Place::Item(seq)) if miss.reader == Some(user) => seq,
+                _ => self.lowest_place(user, position),
+            };
+            if self.may_be_trimmed(user, seq, miss.event) {
+                continue;
+            }
+            if let Some(awaited) = self.awaited_by(user, seq, span) {
+                return Some(awaited);
+            }
+            members.push(user);
+        }
+        // A user's webhook is not called for the user's own messages.
+        members.retain(|user| *user != stored.key.0);
+        let waits = |webhook: &Webhook<'h>| {
+            let Some((user, set)) = webhook.set.iter().rfind(|(_, set)| set.begin < span.1) else {
+                return false;
+            };
+            set.is_before(span.0)
+                && user.is_none_or(|user| members.contains(&user))
+                && !webhook.removed.iter().any(|one| one.may_be_within((set.begin, span.1)))
+                && webhook.told.get(&position).is_none_or(|told| *told > span.1)
+        };
+        let mut webhooks = self.receivers.webhooks.iter();
+        webhooks.find(|(_, webhook)| waits(webhook)).map(|(name, _)| Awaited::Webhook(name))
+    }
+
+    /// Which of a user's devices had not acknowledged an item by the end of the span.
+    fn awaited_by(
+        &self,
+        user: &'h str,
+        seq: u64,
+        (from, until): (usize, usize),
+    ) -> Option<Awaited<'h>> {
+        let mut devices = self.receivers.devices.get(user).into_iter().flatten();
+        let lacking = devices.clone().find(|(name, device)| {
+            device.registered.is_some_and(|registered| registered < from)
+                && !self.may_lose_cursor(user, name)
+                && !device.may_have(seq, until)
+        });
+        if let Some((name, _)) = lacking {
+            return Some(Awaited::Device(user, name, seq));
+        }
+        // Who has no device has acknowledged nothing, unless a webhook reads the queue.
+        let mut webhooks = self.receivers.webhooks.values().flat_map(|webhook| &webhook.set);
+        let is_read = devices.any(|(_, device)| device.may_have(seq, until))
+            || webhooks.any(|(whose, set)| *whose == Some(user) && set.begin < until);
+        (!is_read).then_some(Awaited::User(user, seq))
+    }
+
+    /// Whether a user's queue may have dropped an item by this event.
+    fn may_be_trimmed(&self, user: &str, seq: u64, event: usize) -> bool {
+        let drains = self.drains.get(user).into_iter().flat_map(BTreeMap::values);
+        let later = drains.filter(|drain| drain.event >= event);
+        (self.changes.limits(user, event).next().is_some() || self.changes.may_evict(event))
+            && later.map(|drain| drain.head).max().is_none_or(|head| head > seq)
+    }
+}

@@ -1,0 +1,224 @@
+//! Promise 20: nothing disappears without a cause.
+//!
+//! A message that is missing is explained by a call that began before it was missed and did not fail: a recall, a
+//! lifetime or retention that may have ended, delivery to all, a deletion, cleared or hidden history, or eviction.
+//!
+//! *Expired without a cause*, *recalled without a cause*: an item in a queue. *Missing without a cause*: a page of
+//! history leaves a message out. *Trimmed without a cause*: a queue's head has moved past what its limits keep. *Gone
+//! too early*: the only cause would be delivery, and a device or webhook was still waiting. *No trace*: a queue has
+//! neither an acknowledged message nor an item that could stand for it.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use roost_protocol::{Item, ItemContent};
+
+use crate::history::{Answer, Op};
+use crate::index::causes::{Miss, Place, Unexplained};
+use crate::index::{Index, Position, message_of, position_of};
+use crate::report::Report;
+
+const PROMISE: u8 = 20;
+const EXPIRED: &str = "expired without a cause";
+
+pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
+    items(index, report);
+    unseen(index, report);
+    histories(index, report);
+    heads(index, report);
+}
+
+fn violate(
+    index: &Index<'_>,
+    report: &mut Report,
+    anomaly: &'static str,
+    position: Position<'_>,
+    miss: Miss<'_>,
+    why: &Unexplained<'_>,
+) {
+    let (anomaly, why) = match why {
+        Unexplained::NoCause => (anomaly, "nothing removed it".to_owned()),
+        Unexplained::Awaited(awaited) => ("gone too early", awaited.to_string()),
+    };
+    let reader = miss.reader.unwrap_or_default();
+    let from = match miss.place {
+        Place::Item(seq) => format!("item {seq} of {reader}'s queue"),
+        Place::Queue => format!("{reader}'s queue"),
+        Place::History => "its history".to_owned(),
+    };
+    let what =
+        || format!("message {} of {} is gone from {from}, and {why}", position.1, position.0);
+    let sent = index.stored.get(&position).map(|stored| stored.begin);
+    report.add(PROMISE, anomaly, what, &[sent.unwrap_or(miss.event), miss.event]);
+}
+
+/// Each item at the first time that it is shown as expired, or as recalled.
+fn items(index: &Index<'_>, report: &mut Report) {
+    let mut judged = HashSet::new();
+    for seen in &index.seen {
+        for item in seen.items {
+            let miss =
+                Miss { event: seen.event, reader: Some(seen.user), place: Place::Item(item.seq) };
+            match &item.content {
+                ItemContent::Expired if judged.insert((seen.user, item.seq, true)) => {
+                    expired(index, report, index.queues[seen.user][&item.seq].0, miss);
+                }
+                ItemContent::Recall { conversation, message }
+                    if judged.insert((seen.user, item.seq, false)) =>
+                {
+                    let position = (conversation.as_str(), message.seq);
+                    if !index.may_be_recalled(position, seen.event) {
+                        let anomaly = "recalled without a cause";
+                        violate(index, report, anomaly, position, miss, &Unexplained::NoCause);
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+/// An expired item, with the most that anybody saw of it.
+fn expired<'h>(index: &Index<'h>, report: &mut Report, known: &'h Item, miss: Miss<'h>) {
+    if let Some(position) = position_of(known) {
+        // An edit or a reaction stands later in the queue than its message.
+        let place = if message_of(known).is_some() { miss.place } else { Place::Queue };
+        if let Err(why) = index.explain(position, Miss { place, ..miss }) {
+            violate(index, report, EXPIRED, position, miss, &why);
+        }
+    } else if index.changes.first_removal.is_none_or(|first| first > miss.event) {
+        let reader = miss.reader.unwrap_or_default();
+        let what = || format!("item {} of {reader}'s queue is expired", known.seq);
+        report.add(PROMISE, EXPIRED, what, &[miss.event]);
+    }
+}
+
+/// Acknowledged messages that a recipient's queue never showed: one of the items that could be it must have a cause.
+fn unseen(index: &Index<'_>, report: &mut Report) {
+    let mut judged = HashSet::new();
+    for call in &index.calls {
+        let (Some(Answer::Sent { conversation, seq, applied, .. }), Some(end)) =
+            (call.answer, call.end)
+        else {
+            continue;
+        };
+        let position = (conversation.as_str(), *seq);
+        let Some(stored) = index.stored.get(&position).filter(|_| judged.insert(position)) else {
+            continue;
+        };
+        for user in index.recipients(call.op, (stored.begin, end)) {
+            if !index.places.contains_key(&(user, position))
+                && let Some(highest) = index.highest_place(user, position, *applied)
+                && let Some((anomaly, miss, why)) = unexplained(index, user, position, highest, end)
+            {
+                violate(index, report, anomaly, position, miss, &why);
+            }
+        }
+    }
+}
+
+/// What is wrong if no item up to `highest` can stand for a message that was acknowledged at the event `end`.
+fn unexplained<'h>(
+    index: &Index<'h>,
+    user: &'h str,
+    position: Position<'h>,
+    highest: u64,
+    end: usize,
+) -> Option<(&'static str, Miss<'h>, Unexplained<'h>)> {
+    let queue = index.queues.get(user)?;
+    let miss = Miss { event: end, reader: Some(user), place: Place::Queue };
+    let mut wrong = ("no trace", miss, Unexplained::NoCause);
+    for seq in index.lowest_place(user, position)..=highest {
+        // An item that nobody read may be the message itself.
+        let &(item, event) = queue.get(&seq)?;
+        match &item.content {
+            ItemContent::Recall { .. } if position_of(item) == Some(position) => return None,
+            ItemContent::Expired => {
+                let miss = Miss { event, reader: Some(user), place: Place::Item(seq) };
+                wrong = (EXPIRED, miss, index.explain(position, miss).err()?);
+            }
+            _ => {}
+        }
+    }
+    Some(wrong)
+}
+
+/// What pages of history leave out: before their last message, and after it where they say that there is no more.
+fn histories(index: &Index<'_>, report: &mut Report) {
+    let mut acknowledged: HashMap<&str, BTreeMap<u64, (u64, usize)>> = HashMap::new();
+    for call in &index.calls {
+        if let (Some(Answer::Sent { conversation, seq, applied, .. }), Some(end)) =
+            (call.answer, call.end)
+        {
+            acknowledged.entry(conversation).or_default().entry(*seq).or_insert((*applied, end));
+        }
+    }
+    let mut judged = HashSet::new();
+    for call in &index.calls {
+        let (
+            Op::History { user, conversation, after, last },
+            Some(Answer::Messages { messages, more, applied }),
+            Some(event),
+        ) = (call.op, call.answer, call.end)
+        else {
+            continue;
+        };
+        let is_due = |&(from, end): &(u64, usize)| match *applied {
+            0 => *last && end < call.begin,
+            applied => (1..=applied).contains(&from),
+        };
+        let mut sent = acknowledged.get(conversation.as_str()).into_iter().flatten();
+        let due = if *more { None } else { sent.rfind(|(_, sent)| is_due(sent)) };
+        let newest = messages.last().map(|message| message.seq).max(due.map(|(seq, _)| *seq));
+        let shown: HashSet<u64> = messages.iter().map(|message| message.seq).collect();
+        let miss = Miss { event, reader: Some(user), place: Place::History };
+        for seq in after.saturating_add(1)..=newest.unwrap_or(0) {
+            let position = (conversation.as_str(), seq);
+            if !shown.contains(&seq)
+                && judged.insert((user, position))
+                && let Err(why) = index.explain(position, miss)
+            {
+                violate(index, report, "missing without a cause", position, miss, &why);
+                break;
+            }
+        }
+    }
+}
+
+/// Each queue's head, wherever a page or a connection names it.
+fn heads(index: &Index<'_>, report: &mut Report) {
+    let mut judged = HashSet::new();
+    for call in &index.calls {
+        let (
+            Op::Pull { user, .. } | Op::Connect { user, .. },
+            Some(Answer::Items { head, tail, .. } | Answer::Connected { head, tail, .. }),
+            Some(event),
+        ) = (call.op, call.answer, call.end)
+        else {
+            continue;
+        };
+        if *head > 1
+            && judged.insert((user, *head))
+            && !may_begin_at(index, user, (*head, *tail), event)
+        {
+            let what = || format!("{user}'s queue holds items {head} to {tail} only");
+            report.add(PROMISE, "trimmed without a cause", what, &index.both_ends(call));
+        }
+    }
+}
+
+fn may_begin_at(index: &Index<'_>, user: &str, (head, tail): (u64, u64), event: usize) -> bool {
+    let changes = &index.changes;
+    // Stamps may go back, so it is enough that the last message that went, or a later one, is old enough.
+    let is_old = |ms: u64| {
+        let Some(queue) = index.queues.get(user) else { return true };
+        let mut later = queue.range(head - 1..).filter_map(|(_, (item, _))| message_of(item));
+        queue.get(&(head - 1)).and_then(|(item, _)| message_of(item)).is_none()
+            || later.any(|(_, one)| changes.may_have_reached(one.at_ms.saturating_add(ms), event))
+    };
+    let kept = (tail + 1).saturating_sub(head);
+    changes.may_be_deleted(user, event)
+        || changes.may_evict(event)
+        || changes.limits(user, event).any(|limit| {
+            limit.items.is_some_and(|items| kept >= items) || limit.ms.is_some_and(is_old)
+        })
+}

@@ -1,0 +1,369 @@
+//! Promise 20, by hand: for each cause a history that has it, and ones that nearly do.
+
+use roost_checker::{Answer, History, Op, Verdict, check};
+use roost_protocol::{Item, ItemContent, Recalled, Retention};
+
+use crate::by_hand::breaks;
+use crate::changing::{brief_send, expired, group_send};
+use crate::support::{Script, item, pull, send, sent};
+
+const EXPIRED: &str = "expired without a cause";
+const MISSING: &str = "missing without a cause";
+const EARLY: &str = "gone too early";
+const TRIMMED: &str = "trimmed without a cause";
+
+/// A group of alice's and bob's.
+fn group(until_delivered: bool) -> Script {
+    let mut script = Script::default();
+    let (user, members) = ("alice".into(), vec!["alice".into(), "bob".into()]);
+    let op = Op::Create { user, client_id: "g".into(), members, until_delivered, ttl_ms: None };
+    script.call(1, op, Answer::Created { conversation: "d".into() });
+    script
+}
+
+/// The same with two messages, which bob has read.
+fn two_messages() -> Script {
+    let mut script = group(false);
+    script.call(1, group_send("a"), sent(1));
+    script.call(1, group_send("b"), sent(2));
+    script.bob_reads(vec![item(1, "a", 1), item(2, "b", 2)], 2);
+    script
+}
+
+fn first_expires(script: &mut Script) {
+    script.bob_reads(vec![expired(1), item(2, "b", 2)], 9);
+}
+
+/// Bob reads these messages as all of the history, at a node that has applied this index.
+fn history(script: &mut Script, items: Vec<Item>, applied: u64) {
+    let op = Op::History { user: "bob".into(), conversation: "d".into(), after: 0, last: false };
+    let messages = items.into_iter().map(|item| match item.content {
+        ItemContent::Message { message, .. } => message,
+        _ => unreachable!(),
+    });
+    script.call(2, op, Answer::Messages { messages: messages.collect(), more: false, applied });
+}
+
+fn clock(script: &mut Script, latest_ms: u64) {
+    script.done(Op::Clock { latest_ms }, 0);
+}
+
+pub(crate) fn recall(seq: u64) -> Op {
+    Op::Recall { user: "alice".into(), conversation: "d".into(), seq }
+}
+
+fn recalled(seq: u64) -> Item {
+    let message = Recalled { seq, sender: "alice".into(), at_ms: seq };
+    Item { seq, content: ItemContent::Recall { conversation: "d".into(), message } }
+}
+
+fn retain(retention: Retention) -> Op {
+    Op::SetRetention { conversation: "d".into(), retention }
+}
+
+fn delete_user(user: &str, keeps_messages: bool) -> Op {
+    Op::DeleteUser { user: user.into(), keeps_messages }
+}
+
+#[test]
+fn a_cause_counts_from_its_beginning_unless_it_failed() {
+    let causes = [
+        recall(1),
+        retain(Retention::Ttl { ttl_ms: 5 }),
+        Op::DeleteConversation { conversation: "d".into() },
+        delete_user("alice", false),
+        Op::Evict {},
+    ];
+    for cause in causes {
+        let mut open = two_messages();
+        open.begin(3, 1, cause.clone());
+        first_expires(&mut open);
+        open.breaks_nothing();
+
+        let mut unknown = two_messages();
+        let begun = unknown.begin(3, 1, cause.clone());
+        unknown.unknown(begun);
+        // It takes effect late, and a node that is behind still shows the message.
+        first_expires(&mut unknown);
+        unknown.bob_reads(vec![item(1, "a", 1), item(2, "b", 2)], 2);
+        history(&mut unknown, vec![item(2, "b", 2)], 9);
+        unknown.breaks_nothing();
+
+        let mut failed = two_messages();
+        let begun = failed.begin(3, 1, cause.clone());
+        failed.fail(begun, "forbidden");
+        first_expires(&mut failed);
+        breaks(&failed, 20, EXPIRED);
+
+        let mut late = two_messages();
+        first_expires(&mut late);
+        late.done(cause, 10);
+        breaks(&late, 20, EXPIRED);
+    }
+}
+
+#[test]
+fn what_concerns_something_else_is_no_cause() {
+    let others = [
+        recall(2),
+        retain(Retention::Forever),
+        Op::SetRetention { conversation: "e".into(), retention: Retention::Ttl { ttl_ms: 5 } },
+        Op::DeleteConversation { conversation: "e".into() },
+        delete_user("alice", true),
+        delete_user("carol", false),
+        Op::Clear { user: "alice".into(), conversation: "d".into(), to: 1 },
+        Op::HidePast { conversation: "d".into() },
+        Op::LimitQueue { user: None, items: Some(1), ms: None },
+    ];
+    for other in others {
+        let mut script = two_messages();
+        script.done(other, 0);
+        first_expires(&mut script);
+        history(&mut script, vec![item(2, "b", 2)], 9);
+        breaks(&script, 20, EXPIRED);
+        breaks(&script, 20, MISSING);
+    }
+}
+
+#[test]
+fn what_ended_before_a_send_is_no_cause() {
+    let with = |causes: &[Op], is_answered: bool| {
+        let mut script = group(false);
+        let begun = script.begin(1, 1, causes[0].clone());
+        if is_answered {
+            script.ok(begun, Answer::Done { applied: 0 });
+        }
+        causes[1..].iter().for_each(|op| script.done(op.clone(), 0));
+        script.call(1, group_send("a"), sent(1));
+        script.bob_reads(vec![expired(1)], 9);
+        script
+    };
+    let replaced = [retain(Retention::Ttl { ttl_ms: 5 }), retain(Retention::Forever)];
+    let deleted = [Op::DeleteConversation { conversation: "d".into() }];
+    for causes in [&replaced[..], &deleted, &[Op::Evict {}]] {
+        with(causes, false).breaks_nothing();
+        breaks(&with(causes, true), 20, EXPIRED);
+    }
+}
+
+#[test]
+fn a_lifetime_is_a_cause_once_some_clock_may_have_passed_it() {
+    let with = |latest_ms, is_own: bool| {
+        let mut script = Script::default();
+        script.call(1, if is_own { brief_send("a", 1_000) } else { send("a") }, sent(1));
+        if !is_own {
+            script.done(retain(Retention::Ttl { ttl_ms: 1_000 }), 2);
+        }
+        clock(&mut script, 10);
+        script.bob_reads(vec![expired(1)], 9);
+        clock(&mut script, latest_ms);
+        clock(&mut script, 5_000);
+        script
+    };
+    for is_own in [true, false] {
+        with(1_001, is_own).breaks_nothing();
+        breaks(&with(1_000, is_own), 20, EXPIRED);
+    }
+}
+
+#[test]
+fn an_item_says_recalled_only_after_a_recall() {
+    let with = |op| {
+        let mut script = two_messages();
+        script.done(op, 3);
+        script.bob_reads(vec![recalled(1), item(2, "b", 2)], 2);
+        script
+    };
+    with(recall(1)).breaks_nothing();
+    with(delete_user("alice", false)).breaks_nothing();
+    breaks(&with(Op::Evict {}), 20, "recalled without a cause");
+}
+
+#[test]
+fn a_message_that_is_gone_leaves_an_item() {
+    let with = |items| {
+        let mut script = group(false);
+        script.call(1, group_send("a"), sent(1));
+        script.done(recall(1), 2);
+        script.call(1, group_send("b"), sent(2));
+        script.bob_reads(items, 9);
+        script
+    };
+    with(vec![recalled(1), item(2, "b", 2)]).breaks_nothing();
+    breaks(&with(vec![item(1, "b", 2)]), 20, "no trace");
+}
+
+#[test]
+fn a_history_ends_with_what_its_node_has_applied() {
+    let with = |applied| {
+        let mut script = two_messages();
+        history(&mut script, vec![item(1, "a", 1)], applied);
+        script
+    };
+    with(1).breaks_nothing();
+    breaks(&with(2), 20, MISSING);
+}
+
+#[test]
+fn clearing_hides_history_up_to_a_message_and_leaves_the_queue() {
+    let mut script = two_messages();
+    script.done(Op::Clear { user: "bob".into(), conversation: "d".into(), to: 1 }, 3);
+    history(&mut script, vec![item(2, "b", 2)], 9);
+    script.breaks_nothing();
+    history(&mut script, vec![], 9);
+    breaks(&script, 20, MISSING);
+    first_expires(&mut script);
+    breaks(&script, 20, EXPIRED);
+}
+
+#[test]
+fn the_past_is_hidden_only_from_who_joined_after_it() {
+    let with = |messages| {
+        let mut script = group(false);
+        let (user, conversation) = ("bob".to_owned(), "d".to_owned());
+        script.done(Op::HidePast { conversation: conversation.clone() }, 0);
+        script.done(Op::Leave { user: user.clone(), conversation: conversation.clone() }, 0);
+        script.call(1, group_send("a"), sent(1));
+        script.done(Op::AddMembers { user: "alice".into(), conversation, members: vec![user] }, 0);
+        script.call(1, group_send("b"), sent(2));
+        history(&mut script, messages, 9);
+        script
+    };
+    with(vec![item(2, "b", 2)]).breaks_nothing();
+    breaks(&with(vec![]), 20, MISSING);
+}
+
+fn connects(script: &mut Script, user: &str, device: &str) {
+    let op = Op::Connect { user: user.into(), device: device.into(), after: None, window: None };
+    let answer = Answer::Connected { head: 1, tail: 0, cursor: 0, resumed: true, applied: 0 };
+    script.call(4, op, answer);
+}
+
+/// An acknowledgement that is under way.
+fn acknowledges(script: &mut Script, user: &str, device: &str, seq: u64) {
+    script.begin(4, 1, Op::Ack { user: user.into(), device: device.into(), seq });
+}
+
+/// A message in a group that keeps it until it is delivered, which alice and bob's phone have acknowledged.
+fn nearly_delivered(before: impl FnOnce(&mut Script), after: impl FnOnce(&mut Script)) -> Script {
+    let mut script = group(true);
+    connects(&mut script, "alice", "phone");
+    connects(&mut script, "bob", "phone");
+    before(&mut script);
+    script.call(1, group_send("a"), sent(1));
+    script.bob_reads(vec![item(1, "a", 1)], 1);
+    acknowledges(&mut script, "alice", "phone", 1);
+    acknowledges(&mut script, "bob", "phone", 1);
+    after(&mut script);
+    script.bob_reads(vec![expired(1)], 9);
+    script
+}
+
+#[test]
+fn delivery_waits_for_every_device_that_was_there() {
+    let tablet = |script: &mut Script| connects(script, "bob", "tablet");
+    nearly_delivered(|_| {}, |_| {}).breaks_nothing();
+    breaks(&nearly_delivered(tablet, |_| {}), 20, EARLY);
+    nearly_delivered(tablet, |script| acknowledges(script, "bob", "tablet", 1)).breaks_nothing();
+    nearly_delivered(|_| {}, tablet).breaks_nothing();
+    let excuses = [
+        Op::RemoveDevice { user: "bob".into(), device: "tablet".into() },
+        Op::Ban { conversation: "d".into(), member: "bob".into() },
+        Op::LimitQueue { user: Some("bob".into()), items: None, ms: Some(1) },
+    ];
+    for op in excuses {
+        nearly_delivered(tablet, |script| script.done(op, 0)).breaks_nothing();
+    }
+}
+
+#[test]
+fn delivery_waits_for_a_member_without_a_device() {
+    let members = vec!["carol".into()];
+    let op = Op::AddMembers { user: "alice".into(), conversation: "d".into(), members };
+    breaks(&nearly_delivered(|script| script.done(op.clone(), 0), |_| {}), 20, EARLY);
+    nearly_delivered(|_| {}, |script| script.done(op.clone(), 0)).breaks_nothing();
+}
+
+#[test]
+fn delivery_waits_for_webhooks() {
+    let name = || "audit".to_owned();
+    let set = |script: &mut Script| script.done(Op::SetWebhook { name: name(), user: None }, 0);
+    let told = |script: &mut Script| {
+        let heard = Answer::Heard { messages: vec![("d".into(), 1)], last: false };
+        script.call(5, Op::Webhook { name: name() }, heard);
+    };
+    breaks(&nearly_delivered(set, |_| {}), 20, EARLY);
+    nearly_delivered(set, told).breaks_nothing();
+    nearly_delivered(set, |script| script.done(Op::RemoveWebhook { name: name() }, 0))
+        .breaks_nothing();
+    nearly_delivered(|_| {}, set).breaks_nothing();
+}
+
+#[test]
+fn acknowledging_an_expired_item_afterwards_is_no_delivery() {
+    let with = |acknowledged_before: u64| {
+        let mut script = group(true);
+        connects(&mut script, "bob", "phone");
+        script.call(1, group_send("a"), sent(1));
+        script.bob_reads(vec![item(1, "a", 1)], 1);
+        script.call(1, group_send("b"), sent(2));
+        acknowledges(&mut script, "alice", "phone", 2);
+        acknowledges(&mut script, "bob", "phone", acknowledged_before);
+        // Nobody ever sees the second message.
+        script.bob_reads(vec![expired(1), expired(2)], 9);
+        acknowledges(&mut script, "bob", "phone", 2);
+        script.drain(1, "bob", vec![expired(1), expired(2)]);
+        script
+    };
+    with(2).breaks_nothing();
+    breaks(&with(1), 20, EARLY);
+}
+
+#[test]
+fn a_queue_drops_only_what_is_past_its_limits() {
+    let with = |op, latest_ms| {
+        let mut script = two_messages();
+        script.done(op, 0);
+        let items = vec![item(2, "b", 2)];
+        let page = Answer::Items { items, head: 2, tail: 2, more: false, applied: 9 };
+        script.call(2, pull("bob", 0, false, None), page);
+        clock(&mut script, latest_ms);
+        script
+    };
+    let limit = |user: &str, items, ms| Op::LimitQueue { user: Some(user.into()), items, ms };
+    with(limit("bob", Some(1), None), 9).breaks_nothing();
+    with(limit("bob", None, Some(100)), 101).breaks_nothing();
+    with(delete_user("bob", true), 9).breaks_nothing();
+    with(Op::Evict {}, 9).breaks_nothing();
+    breaks(&with(limit("bob", Some(2), None), 9), 20, TRIMMED);
+    breaks(&with(limit("bob", None, Some(100)), 100), 20, TRIMMED);
+    breaks(&with(limit("alice", Some(1), None), 9), 20, TRIMMED);
+}
+
+#[test]
+fn the_feed_skips_only_what_is_gone() {
+    let with = |op| {
+        let mut script = two_messages();
+        script.call(1, group_send("c"), sent(3));
+        script.done(op, 0);
+        let messages = vec![("d".into(), 1), ("d".into(), 3)];
+        script.call(5, Op::Follow {}, Answer::Heard { messages, last: false });
+        script
+    };
+    with(recall(2)).breaks_nothing();
+    breaks(&with(recall(1)), 19, "feed skip");
+}
+
+#[test]
+fn a_history_without_the_newer_fields_is_read() {
+    let lines = r#"
+{"time_ns":1,"process":1,"call":1,"type":"ok","op":{"f":"create","user":"al","client_id":"g","members":["al"]},"answer":{"f":"created","conversation":"g"}}
+{"time_ns":2,"process":1,"call":2,"type":"invoke","op":{"f":"send","user":"al","client_id":"a","body":"hi","conversation":"g"}}
+{"time_ns":3,"process":1,"call":2,"type":"ok","answer":{"f":"sent","conversation":"g","seq":1,"at_ms":5,"duplicate":false,"applied":2}}
+{"time_ns":4,"process":1,"call":3,"type":"invoke","op":{"f":"history","user":"al","conversation":"g","after":0,"last":true}}
+{"time_ns":5,"process":1,"call":3,"type":"ok","answer":{"f":"messages","messages":[],"more":false}}
+"#;
+    let report = check(&History::read(lines.as_bytes()).unwrap());
+    assert_eq!(report.verdict(), Verdict::Invalid);
+    assert!(report.found(MISSING));
+}

@@ -1,0 +1,115 @@
+//! What comes back is what was sent, edited or reacted with: by hand.
+
+use roost_checker::Op;
+use roost_checker::history::Extras;
+use roost_protocol::{Item, ItemContent, Message, Reaction};
+
+use crate::by_hand::breaks;
+use crate::disappearing::recall;
+use crate::support::{Script, item, item_with, send, sent};
+
+/// A message that bob has read.
+fn one_message() -> Script {
+    let mut script = Script::default();
+    script.call(1, send("a"), sent(1));
+    script.bob_reads(vec![item(1, "a", 1)], 1);
+    script
+}
+
+/// Its item, after a change.
+fn changed(change: impl FnOnce(&mut Message)) -> Vec<Item> {
+    let mut item = item(1, "a", 1);
+    if let ItemContent::Message { message, .. } = &mut item.content {
+        change(message);
+    }
+    vec![item]
+}
+
+fn edit(body: &str) -> Op {
+    let (user, conversation) = ("alice".into(), "d".into());
+    Op::Edit { user, conversation, seq: 1, client_id: body.into(), body: body.into() }
+}
+
+#[test]
+fn a_body_is_the_newest_that_its_node_has_applied() {
+    let with = |body, applied| {
+        let mut script = one_message();
+        script.done(edit("one"), 2);
+        let begun = script.begin(1, 1, edit("late"));
+        script.unknown(begun);
+        let begun = script.begin(1, 1, edit("refused"));
+        script.fail(begun, "forbidden");
+        script.done(edit("two"), 3);
+        script.bob_reads(vec![item_with(1, 1, "a", body, 1)], applied);
+        script
+    };
+    for (body, applied) in [("body of a", 1), ("one", 2), ("two", 2), ("two", 3), ("late", 3)] {
+        with(body, applied).breaks_nothing();
+    }
+    breaks(&with("body of a", 2), 7, "stale edit");
+    breaks(&with("one", 3), 7, "stale edit");
+    breaks(&with("refused", 1), 2, "corrupt");
+}
+
+#[test]
+fn a_recalled_message_is_shown_only_by_a_node_that_is_behind() {
+    let mut script = one_message();
+    script.done(recall(1), 2);
+    script.bob_reads(vec![item(1, "a", 1)], 1);
+    script.breaks_nothing();
+    script.bob_reads(vec![item(1, "a", 1)], 2);
+    breaks(&script, 7, "recall undone");
+}
+
+#[test]
+fn data_and_mentions_come_back_but_for_the_names_of_deleted_users() {
+    let with = |deleted: &[&str], sender: &str, mention: &str, value: &str| {
+        let mut op = send("a");
+        if let Op::Send { extras, .. } = &mut op {
+            let (mentions, data) = (vec!["carol".into()], [("k".into(), "v".into())].into());
+            *extras = Some(Box::new(Extras { mentions, data, ..Extras::default() }));
+        }
+        let mut script = Script::default();
+        script.call(1, op, sent(1));
+        for user in deleted {
+            script.done(Op::DeleteUser { user: (*user).into(), keeps_messages: true }, 0);
+        }
+        let items = changed(|message| {
+            message.sender = sender.into();
+            let extras = &mut message.more.get_or_insert_default().extras;
+            extras.mentions = vec![mention.into()];
+            extras.data = [("k".into(), value.into())].into();
+        });
+        script.bob_reads(items, 1);
+        script
+    };
+    with(&[], "alice", "carol", "v").breaks_nothing();
+    with(&["alice", "carol"], "deleted-1", "deleted-2", "v").breaks_nothing();
+    breaks(&with(&[], "alice", "carol", "w"), 2, "corrupt");
+    breaks(&with(&["alice"], "deleted-1", "deleted-2", "v"), 2, "corrupt");
+    breaks(&with(&["carol"], "deleted-1", "carol", "v"), 2, "unexpected");
+}
+
+#[test]
+fn reactions_count_who_reacts() {
+    let react = |user: &str, on| {
+        let (user, conversation, reaction) = (user.into(), "d".into(), "+1".into());
+        Op::React { user, conversation, seq: 1, reaction, on }
+    };
+    let with = |count, mine, applied| {
+        let mut script = one_message();
+        script.done(react("alice", true), 2);
+        script.done(react("bob", true), 3);
+        script.done(react("bob", false), 4);
+        let reactions = vec![Reaction { text: "+1".into(), count, mine }];
+        let items = changed(|message| message.more.get_or_insert_default().reactions = reactions);
+        script.bob_reads(if count == 0 { vec![item(1, "a", 1)] } else { items }, applied);
+        script
+    };
+    for (count, mine, applied) in [(0, false, 1), (2, true, 3), (1, false, 3), (1, false, 4)] {
+        with(count, mine, applied).breaks_nothing();
+    }
+    breaks(&with(0, false, 2), 7, "lost reaction");
+    breaks(&with(2, false, 4), 2, "invented reaction");
+    breaks(&with(1, true, 4), 2, "invented reaction");
+}
