@@ -7,6 +7,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 
+/// How far a clock is moved at most, in milliseconds.
+pub(crate) const MOST_OFFSET_MS: i64 = 90_000;
+
 /// Where Debian's `libfaketime` is, whatever the architecture.
 fn library() -> anyhow::Result<PathBuf> {
     let found = fs::read_dir("/usr/lib")?

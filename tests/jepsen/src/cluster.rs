@@ -25,6 +25,7 @@ use crate::network::{self, CLIENT_PORT, PEER_PORT};
 use crate::options::Options;
 use crate::shell::sh;
 
+mod asking;
 mod damaging;
 mod planned;
 mod replacing;

@@ -2,19 +2,21 @@
 
 use std::sync::Arc;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
+use reqwest::{Method, StatusCode};
 use roost_checker::{Answer, Op};
-use roost_client::protocol::Item;
-use roost_client::protocol::Message;
+use roost_client::protocol::reply::HistoryPage;
 use roost_client::protocol::request::History;
+use roost_client::protocol::{Item, Message, OkBody};
 use roost_client::{Calls as _, Connection, Transport};
 use serde_json::Value;
 
-use crate::clients::{Shared, follower};
-use crate::recorder::{brief_items, brief_messages};
+use crate::clients::{Shared, follower, operator};
 
 /// Who reads, in the history.
 const READER: u64 = 20_000;
+/// How often a node's queues are read, at most, until none changes meanwhile.
+const READINGS: usize = 5;
 
 /// Waits for a standstill, then reads all queues and conversations on every node.
 pub(crate) async fn read_everything(
@@ -22,17 +24,34 @@ pub(crate) async fn read_everything(
     everybody: &[String],
 ) -> anyhow::Result<()> {
     shared.cluster.launch_all().await?;
+    let mut everybody = [everybody, &operator::finish(shared).await?].concat();
+    everybody.extend_from_slice(&shared.community.lock().everybody);
     shared.cluster.await_standstill().await?;
     for node in shared.cluster.numbers() {
-        for user in everybody {
-            read_queue(shared, node, user).await.with_context(|| format!("reading {user}"))?;
-        }
         read_groups(shared, node).await?;
-        read_status(shared, node).await?;
+        let conversations = shared.community.lock().conversations.clone();
+        for id in &conversations {
+            read_history(shared, node, id).await.with_context(|| format!("reading {id}"))?;
+        }
+        read_queues(shared, node, &everybody).await?;
     }
     follower::finish(shared).await?;
     // What is read above may be right by what a node has in memory.
     shared.cluster.restart_verifying().await.context("over stores that are counted anew")
+}
+
+/// All queues, and the node's counts. A trim that was under way when the limits were lifted may come in between.
+async fn read_queues(shared: &Shared, node: u64, everybody: &[String]) -> anyhow::Result<()> {
+    for _ in 0..READINGS {
+        let before = read_status(shared, node).await?;
+        for user in everybody {
+            read_queue(shared, node, user).await.with_context(|| format!("reading {user}"))?;
+        }
+        if read_status(shared, node).await? == before {
+            return Ok(());
+        }
+    }
+    anyhow::bail!("the queues of node {node} keep changing")
 }
 
 async fn read_queue(shared: &Shared, node: u64, user: &str) -> anyhow::Result<()> {
@@ -48,9 +67,8 @@ async fn read_queue(shared: &Shared, node: u64, user: &str) -> anyhow::Result<()
         let ticket = shared.recorder.invoke(READER, node, op);
         let path = format!("/v1/users/{user}/queue?after={after}&limit=500&local=true");
         let mut page = shared.cluster.get(node, &path).await?;
-        let mut items: Vec<Item> = serde_json::from_value(page["items"].take())?;
+        let items: Vec<Item> = serde_json::from_value(page["items"].take())?;
         let more = page["more"].as_bool().context("a page says whether there is more")?;
-        brief_items(&mut items);
         let last = items.last().map(|item| item.seq);
         let answer = Answer::Items {
             items,
@@ -90,8 +108,7 @@ async fn read_groups(shared: &Shared, node: u64) -> anyhow::Result<()> {
                 limit: Some(500),
                 applied: None,
             };
-            let mut page = connection.history(request).await?;
-            brief_messages(page.messages.iter_mut());
+            let page = connection.history(request).await?;
             let last = page.messages.last().map(|message: &Message| message.seq);
             let more = page.more;
             shared.recorder.ok(
@@ -107,21 +124,46 @@ async fn read_groups(shared: &Shared, node: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn read_status(shared: &Shared, node: u64) -> anyhow::Result<()> {
+/// One of the members' conversations, as a back end sees it on this node.
+async fn read_history(shared: &Shared, node: u64, id: &str) -> anyhow::Result<()> {
+    let mut after = 0;
+    loop {
+        let op =
+            Op::History { user: String::new(), conversation: id.to_owned(), after, last: true };
+        let ticket = shared.recorder.invoke(READER, node, op);
+        let path = format!("/v1/conversations/{id}/messages?after={after}&limit=500&local=true");
+        let (status, page) = shared.cluster.request(node, Method::GET, &path, None).await?;
+        let page = if status == StatusCode::NOT_FOUND {
+            // It has no messages, then; the checker asks why.
+            HistoryPage { messages: Vec::new(), more: false, applied: 0 }
+        } else {
+            ensure!(status.is_success(), "{status}: {page}");
+            serde_json::from_value(page)?
+        };
+        let last = page.messages.last().map(|message| message.seq).filter(|_| page.more);
+        shared.recorder.ok(ticket, Answer::of(&OkBody::History(page)));
+        let Some(last) = last else { return Ok(()) };
+        after = last;
+    }
+}
+
+/// Records a node's digest and counts; gives the number of references.
+async fn read_status(shared: &Shared, node: u64) -> anyhow::Result<u64> {
     let ticket = shared.recorder.invoke(READER, node, Op::Status {});
     let status = shared.cluster.status(node).await.context("a node without a status")?;
     let counts = &status["counts"];
+    // Those of the queues that clients read.
+    let references = number(&counts["references"])?.saturating_sub(number(&counts["events"])?);
     let answer = Answer::Status {
         applied: number(&status["digest"]["applied"])?,
         digest: status["digest"]["value"].as_str().context("a digest is text")?.to_owned(),
         users: number(&counts["users"])?,
         conversations: number(&counts["conversations"])?,
         messages: number(&counts["messages"])?,
-        // Those of the queues that clients read.
-        references: number(&counts["references"])?.saturating_sub(number(&counts["events"])?),
+        references,
     };
     shared.recorder.ok(ticket, answer);
-    Ok(())
+    Ok(references)
 }
 
 fn number(value: &Value) -> anyhow::Result<u64> {

@@ -8,7 +8,7 @@
 //!
 //! The server's own `roost prove` runs the same with whatever the machine allows ([`prove`]).
 //!
-//! Reading order: `sandbox`, `network`, `links`, `disk`, `clocks`, `cluster`, `recorder`, `clients`,
+//! Reading order: `sandbox`, `network`, `links`, `disk`, `clocks`, `cluster`, `recorder`, `tried`, `clients`,
 //! `nemesis`, `finish`, `page`, `run`; and `lives`, disks that lose their power under `engines` and `stores`
 //! alone.
 
@@ -30,6 +30,7 @@ mod run;
 mod sandbox;
 mod shell;
 mod stores;
+mod tried;
 mod witness;
 
 use std::process::ExitCode;

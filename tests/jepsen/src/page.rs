@@ -1,10 +1,11 @@
-//! The page that is left of a round: what was done, the verdict, and how to have it again.
+//! The page that is left of a round: what was done and what was not, the verdict, and how to have it again.
 
 use std::fmt::Write as _;
 
 use roost_checker::{Event, History, Op, Stage};
 
 use crate::options::Options;
+use crate::tried::Gap;
 
 /// What a round came to.
 pub(crate) struct Shown<'a> {
@@ -14,6 +15,8 @@ pub(crate) struct Shown<'a> {
     pub(crate) sound: bool,
     /// What was wrong besides the promises.
     pub(crate) wrong: &'a [String],
+    /// What it did not try.
+    pub(crate) gaps: &'a [Gap],
     /// The report in words.
     pub(crate) text: &'a str,
 }
@@ -41,7 +44,7 @@ pub(crate) fn faults(history: &History) -> Vec<Row> {
 
 /// Writes the page.
 pub(crate) fn write(shown: &Shown<'_>, faults: &[Row]) -> String {
-    let Shown { options, seed, sound, wrong, text } = shown;
+    let Shown { options, seed, sound, wrong, gaps, text } = shown;
     let (colour, verdict) = match sound {
         true => ("#1a7f37", "Every promise was kept"),
         false => ("#b3261e", "A promise was broken"),
@@ -72,9 +75,15 @@ pub(crate) fn write(shown: &Shown<'_>, faults: &[Row]) -> String {
             "<tr><td>{began:.1}</td><td>{until}</td><td>{name}</td><td>{nodes}</td></tr>"
         );
     }
+    page += "</table>\n<h2>What this run did not try</h2>\n<p>The verdict says nothing about these.</p>\n";
+    for Gap { title, names } in *gaps {
+        let items: String =
+            names.iter().map(|name| format!("<li>{}</li>", escaped(name))).collect();
+        let _ = writeln!(page, "<h3>{title}</h3>\n<ul style=\"columns:2\">{items}</ul>");
+    }
     let _ = writeln!(
         page,
-        "</table>\n<pre>{}</pre>\n<p>The same faults again: <code>--seed {seed}</code>. When each one meets which call, the machine \
+        "<h2>Report</h2>\n<pre>{}</pre>\n<p>The same faults again: <code>--seed {seed}</code>. When each one meets which call, the machine \
          decides. Beside this page lie the history of all calls and the nodes' logs.</p></html>",
         escaped(text)
     );

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::{BufWriter, Write as _};
 use std::path::Path;
-use std::time::Instant;
+use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::Mutex;
 use roost_checker::history::write_event;
@@ -12,9 +12,14 @@ use roost_checker::{Answer, Event, History, Op, Stage};
 use roost_client::ClientError;
 use roost_client::protocol::{Item, ItemContent, Message};
 
+/// How often the history says how far clocks have come.
+const CLOCK_EVERY: Duration = Duration::from_millis(250);
+
 /// Writes events down in the order in which they come. Shared by all clients.
 pub(crate) struct Recorder {
     start: Instant,
+    /// How far a node's clock may be ahead of this machine's, in milliseconds.
+    ahead_ms: u64,
     book: Mutex<Book>,
 }
 
@@ -22,6 +27,8 @@ struct Book {
     events: Vec<Event>,
     file: BufWriter<File>,
     calls: u64,
+    /// When the clocks were last recorded, and the latest time that this machine's has shown.
+    clock: (Instant, u64),
 }
 
 /// A call that was begun.
@@ -33,10 +40,10 @@ pub(crate) struct Ticket {
 }
 
 impl Recorder {
-    pub(crate) fn new(path: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn new(path: &Path, ahead_ms: u64) -> anyhow::Result<Self> {
         let file = BufWriter::new(File::create(path)?);
-        let book = Book { events: Vec::new(), file, calls: 0 };
-        Ok(Self { start: Instant::now(), book: Mutex::new(book) })
+        let book = Book { events: Vec::new(), file, calls: 0, clock: (Instant::now(), 0) };
+        Ok(Self { start: Instant::now(), ahead_ms, book: Mutex::new(book) })
     }
 
     /// A call is about to be made.
@@ -56,6 +63,11 @@ impl Recorder {
         self.end(ticket, stage, None, Some(text));
     }
 
+    /// It had no effect.
+    pub(crate) fn refused(&self, ticket: Ticket, why: &str) {
+        self.end(ticket, Stage::Fail, None, Some(why.to_owned()));
+    }
+
     /// Nobody knows what came of it, in words.
     pub(crate) fn no_answer(&self, ticket: Ticket, why: &str) {
         self.end(ticket, Stage::Unknown, None, Some(why.to_owned()));
@@ -70,6 +82,7 @@ impl Recorder {
     /// Everything so far; the file is complete too.
     pub(crate) fn history(&self) -> anyhow::Result<History> {
         let mut book = self.book.lock();
+        self.write_clock(&mut book);
         book.file.flush()?;
         Ok(History { events: book.events.clone() })
     }
@@ -85,9 +98,30 @@ impl Recorder {
         self.write(Event { call: ticket.call, answer, error, ..blank });
     }
 
-    /// Gives the event its time, and a number if it has none.
     fn write(&self, mut event: Event) -> Ticket {
+        shorten(&mut event);
         let mut book = self.book.lock();
+        if book.clock.0.elapsed() >= CLOCK_EVERY {
+            self.write_clock(&mut book);
+        }
+        self.append(&mut book, event)
+    }
+
+    /// The clock is read under the lock, so it is no earlier than at any event before.
+    fn write_clock(&self, book: &mut Book) {
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        // The machine's clock may have been set back since the last record.
+        let since = book.clock.0.elapsed();
+        let unmoved = Duration::from_millis(book.clock.1) + since;
+        let latest_ms = u64::try_from(now.max(unmoved).as_millis()).unwrap_or(u64::MAX);
+        book.clock = (Instant::now(), latest_ms);
+        let op = Some(Op::Clock { latest_ms: latest_ms.saturating_add(self.ahead_ms) });
+        let answer = Some(Answer::Done { applied: 0 });
+        self.append(book, Event { op, answer, ..blank(0, 0, Stage::Ok) });
+    }
+
+    /// Gives the event its time, and a number if it has none.
+    fn append(&self, book: &mut Book, mut event: Event) -> Ticket {
         if event.call == 0 {
             book.calls += 1;
             event.call = book.calls;
@@ -105,7 +139,7 @@ impl Recorder {
 
 /// A body as the history holds it: a long one by its beginning, its length and a hash, the same
 /// wherever it is sent or read.
-pub(crate) fn brief(body: &str) -> String {
+fn brief(body: &str) -> String {
     const SHOWN: usize = 64;
     if body.len() <= SHOWN {
         return body.to_owned();
@@ -116,21 +150,33 @@ pub(crate) fn brief(body: &str) -> String {
     format!("{beginning}… {} bytes, {:016x}", body.len(), hasher.finish())
 }
 
-/// Messages' bodies as the history holds them. A body that is no text was never sent, and is kept.
-pub(crate) fn brief_messages<'a>(messages: impl Iterator<Item = &'a mut Message>) {
+/// Makes bodies and data brief. A body that is no text was never sent, and is kept.
+fn shorten(event: &mut Event) {
+    if let Some(Op::Send { body, .. } | Op::Edit { body, .. }) = &mut event.op {
+        *body = brief(body);
+    }
+    if let Some(Op::Send { extras: Some(extras), .. }) = &mut event.op {
+        extras.data.values_mut().for_each(|value| *value = brief(value));
+    }
+    let messages: Vec<&mut Message> = match &mut event.answer {
+        Some(Answer::Messages { messages, .. }) => messages.iter_mut().collect(),
+        Some(Answer::Items { items, .. }) => items.iter_mut().filter_map(message_of).collect(),
+        _ => return,
+    };
     for message in messages {
         if let Some(text) = message.body.text() {
             message.body = brief(text).into();
         }
+        let data = message.more.iter_mut().flat_map(|more| more.extras.data.values_mut());
+        data.for_each(|value| *value = brief(value).into());
     }
 }
 
-/// The same for items.
-pub(crate) fn brief_items(items: &mut [Item]) {
-    brief_messages(items.iter_mut().filter_map(|item| match &mut item.content {
-        ItemContent::Message { message, .. } => Some(message),
+fn message_of(item: &mut Item) -> Option<&mut Message> {
+    match &mut item.content {
+        ItemContent::Message { message, .. } | ItemContent::Edit { message, .. } => Some(message),
         _ => None,
-    }));
+    }
 }
 
 fn blank(process: u64, node: u64, stage: Stage) -> Event {

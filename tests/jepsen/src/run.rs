@@ -21,7 +21,7 @@ use crate::options::Options;
 use crate::page::Shown;
 use crate::recorder::Recorder;
 use crate::shell::sh;
-use crate::{finish, network, page, sandbox};
+use crate::{clocks, finish, network, page, sandbox};
 
 /// Runs all rounds; fails if one breaks a promise.
 pub(crate) async fn run(options: Options) -> anyhow::Result<ExitCode> {
@@ -92,7 +92,9 @@ async fn live(
     cluster: &Arc<Cluster>,
     out: &Path,
 ) -> anyhow::Result<bool> {
-    let recorder = Arc::new(Recorder::new(&out.join("history.jsonl"))?);
+    let moves_clocks = options.kinds().contains(&Kind::Clock);
+    let ahead_ms = if moves_clocks { clocks::MOST_OFFSET_MS.unsigned_abs() } else { 0 };
+    let recorder = Arc::new(Recorder::new(&out.join("history.jsonl"), ahead_ms)?);
     let clients = Clients::start(options, seed, cluster.clone(), recorder.clone()).await?;
     let mut rng = StdRng::seed_from_u64(seed);
     let figures = nemesis::run(options, &clients, &mut rng).await;
@@ -104,7 +106,8 @@ async fn live(
     if let Err(error) = finish::read_everything(&shared, &everybody).await {
         wrong.push(format!("the last reading failed: {error:#}"));
     }
-    match cluster.restored(&everybody, &recorder).await {
+    let members = shared.community.lock().everybody.clone();
+    match cluster.restored(&everybody, &members, &recorder).await {
         Ok(lacks) => wrong.extend(lacks),
         Err(error) => wrong.push(format!("the last backup cannot be restored: {error:#}")),
     }
@@ -124,9 +127,13 @@ async fn live(
         fs::write(out.join(name), picture)?;
     }
     let text = format!("{}{}{text}", figures_text(&figures), lines("other: ", &wrong));
-    fs::write(out.join("report.txt"), &text)?;
-    say(&text);
-    let page = page::write(&Shown { options, seed, sound, wrong: &wrong, text: &text }, &faults);
+    let gaps = shared.tried.gaps(&options.kinds(), &figures.kinds);
+    let untried = gaps.iter().map(|gap| format!("{}: {}", gap.title, gap.names.join("; ")));
+    let summary = lines("", &untried.collect::<Vec<_>>()) + &text;
+    fs::write(out.join("report.txt"), &summary)?;
+    say(&summary);
+    let shown = Shown { options, seed, sound, wrong: &wrong, gaps: &gaps, text: &text };
+    let page = page::write(&shown, &faults);
     fs::write(out.join("report.html"), page)?;
     if !sound {
         say(&format!("NOT SOUND, seed {seed}; see {}", out.display()));

@@ -10,6 +10,7 @@ use roost_checker::{Answer, Op};
 use serde_json::Value;
 
 use super::Shared;
+use crate::tried;
 
 /// Who it is in the history.
 const PROCESS: u64 = 30_000;
@@ -50,6 +51,7 @@ async fn take(shared: &Shared, node: u64, last: bool) -> anyhow::Result<bool> {
             return Err(error);
         }
     };
+    shared.tried.note(tried::FOLLOW, true);
     let events = page["events"].as_array().context("a page has events")?;
     let messages = events.iter().filter(|event| event["kind"] == "message").map(message);
     let messages: Vec<(String, u64)> =

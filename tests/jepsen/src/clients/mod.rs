@@ -1,9 +1,13 @@
 //! The clients: writers that send and read, listeners that are pushed to and acknowledge, a back end that
-//! follows the feed, probes that find out when a node can write again.
+//! follows the feed, probes that find out when a node can write again. The writers' groups never change and keep all
+//! messages. Beside them, members issue every operation, and an operator limits and deletes what is theirs.
 
 pub(crate) mod follower;
 mod listener;
+pub(crate) mod member;
+pub(crate) mod operator;
 mod probe;
+mod requests;
 mod session;
 mod writer;
 
@@ -23,6 +27,7 @@ use tokio::task::JoinHandle;
 use crate::cluster::Cluster;
 use crate::options::Options;
 use crate::recorder::Recorder;
+use crate::tried::Tried;
 
 pub(crate) use probe::Probes;
 
@@ -30,6 +35,10 @@ pub(crate) use probe::Probes;
 const GROUPS: usize = 3;
 /// Members of each.
 const MEMBERS: usize = 5;
+/// Users who issue every operation, besides the guests.
+const COMMUNITY: u64 = 5;
+/// Their processes are numbered from here.
+const COMMUNITY_PROCESSES: u64 = 50_000;
 /// Who gets the probes' messages.
 const SINK: &str = "sink";
 
@@ -44,6 +53,8 @@ pub(crate) struct Shared {
     pub(crate) users: Vec<User>,
     /// Up to where the back end has the feed.
     pub(crate) place: Mutex<Option<String>>,
+    pub(crate) community: Mutex<member::Community>,
+    pub(crate) tried: Tried,
 }
 
 /// A conversation and who is in it.
@@ -105,20 +116,35 @@ impl Clients {
             groups: Vec::new(),
             users,
             place: Mutex::default(),
+            community: Mutex::default(),
+            tried: Tried::default(),
         };
         shared.groups = make_groups(&shared).await?;
         let shared = Arc::new(shared);
         let mut clients =
             Self { shared: shared.clone(), probes: Arc::default(), stop, tasks: Vec::new() };
+        let rng = |of: u64| StdRng::seed_from_u64(seed.wrapping_mul(1_000).wrapping_add(of));
         for (n, user) in shared.users.iter().enumerate() {
             let process = 2 * n as u64 + 1;
-            let rng = |of: u64| StdRng::seed_from_u64(seed.wrapping_mul(1_000).wrapping_add(of));
             let writer = writer::run(shared.clone(), user.clone(), process, rng(process));
             clients.tasks.push(tokio::spawn(writer));
             let process = process + 1;
             let listener = listener::run(shared.clone(), user.clone(), process, rng(process));
             clients.tasks.push(tokio::spawn(listener));
         }
+        for n in 0..COMMUNITY {
+            shared.community.lock().add(&format!("m{n}"));
+        }
+        for n in 0..COMMUNITY {
+            let user = user(&shared.cluster, &format!("m{n}")).await?;
+            let process = COMMUNITY_PROCESSES + 2 * n;
+            let member = member::run(shared.clone(), user.clone(), process, rng(process), None);
+            clients.tasks.push(tokio::spawn(member));
+            let listener = listener::run(shared.clone(), user, process + 1, rng(process + 1));
+            clients.tasks.push(tokio::spawn(listener));
+        }
+        clients.tasks.push(tokio::spawn(operator::run(shared.clone(), rng(998))));
+        clients.tasks.push(tokio::spawn(operator::host_guests(shared.clone(), rng(999))));
         let rng = StdRng::seed_from_u64(seed.wrapping_add(3));
         clients.tasks.push(tokio::spawn(follower::run(shared.clone(), rng)));
         for node in shared.cluster.numbers() {
@@ -138,7 +164,7 @@ impl Clients {
         Ok(())
     }
 
-    /// Everybody who has a queue.
+    /// Everybody who has a queue, but for the members and their guests.
     pub(crate) fn everybody(&self) -> Vec<String> {
         let users = self.shared.users.iter().map(|user| user.name.clone());
         let probes = self.shared.cluster.numbers().into_iter().map(|node| format!("probe{node}"));

@@ -7,11 +7,11 @@ use rand::Rng as _;
 use rand::rngs::StdRng;
 use roost_checker::{Answer, Op};
 use roost_client::protocol::request::{Ack, History, Pull, SendMessage};
-use roost_client::protocol::{Item, OkBody, Operation, Target};
+use roost_client::protocol::{Item, OkBody, Operation, OperationKind, Target};
 use roost_client::{Calls as _, ClientError, Connection, Pushes, Transport};
 
 use super::{Shared, User, any_transport};
-use crate::recorder::{brief, brief_items, brief_messages};
+use crate::tried;
 
 /// Most items of a page.
 const PAGE: u32 = 100;
@@ -88,6 +88,7 @@ impl Session {
                     applied: connected.applied,
                 };
                 self.shared.recorder.ok(ticket, answer);
+                self.shared.tried.note(OperationKind::Connect.as_str(), true);
                 self.saw(connected.applied);
                 self.connection = Some(connection);
                 Some((ticket.call, connected.cursor, pushes))
@@ -99,24 +100,36 @@ impl Session {
         }
     }
 
+    /// Connects to any node, without pushes, unless it is connected; whether it is then.
+    pub(crate) async fn connect_anywhere(&mut self) -> bool {
+        if self.connection.is_some() {
+            return true;
+        }
+        let nodes = self.shared.cluster.numbers();
+        let node = nodes[self.rng.random_range(0..nodes.len())];
+        self.connect(node, None, None, 0).await.is_some()
+    }
+
     /// Makes a call on the connection of the moment and writes it down.
-    pub(crate) async fn call(&mut self, op: Op, request: Operation) -> Result<OkBody, ClientError> {
+    pub(crate) async fn call(&mut self, request: Operation) -> Result<OkBody, ClientError> {
         let Some(connection) = self.connection.clone() else {
             return Err(ClientError::Invalid("no connection".into()));
         };
+        let op = Op::of(&self.user.name, &self.device, &request);
+        let names = tried::names(&request);
         let ticket = self.shared.recorder.invoke(self.process, self.node, op);
         let result = connection.call(request).await;
+        // These two say that the request never left.
+        if !matches!(result, Err(ClientError::Closed(_) | ClientError::Invalid(_))) {
+            for name in names {
+                self.shared.tried.note(name, result.is_ok());
+            }
+        }
         match &result {
-            Ok(ok) => match answer(ok) {
-                Some((answer, applied)) => {
-                    self.shared.recorder.ok(ticket, answer);
-                    self.saw(applied);
-                }
-                None => {
-                    let wrong = ClientError::Protocol("an answer to another operation".into());
-                    self.shared.recorder.error(ticket, &wrong);
-                }
-            },
+            Ok(ok) => {
+                self.shared.recorder.ok(ticket, Answer::of(ok));
+                self.saw(ok.applied());
+            }
             Err(error) => {
                 self.shared.recorder.error(ticket, error);
                 let refused = matches!(error, ClientError::Refused(body) if !body.retry);
@@ -131,19 +144,6 @@ impl Session {
 
     /// Sends.
     pub(crate) async fn send(&mut self, target: Target, client_id: &str, body: &str) -> SendEnd {
-        let (conversation, to) = match &target {
-            Target::Conversation(id) => (Some(id.to_string()), None),
-            Target::User(user) => (None, Some(user.to_string())),
-        };
-        let op = Op::Send {
-            user: self.user.name.clone(),
-            client_id: client_id.to_owned(),
-            body: brief(body),
-            conversation,
-            to,
-            ttl_ms: None,
-            extras: None,
-        };
         let request = SendMessage {
             target,
             client_id: client_id.into(),
@@ -151,7 +151,7 @@ impl Session {
             content_type: None,
             ttl_ms: None,
         };
-        match self.call(op, Operation::Send(request)).await {
+        match self.call(Operation::Send(request)).await {
             Ok(_) => SendEnd::Stored,
             Err(error) if error.outcome_unknown() => SendEnd::Unknown,
             Err(_) => SendEnd::Failed,
@@ -161,10 +161,8 @@ impl Session {
     /// Reads a page of the queue.
     pub(crate) async fn pull(&mut self, after: u64, linearizable: bool) -> Option<Vec<Item>> {
         let applied = (!linearizable && self.rng.random_bool(0.8)).then_some(self.applied);
-        let user = self.user.name.clone();
-        let op = Op::Pull { user, after, linearizable, applied, last: false };
         let request = Pull { after, limit: Some(PAGE), linearizable, applied };
-        match self.call(op, Operation::Pull(request)).await {
+        match self.call(Operation::Pull(request)).await {
             Ok(OkBody::Page(page)) => Some(page.items),
             _ => None,
         }
@@ -172,8 +170,6 @@ impl Session {
 
     /// Reads a conversation.
     pub(crate) async fn history(&mut self, conversation: &str, after: u64) {
-        let user = self.user.name.clone();
-        let op = Op::History { user, conversation: conversation.to_owned(), after, last: false };
         let request = History {
             conversation: conversation.into(),
             before: None,
@@ -182,48 +178,12 @@ impl Session {
             applied: Some(self.applied),
         };
         // What it shows is in the history.
-        let _ = self.call(op, Operation::History(request)).await;
+        let _ = self.call(Operation::History(request)).await;
     }
 
     /// Acknowledges the queue.
     pub(crate) async fn ack(&mut self, seq: u64) {
-        let op = Op::Ack { user: self.user.name.clone(), device: self.device.clone(), seq };
         // Whether it was, is in the history.
-        let _ = self.call(op, Operation::Ack(Ack { seq })).await;
+        let _ = self.call(Operation::Ack(Ack { seq })).await;
     }
-}
-
-/// An answer as the history holds it, and the applied index that it names.
-fn answer(ok: &OkBody) -> Option<(Answer, u64)> {
-    Some(match ok {
-        OkBody::Sent(sent) => {
-            let answer = Answer::Sent {
-                conversation: sent.conversation.to_string(),
-                seq: sent.seq,
-                at_ms: sent.at_ms,
-                duplicate: sent.duplicate,
-                applied: sent.applied,
-            };
-            (answer, sent.applied)
-        }
-        OkBody::Page(page) => {
-            let mut items = page.items.clone();
-            brief_items(&mut items);
-            let answer = Answer::Items {
-                items,
-                head: page.head,
-                tail: page.tail,
-                more: page.more,
-                applied: page.applied,
-            };
-            (answer, page.applied)
-        }
-        OkBody::Acked(acked) => (Answer::Acked { cursor: acked.cursor }, acked.applied),
-        OkBody::History(page) => {
-            let mut messages = page.messages.clone();
-            brief_messages(messages.iter_mut());
-            (Answer::Messages { messages, more: page.more, applied: page.applied }, page.applied)
-        }
-        _ => return None,
-    })
 }

@@ -84,13 +84,9 @@ async fn deliver(session: &mut Session, draft: &Draft) {
         if !session.shared.goes_on() {
             return;
         }
-        if session.connection.is_none() {
-            let nodes = session.shared.cluster.numbers();
-            let node = nodes[session.rng.random_range(0..nodes.len())];
-            if session.connect(node, None, None, 0).await.is_none() {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-                continue;
-            }
+        if !session.connect_anywhere().await {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+            continue;
         }
         match session.send(draft.target.clone(), &draft.client_id, &draft.body).await {
             SendEnd::Stored | SendEnd::Failed => return,

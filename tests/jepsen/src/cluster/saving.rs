@@ -1,7 +1,7 @@
 //! Backups of a cluster that people talk over, each but the first with only what is new, and what they are worth: all are
 //! restored into a new cluster, which must hold what was acknowledged before the last one, as the old one has it.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
@@ -9,9 +9,9 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use rand::Rng as _;
 use rand::rngs::StdRng;
-use roost_checker::{Answer, History};
+use roost_checker::{Answer, History, Op};
+use roost_client::protocol::reply::Page;
 use roost_client::protocol::{Item, ItemContent};
-use serde_json::Value;
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep};
 
@@ -26,6 +26,12 @@ const RESTORED: &str = "127.0.77.200";
 const MIDDLE: Duration = Duration::from_millis(400);
 /// For how long that node stays down.
 const DOWN: Duration = Duration::from_millis(1_500);
+
+/// Who reads the restored cluster, in the history.
+const READER: u64 = 21_000;
+
+/// A queue's pages, each with the sequence after which it was asked for.
+type Pages = Vec<(u64, Page)>;
 
 /// A backup that came to its end.
 pub(crate) struct Saved {
@@ -80,10 +86,12 @@ impl Cluster {
         Ok(Saved { begun })
     }
 
-    /// What is wrong with the last backup, if one was made.
+    /// What is wrong with the last backup, if one was made. The queues of `everybody` never change, and are compared
+    /// here. Those of the `members` are recorded as the reads of a node that is behind, for the checker to judge.
     pub(crate) async fn restored(
         &self,
         everybody: &[String],
+        members: &[String],
         recorder: &Recorder,
     ) -> anyhow::Result<Vec<String>> {
         let Some(Saved { begun }) = self.saved.lock().take() else { return Ok(Vec::new()) };
@@ -104,21 +112,27 @@ impl Cluster {
         let mut wrong = Vec::new();
         let mut there = HashSet::new();
         for user in everybody {
-            let old = self.queue(&network::address(1), &self.admin, user).await?;
-            let new = self.queue(RESTORED, token, user).await?;
+            let old = items(self.queue(&network::address(1), &self.admin, user).await?);
+            let new = items(self.queue(RESTORED, token, user).await?);
             if !old.starts_with(&new) {
                 wrong.push(format!("the restored queue of {user} is no beginning of the old one"));
             }
-            there.extend(new.into_iter().filter_map(|item| match item.content {
-                ItemContent::Message { conversation, message } => {
-                    Some((conversation.to_string(), message.seq))
-                }
-                _ => None,
-            }));
+            there.extend(new.into_iter().filter_map(position));
         }
         let acknowledged = acknowledged(&recorder.history()?, recorder.at(begun));
-        let lost: Vec<_> =
-            acknowledged.iter().filter(|message| !there.contains(*message)).collect();
+        let steady = acknowledged.iter().filter(|(_, sender)| everybody.contains(sender));
+        let mut lost: Vec<_> =
+            steady.map(|(message, _)| message.clone()).filter(|it| !there.contains(it)).collect();
+        for user in members {
+            let old = items(self.queue(&network::address(1), &self.admin, user).await?);
+            let new = self.queue(RESTORED, token, user).await?;
+            let tail = new.last().map_or(0, |(_, page)| page.tail);
+            let beyond = old.into_iter().filter(|item| item.seq > tail).filter_map(position);
+            lost.extend(beyond.filter(|message| acknowledged.contains_key(message)));
+            record(recorder, user, new);
+        }
+        lost.sort_unstable();
+        lost.dedup();
         if let Some((conversation, seq)) = lost.first() {
             let count = lost.len();
             wrong.push(format!(
@@ -143,21 +157,21 @@ impl Cluster {
     }
 
     /// All that a user has, at a node that may not serve yet.
-    async fn queue(&self, address: &str, token: &str, user: &str) -> anyhow::Result<Vec<Item>> {
+    async fn queue(&self, address: &str, token: &str, user: &str) -> anyhow::Result<Pages> {
         let deadline = Instant::now() + PATIENCE;
-        let mut items: Vec<Item> = Vec::new();
+        let mut pages = Pages::new();
+        let mut after = 0;
         loop {
-            let after = items.last().map_or(0, |item| item.seq);
             let path = format!("/v1/users/{user}/queue?after={after}&limit=500");
             let url = format!("http://{address}:{CLIENT_PORT}{path}");
             let answer = self.http.get(url).bearer_auth(token).send().await;
             match answer.and_then(reqwest::Response::error_for_status) {
                 Ok(answer) => {
-                    let mut page: Value = answer.json().await?;
-                    items.extend(serde_json::from_value::<Vec<Item>>(page["items"].take())?);
-                    if page["more"] != true {
-                        return Ok(items);
-                    }
+                    let page: Page = answer.json().await?;
+                    let next = page.items.last().map(|item| item.seq).filter(|_| page.more);
+                    pages.push((after, page));
+                    let Some(next) = next else { return Ok(pages) };
+                    after = next;
                 }
                 Err(why) if Instant::now() > deadline => bail!("{user}'s queue: {why}"),
                 Err(_) => sleep(POLL).await,
@@ -166,12 +180,48 @@ impl Cluster {
     }
 }
 
-/// The messages whose senders knew before that moment that they are stored.
-fn acknowledged(history: &History, before_ns: u64) -> Vec<(String, u64)> {
-    let early = history.events.iter().take_while(|event| event.time_ns < before_ns);
-    let sent = early.filter_map(|event| match &event.answer {
-        Some(Answer::Sent { conversation, seq, .. }) => Some((conversation.clone(), *seq)),
+fn items(pages: Pages) -> Vec<Item> {
+    pages.into_iter().flat_map(|(_, page)| page.items).collect()
+}
+
+fn position(item: Item) -> Option<(String, u64)> {
+    match item.content {
+        ItemContent::Message { conversation, message } => Some((conversation.into(), message.seq)),
         _ => None,
-    });
-    sent.collect()
+    }
+}
+
+/// Records a restored queue up to its last message. What follows may be of a user's deletion, which the restored
+/// cluster goes on with in an order of its own.
+fn record(recorder: &Recorder, user: &str, pages: Pages) {
+    let mut all = pages.iter().flat_map(|(_, page)| &page.items);
+    let newest = all.rfind(|item| matches!(item.content, ItemContent::Message { .. }));
+    let newest = newest.map_or(0, |item| item.seq);
+    for (after, Page { mut items, head, tail, .. }) in pages {
+        items.retain(|item| item.seq <= newest);
+        if !items.is_empty() {
+            let user = user.to_owned();
+            let op = Op::Pull { user, after, linearizable: false, applied: None, last: false };
+            // Its applied indexes are those of another log.
+            let answer = Answer::Items { items, head, tail, more: true, applied: 0 };
+            recorder.ok(recorder.invoke(READER, 0, op), answer);
+        }
+    }
+}
+
+/// The messages whose senders knew before that moment that they are stored, with these senders.
+fn acknowledged(history: &History, before_ns: u64) -> HashMap<(String, u64), String> {
+    let mut senders = HashMap::new();
+    let mut sent = HashMap::new();
+    for event in history.events.iter().take_while(|event| event.time_ns < before_ns) {
+        if let Some(Op::Send { user, .. }) = &event.op {
+            senders.insert(event.call, user.clone());
+        }
+        if let Some(Answer::Sent { conversation, seq, .. }) = &event.answer
+            && let Some(sender) = senders.remove(&event.call)
+        {
+            sent.insert((conversation.clone(), *seq), sender);
+        }
+    }
+    sent
 }

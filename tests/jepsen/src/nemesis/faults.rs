@@ -10,6 +10,7 @@ use rand::{Rng as _, SeedableRng as _};
 use tokio::task::JoinHandle;
 
 use super::Kind;
+use crate::clocks::MOST_OFFSET_MS;
 use crate::cluster::{Cluster, Damage, Gone};
 use crate::links::{self, Weather};
 
@@ -98,7 +99,8 @@ impl Fault {
             }
             Kind::Clock => {
                 let far = rng.random_bool(0.5);
-                let offset_ms = rng.random_range(-90_000..90_000) / if far { 1 } else { 100 };
+                let offset_ms =
+                    rng.random_range(-MOST_OFFSET_MS..MOST_OFFSET_MS) / if far { 1 } else { 100 };
                 cluster.set_clock(one, offset_ms)?;
                 fault(if far { "clock, far" } else { "clock, near" }, vec![one], End::Clock)
             }

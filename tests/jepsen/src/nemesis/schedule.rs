@@ -27,6 +27,8 @@ const AT_A_TIME: usize = 3;
 pub(crate) struct Figures {
     /// How many there were of each.
     pub(crate) faults: BTreeMap<String, usize>,
+    /// Their kinds, in order.
+    pub(crate) kinds: Vec<Kind>,
     /// From the SIGKILL of the leader to the first write begun and acknowledged after it.
     pub(crate) after_leader_kill: Vec<Duration>,
     /// From the end of all faults to the first write on the last node.
@@ -64,6 +66,7 @@ pub(crate) async fn run(
             // A probe that began after this cannot have been taken by the node that was killed.
             let begun = Instant::now();
             *figures.faults.entry(fault.name.clone()).or_default() += 1;
+            figures.kinds.push(kind);
             let passed = begun.saturating_duration_since(until - options.time);
             say(&format!("{:>4} s  {} (nodes {:?})", passed.as_secs(), fault.name, fault.nodes));
             let op = Op::Fault { name: fault.name.clone(), nodes: fault.nodes.clone() };

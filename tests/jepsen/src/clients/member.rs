@@ -1,0 +1,183 @@
+//! A client that issues every operation of the protocol, among users whose conversations change and end.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::Rng as _;
+use rand::rngs::StdRng;
+use roost_client::protocol::{
+    CompactString, Effect, Item, ItemContent, MemberChange, OkBody, Operation,
+};
+use tokio::time::{Instant, sleep};
+
+use super::requests::{Draw, Place};
+use super::session::Session;
+use super::{Shared, User};
+
+/// A request with a client id whose outcome is unknown is repeated as often; then it stays unknown.
+const REPETITIONS: usize = 20;
+/// Messages that it remembers, of its own and of others.
+const REMEMBERED: usize = 12;
+
+/// The members, and their conversations.
+#[derive(Debug, Default)]
+pub(crate) struct Community {
+    /// The users that others may name.
+    pub(super) present: Vec<CompactString>,
+    /// All that there ever were.
+    pub(crate) everybody: Vec<String>,
+    /// Every conversation that an answer named.
+    pub(crate) conversations: BTreeSet<CompactString>,
+    /// The groups and channels that nobody tried to delete, oldest first.
+    pub(super) groups: Vec<CompactString>,
+}
+
+impl Community {
+    pub(super) fn add(&mut self, user: &str) {
+        self.present.push(user.into());
+        self.everybody.push(user.to_owned());
+    }
+}
+
+/// The client, and what it knows.
+struct Member {
+    session: Session,
+    names: u64,
+    groups: Vec<CompactString>,
+    owned: Vec<CompactString>,
+    sent: Vec<Place>,
+    seen: Vec<Place>,
+    read_to: u64,
+}
+
+/// Acts until clients shall stop, or until a moment.
+pub(super) async fn run(
+    shared: Arc<Shared>,
+    user: User,
+    process: u64,
+    rng: StdRng,
+    until: Option<Instant>,
+) {
+    let session = Session::new(shared.clone(), user, process, "desktop", rng);
+    let (groups, owned, sent, seen) = Default::default();
+    // A deleted user's messages lose their sender, and are then known by their client ids alone.
+    let names = process * 1_000_000;
+    let mut member = Member { session, names, groups, owned, sent, seen, read_to: 0 };
+    while shared.goes_on() && until.is_none_or(|until| Instant::now() < until) {
+        sleep(shared.think.mul_f64(member.session.rng.random_range(0.2..1.8))).await;
+        if member.session.rng.random_bool(0.01) {
+            member.session.connection = None;
+        }
+        if !member.session.connect_anywhere().await {
+            continue;
+        }
+        if member.session.rng.random_bool(0.15) {
+            member.read().await;
+            continue;
+        }
+        for request in member.draw() {
+            if !member.issue(request).await {
+                break;
+            }
+        }
+    }
+}
+
+impl Member {
+    fn draw(&mut self) -> Vec<Operation> {
+        let Session { shared, user, rng, .. } = &mut self.session;
+        let mut others = shared.community.lock().present.clone();
+        others.retain(|other| *other != user.name);
+        let mut draw = Draw {
+            rng,
+            names: &mut self.names,
+            others: &others,
+            groups: &self.groups,
+            owned: &self.owned,
+            sent: &self.sent,
+            seen: &self.seen,
+            is_upgraded: !shared.cluster.is_upgrade_due(),
+        };
+        draw.next()
+    }
+
+    /// Makes a request, and repeats it where that is safe; whether it succeeded.
+    async fn issue(&mut self, request: Operation) -> bool {
+        for _ in 0..REPETITIONS {
+            if !self.session.shared.goes_on() {
+                break;
+            }
+            if !self.session.connect_anywhere().await {
+                sleep(Duration::from_millis(20)).await;
+                continue;
+            }
+            match self.session.call(request.clone()).await {
+                Ok(ok) => {
+                    self.learn(ok);
+                    return true;
+                }
+                Err(error)
+                    if error.outcome_unknown() && request.kind().effect() == Effect::Named => {}
+                Err(_) => break,
+            }
+        }
+        false
+    }
+
+    fn learn(&mut self, ok: OkBody) {
+        let mut community = self.session.shared.community.lock();
+        match ok {
+            OkBody::Sent(sent) => {
+                community.conversations.insert(sent.conversation.clone());
+                remember(&mut self.sent, (sent.conversation, sent.seq));
+            }
+            OkBody::Created(created) => {
+                community.conversations.insert(created.conversation.clone());
+                community.groups.push(created.conversation.clone());
+                self.owned.push(created.conversation);
+            }
+            _ => {}
+        }
+    }
+
+    /// Reads on in its queue, and mostly acknowledges that.
+    async fn read(&mut self) {
+        let linearizable = self.session.rng.random_bool(0.3);
+        let Some(items) = self.session.pull(self.read_to, linearizable).await else { return };
+        let Some(last) = items.last() else { return };
+        self.read_to = last.seq;
+        for item in items {
+            self.take(item);
+        }
+        if self.session.rng.random_bool(0.5) {
+            self.session.ack(self.read_to).await;
+        }
+    }
+
+    fn take(&mut self, item: Item) {
+        match item.content {
+            ItemContent::Message { conversation, message } => {
+                remember(&mut self.seen, (conversation, message.seq));
+            }
+            ItemContent::Member { conversation, user, change }
+                if user == self.session.user.name =>
+            {
+                self.groups.retain(|group| *group != conversation);
+                if change == MemberChange::Joined {
+                    self.groups.push(conversation);
+                } else {
+                    self.owned.retain(|group| *group != conversation);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+fn remember(places: &mut Vec<Place>, place: Place) {
+    if places.len() == REMEMBERED {
+        places.remove(0);
+    }
+    places.push(place);
+}

@@ -1,0 +1,183 @@
+//! What an operator does among the members meanwhile: limits queues, deletes conversations, and deletes guests.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom as _, IteratorRandom as _};
+use rand::{Rng as _, SeedableRng as _};
+use reqwest::{Method, StatusCode};
+use roost_checker::{Answer, Op};
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use super::{Shared, member};
+use crate::tried;
+
+/// Who it is in the history; guests are numbered from there.
+const PROCESS: u64 = 40_000;
+/// The members whose queues are limited.
+const LIMITED: [&str; 2] = ["m0", "m1"];
+/// What guests' names begin with.
+const GUEST: &str = "guest";
+/// Groups and channels beyond which the oldest one is deleted.
+const MOST_GROUPS: usize = 10;
+/// How often a request is made until it is answered.
+const ATTEMPTS: usize = 20;
+/// How long deletions may take once all faults have ended.
+const PATIENCE: Duration = Duration::from_secs(60);
+const POLL: Duration = Duration::from_millis(100);
+
+/// Limits queues and deletes conversations.
+pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
+    let mut turn = 0;
+    while pause(&shared, Duration::from_millis(rng.random_range(500..2_000))).await {
+        turn += 1;
+        if turn % 3 == 1 {
+            limit(&shared, &mut rng, turn % 2 == 1).await;
+            continue;
+        }
+        let conversation = {
+            let mut community = shared.community.lock();
+            let chosen = match community.groups.len() > MOST_GROUPS {
+                true => community.groups.first().cloned(),
+                // It may be a direct one, which begins again with its next message.
+                false if turn % 3 == 0 => community.conversations.iter().choose(&mut rng).cloned(),
+                false => None,
+            };
+            community.groups.retain(|group| Some(group) != chosen.as_ref());
+            chosen
+        };
+        if let Some(conversation) = conversation {
+            let path = format!("/v1/conversations/{conversation}");
+            let op = Op::DeleteConversation { conversation: conversation.into() };
+            let request = (Method::DELETE, path.as_str(), None);
+            issue(&shared, &mut rng, tried::DELETE_CONVERSATION, op, request).await;
+        }
+    }
+}
+
+async fn limit(shared: &Shared, rng: &mut StdRng, by_items: bool) {
+    let (name, items, ms) = match by_items {
+        true => (tried::LIMIT_QUEUE_ITEMS, Some(rng.random_range(100..400)), None),
+        false => (tried::LIMIT_QUEUE_TIME, None, Some(rng.random_range(5_000..20_000))),
+    };
+    let user = LIMITED[usize::from(by_items)];
+    let op = Op::LimitQueue { user: Some(user.to_owned()), items, ms };
+    let (path, body) = (format!("/v1/users/{user}/queue"), json!({ "items": items, "ms": ms }));
+    issue(shared, rng, name, op, (Method::PUT, &path, Some(body))).await;
+}
+
+/// One guest after the other joins the members, acts like them for a while, and is deleted.
+pub(super) async fn host_guests(shared: Arc<Shared>, mut rng: StdRng) {
+    let mut keeps_messages: bool = rng.random();
+    let mut number = 0;
+    while pause(&shared, POLL).await {
+        number += 1;
+        let Ok(user) = super::user(&shared.cluster, &format!("{GUEST}{number}")).await else {
+            continue;
+        };
+        let name = user.name.clone();
+        shared.community.lock().add(&name);
+        let until = Instant::now() + Duration::from_millis(rng.random_range(4_000..9_000));
+        let own = StdRng::seed_from_u64(rng.random());
+        member::run(shared.clone(), user, PROCESS + number, own, Some(until)).await;
+        keeps_messages = !keeps_messages;
+        let (counted, messages) = match keeps_messages {
+            true => (tried::DELETE_USER, "keep"),
+            false => (tried::DELETE_USER_AND_MESSAGES, "remove"),
+        };
+        let path = format!("/v1/users/{name}?messages={messages}");
+        let op = Op::DeleteUser { user: name.clone(), keeps_messages };
+        issue(&shared, &mut rng, counted, op, (Method::DELETE, &path, None)).await;
+        shared.community.lock().present.retain(|user| *user != name);
+    }
+}
+
+/// Waits for a while, and until no node runs an older release; whether clients shall go on.
+async fn pause(shared: &Shared, time: Duration) -> bool {
+    let until = Instant::now() + time;
+    while shared.goes_on() && (Instant::now() < until || shared.cluster.is_upgrade_due()) {
+        sleep(POLL).await;
+    }
+    shared.goes_on()
+}
+
+/// Makes a request at any node until it is carried out or refused, and records each attempt.
+async fn issue(
+    shared: &Shared,
+    rng: &mut StdRng,
+    name: &'static str,
+    op: Op,
+    (method, path, body): (Method, &str, Option<Value>),
+) {
+    let Shared { cluster, recorder, .. } = shared;
+    for _ in 0..ATTEMPTS {
+        let numbers = cluster.numbers();
+        let Some(&node) = numbers.choose(rng).filter(|_| shared.goes_on()) else { return };
+        let ticket = recorder.invoke(PROCESS, node, op.clone());
+        match cluster.request(node, method.clone(), path, body.clone()).await {
+            Ok((status, _)) if status.is_success() => {
+                shared.tried.note(name, true);
+                return recorder.ok(ticket, Answer::Done { applied: 0 });
+            }
+            Ok((status, _)) if status.is_client_error() => {
+                shared.tried.note(name, false);
+                return recorder.refused(ticket, status.as_str());
+            }
+            Ok((status, _)) => {
+                shared.tried.note(name, false);
+                recorder.no_answer(ticket, status.as_str());
+            }
+            Err(error) => recorder.no_answer(ticket, &error.to_string()),
+        }
+        sleep(3 * POLL).await;
+    }
+}
+
+/// After the faults: lifts the queues' limits, and waits until deleted guests are gone. Gives the users who took
+/// their places in direct conversations.
+pub(crate) async fn finish(shared: &Shared) -> anyhow::Result<Vec<String>> {
+    let mut successors = Vec::new();
+    if shared.cluster.is_upgrade_due() {
+        return Ok(successors);
+    }
+    for user in LIMITED {
+        let path = format!("/v1/users/{user}/queue");
+        settled(shared, Method::DELETE, &path, |_| true).await?;
+    }
+    let everybody = shared.community.lock().everybody.clone();
+    for guest in everybody.iter().filter(|user| user.starts_with(GUEST)) {
+        let path = format!("/v1/users/{guest}/deletion");
+        let is_done = |deletion: &Value| deletion["done"] == true;
+        let Some(deletion) = settled(shared, Method::GET, &path, is_done).await? else { continue };
+        let successor = deletion["successor"].as_str().context("a deletion has a successor")?;
+        let path = format!("/v1/users/{successor}/queue?limit=1");
+        let page = settled(shared, Method::GET, &path, |_| true).await?;
+        if page.is_some_and(|page| page["tail"] != 0) {
+            successors.push(successor.to_owned());
+        }
+    }
+    Ok(successors)
+}
+
+/// Repeats a request until its answer is the expected one; none if there is no such thing.
+async fn settled(
+    shared: &Shared,
+    method: Method,
+    path: &str,
+    is_expected: impl Fn(&Value) -> bool,
+) -> anyhow::Result<Option<Value>> {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        match shared.cluster.request(1, method.clone(), path, None).await {
+            Ok((StatusCode::NOT_FOUND, _)) => return Ok(None),
+            Ok((status, body)) if status.is_success() && is_expected(&body) => {
+                return Ok(Some(body));
+            }
+            other if Instant::now() > deadline => bail!("{method} {path}: {other:?}"),
+            _ => sleep(POLL).await,
+        }
+    }
+}

@@ -1,0 +1,419 @@
+//! Draws requests of every operation of the protocol, with fields up to their limits.
+//!
+//! What a member knows may be out of date, so some of its requests are refused.
+
+use std::collections::BTreeMap;
+
+use rand::Rng as _;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use roost_client::protocol::limits::{
+    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_ID_BYTES, MAX_MENTIONS,
+    MAX_NAME_BYTES, MAX_REACTION_BYTES,
+};
+use roost_client::protocol::request::{
+    Arrange, Ban, ChangeConversation, ChangeMembers, Conversations, CreateConversation, Edit,
+    History, Leave, MarkRead, Members, Mute, OneConversation, Pin, Ping, Profile, QueryPresence,
+    QueryProfiles, React, Reactions, Recall, Relations, SendMessage, SetNotifications, SetPush,
+    SetRelation, SetRetention, SetRole, Typing, Unread,
+};
+use roost_client::protocol::{
+    CompactString, ConversationKind, Extras, Operation, OperationKind as Kind, Past, Post,
+    Retention, Role, Target, Terms, format_compact,
+};
+use roost_storage::limits::{MAX_REACTIONS, MAX_TTL_MS};
+
+/// The operations that members draw, and how often.
+const MIX: [(Kind, u32); 32] = [
+    (Kind::Send, 30),
+    (Kind::Post, 40),
+    (Kind::Edit, 12),
+    (Kind::Recall, 6),
+    (Kind::React, 12),
+    (Kind::Read, 6),
+    (Kind::History, 14),
+    (Kind::CreateConversation, 2),
+    (Kind::AddMembers, 6),
+    (Kind::RemoveMembers, 2),
+    (Kind::Leave, 1),
+    (Kind::SetRetention, 3),
+    (Kind::ChangeConversation, 2),
+    (Kind::SetRole, 2),
+    (Kind::Mute, 2),
+    (Kind::Ban, 2),
+    (Kind::Pin, 2),
+    (Kind::Arrange, 2),
+    (Kind::SetRelation, 2),
+    (Kind::SetProfile, 1),
+    (Kind::SetPush, 1),
+    (Kind::SetNotifications, 1),
+    (Kind::Conversations, 1),
+    (Kind::Conversation, 1),
+    (Kind::Members, 1),
+    (Kind::Reactions, 1),
+    (Kind::Relations, 1),
+    (Kind::Profiles, 1),
+    (Kind::Unread, 1),
+    (Kind::Typing, 1),
+    (Kind::Presence, 1),
+    (Kind::Ping, 1),
+];
+
+/// Short messages with full `data` in a row: more than a stored segment may hold.
+const BURST: usize = 64;
+
+/// A message: its conversation and its sequence.
+pub(super) type Place = (CompactString, u64);
+
+/// What a member's next requests are drawn from.
+pub(super) struct Draw<'a> {
+    pub(super) rng: &'a mut StdRng,
+    /// Counts the member's client ids.
+    pub(super) names: &'a mut u64,
+    /// The other users.
+    pub(super) others: &'a [CompactString],
+    /// The groups and channels that it is in, as far as it knows.
+    pub(super) groups: &'a [CompactString],
+    /// Those that it created.
+    pub(super) owned: &'a [CompactString],
+    /// Its newest messages, and the newest that it got.
+    pub(super) sent: &'a [Place],
+    pub(super) seen: &'a [Place],
+    /// Whether no node runs an older release, which may drop newer fields or fail at them.
+    pub(super) is_upgraded: bool,
+}
+
+impl Draw<'_> {
+    /// The next requests: usually one, none if the member knows nothing to act on.
+    pub(super) fn next(&mut self) -> Vec<Operation> {
+        let drawn = MIX.choose_weighted(self.rng, |(_, weight)| *weight);
+        let kind = drawn.map_or(Kind::Send, |(kind, _)| *kind);
+        let kind = if self.owned.is_empty() { Kind::CreateConversation } else { kind };
+        let requests = match kind {
+            Kind::Post if !self.is_upgraded => None,
+            Kind::Post if self.rng.random_bool(0.02) => self.full_messages(),
+            Kind::React if self.is_upgraded && self.rng.random_bool(0.04) => self.all_reactions(),
+            kind => self.request(kind).map(|request| vec![request]),
+        };
+        requests.unwrap_or_default()
+    }
+
+    fn request(&mut self, kind: Kind) -> Option<Operation> {
+        self.of_user(kind).or_else(|| self.of_message(kind)).or_else(|| self.of_group(kind))
+    }
+
+    /// The requests that need no conversation.
+    fn of_user(&mut self, kind: Kind) -> Option<Operation> {
+        Some(match kind {
+            Kind::Send => Operation::Send(self.message()?),
+            Kind::Post => Operation::Post(self.post()?),
+            Kind::CreateConversation => Operation::CreateConversation(CreateConversation {
+                kind: match self.rng.random_bool(0.25) {
+                    true => ConversationKind::Channel,
+                    false => ConversationKind::Group,
+                },
+                members: self.users(4),
+                name: Some(self.text(MAX_NAME_BYTES)),
+                retention: Some(self.retention()),
+                client_id: self.name(),
+            }),
+            Kind::SetRelation => Operation::SetRelation(SetRelation {
+                user: self.user()?,
+                contact: Some(self.rng.random()),
+                text: None,
+                remark: Some(self.text(MAX_NAME_BYTES)),
+                blocked: Some(self.rng.random_bool(0.1)),
+            }),
+            Kind::SetProfile => Operation::SetProfile(Profile {
+                name: Some(self.text(MAX_NAME_BYTES)),
+                picture: None,
+                data: self.data(),
+            }),
+            Kind::SetPush => {
+                let token = self.rng.random_bool(0.5).then(|| self.text(MAX_NAME_BYTES));
+                let service = token.as_ref().map(|_| "apns".into());
+                Operation::SetPush(SetPush { token, service })
+            }
+            Kind::Conversations => Operation::Conversations(Conversations::default()),
+            Kind::Relations => Operation::Relations(Relations::default()),
+            Kind::Profiles => Operation::Profiles(QueryProfiles { users: self.users(3) }),
+            Kind::Presence => Operation::Presence(QueryPresence { users: self.users(3) }),
+            Kind::Unread => Operation::Unread(Unread::default()),
+            Kind::Ping => Operation::Ping(Ping {}),
+            _ => return None,
+        })
+    }
+
+    /// The requests that start from a message, in a conversation of any kind.
+    fn of_message(&mut self, kind: Kind) -> Option<Operation> {
+        let is_own = kind == Kind::Edit || self.rng.random_bool(0.5);
+        let (conversation, seq) =
+            if is_own { self.sent } else { self.seen }.choose(self.rng)?.clone();
+        Some(match kind {
+            Kind::Edit => {
+                let client_id = self.name();
+                let body = self.body(&client_id).into();
+                Operation::Edit(Edit { conversation, seq, client_id, body })
+            }
+            Kind::Recall => Operation::Recall(Recall { conversation, seq, client_id: self.name() }),
+            Kind::React => {
+                let reaction = format_compact!("r{}", self.rng.random_range(0..2));
+                let on = self.rng.random_bool(0.7);
+                Operation::React(React { conversation, seq, reaction, on })
+            }
+            Kind::Read => Operation::Read(MarkRead { conversation, seq }),
+            Kind::Pin => Operation::Pin(Pin { conversation, seq, on: self.rng.random_bool(0.7) }),
+            Kind::Arrange => Operation::Arrange(Arrange {
+                conversation,
+                pinned: Some(self.rng.random()),
+                hidden: Some(self.rng.random()),
+                unread: Some(self.rng.random()),
+                cleared_to: self.rng.random_bool(0.3).then_some(seq),
+            }),
+            Kind::History => Operation::History(History {
+                conversation,
+                before: None,
+                after: Some(seq.saturating_sub(self.rng.random_range(1..60))),
+                limit: Some(self.rng.random_range(1..100)),
+                applied: None,
+            }),
+            Kind::Reactions => {
+                Operation::Reactions(Reactions { conversation, seq, ..Reactions::default() })
+            }
+            Kind::SetRetention if self.rng.random_bool(0.3) => {
+                Operation::SetRetention(SetRetention { conversation, retention: self.retention() })
+            }
+            Kind::SetNotifications => {
+                let on = self.rng.random();
+                Operation::SetNotifications(SetNotifications { conversation, on })
+            }
+            Kind::Conversation => {
+                Operation::Conversation(OneConversation { conversation, applied: None })
+            }
+            Kind::Typing => Operation::Typing(Typing { conversation }),
+            _ => return None,
+        })
+    }
+
+    /// The requests that manage a group or channel, mostly one of the member's own.
+    fn of_group(&mut self, kind: Kind) -> Option<Operation> {
+        let is_own = kind != Kind::Leave && self.rng.random_bool(0.8);
+        let conversation = if is_own { self.owned } else { self.groups }.choose(self.rng)?.clone();
+        let (user, on) = (self.user()?, self.rng.random_bool(0.4));
+        Some(match kind {
+            Kind::AddMembers => {
+                Operation::AddMembers(ChangeMembers { conversation, members: self.users(2) })
+            }
+            Kind::RemoveMembers => {
+                Operation::RemoveMembers(ChangeMembers { conversation, members: vec![user] })
+            }
+            Kind::Leave => Operation::Leave(Leave { conversation }),
+            Kind::Members => Operation::Members(Members {
+                conversation,
+                after: None,
+                limit: None,
+                applied: None,
+            }),
+            Kind::SetRetention => {
+                Operation::SetRetention(SetRetention { conversation, retention: self.retention() })
+            }
+            Kind::ChangeConversation => Operation::ChangeConversation(ChangeConversation {
+                conversation,
+                name: Some(self.text(MAX_NAME_BYTES)),
+                data: Some(self.data()),
+                terms: Terms { history: Past::ALL.choose(self.rng).copied(), ..Terms::default() },
+                ..ChangeConversation::default()
+            }),
+            Kind::SetRole => {
+                let role = *Role::ALL.choose(self.rng)?;
+                Operation::SetRole(SetRole { conversation, user, role })
+            }
+            Kind::Mute => Operation::Mute(Mute { conversation, user, until_ms: None, on }),
+            Kind::Ban => Operation::Ban(Ban { conversation, user, on }),
+            _ => return None,
+        })
+    }
+
+    fn message(&mut self) -> Option<SendMessage> {
+        let group = self.groups.choose(self.rng).filter(|_| self.rng.random_bool(0.8));
+        let target = match group {
+            Some(group) => Target::Conversation(group.clone()),
+            None => Target::User(self.user()?),
+        };
+        let client_id = self.name();
+        let lifetimes = [1, 1_500, 15_000, MAX_TTL_MS];
+        Some(SendMessage {
+            target,
+            body: self.body(&client_id).into(),
+            client_id,
+            content_type: self.rng.random_bool(0.2).then(|| self.text(MAX_CONTENT_TYPE_BYTES)),
+            ttl_ms: lifetimes.choose(self.rng).copied().filter(|_| self.rng.random_bool(0.15)),
+        })
+    }
+
+    fn post(&mut self) -> Option<Post> {
+        let mut message = self.message()?;
+        let mut extras = Extras { silent: self.rng.random_bool(0.1), ..Extras::default() };
+        if self.rng.random_bool(0.3)
+            && let Some((conversation, seq)) = self.seen.choose(self.rng)
+        {
+            message.target = Target::Conversation(conversation.clone());
+            extras.reply_to = Some(*seq);
+        }
+        if self.rng.random_bool(0.4) {
+            extras.mentions = self.users(3);
+        }
+        if self.rng.random_bool(0.03) {
+            let more = (extras.mentions.len()..MAX_MENTIONS).map(|n| numbered(n, MAX_ID_BYTES));
+            extras.mentions.extend(more);
+        }
+        if extras == Extras::default() || self.rng.random_bool(0.5) {
+            extras.data = self.data();
+        }
+        Some(Post { message, extras: Box::new(extras) })
+    }
+
+    fn full_messages(&mut self) -> Option<Vec<Operation>> {
+        let target = Target::Conversation(self.owned.choose(self.rng)?.clone());
+        let post = |_| {
+            let client_id = self.name();
+            let message = SendMessage {
+                target: target.clone(),
+                body: client_id.as_str().into(),
+                client_id,
+                content_type: None,
+                ttl_ms: None,
+            };
+            let data = [("d".into(), numbered(0, MAX_DATA_BYTES - 1))].into();
+            Operation::Post(Post {
+                message,
+                extras: Box::new(Extras { data, ..Extras::default() }),
+            })
+        };
+        Some((0..BURST).map(post).collect())
+    }
+
+    fn all_reactions(&mut self) -> Option<Vec<Operation>> {
+        let (conversation, seq) = self.sent.last()?;
+        let react = |n| React {
+            conversation: conversation.clone(),
+            seq: *seq,
+            reaction: numbered(n, MAX_REACTION_BYTES),
+            on: true,
+        };
+        Some((0..MAX_REACTIONS).map(react).map(Operation::React).collect())
+    }
+
+    fn retention(&mut self) -> Retention {
+        match self.rng.random_range(0..8) {
+            0..3 if self.is_upgraded => Retention::UntilDelivered,
+            3 => Retention::Ttl { ttl_ms: 4_000 },
+            4 => Retention::Ttl { ttl_ms: MAX_TTL_MS },
+            _ => Retention::Forever,
+        }
+    }
+
+    fn name(&mut self) -> CompactString {
+        *self.names += 1;
+        format_compact!("a{}", self.names)
+    }
+
+    /// A body that no other message of the member has.
+    fn body(&mut self, client_id: &str) -> String {
+        let length = if self.rng.random_bool(0.01) { MAX_BODY_BYTES } else { 32 };
+        let mut body = format!("{client_id} {:x} ", self.rng.random::<u32>());
+        body += &"x".repeat(length - body.len());
+        body
+    }
+
+    /// A text that is short, or as long as it may be.
+    fn text(&mut self, most: usize) -> CompactString {
+        let length = if self.rng.random_bool(0.3) { most } else { 8 };
+        numbered(self.rng.random_range(0..1_000_000), length)
+    }
+
+    fn data(&mut self) -> BTreeMap<CompactString, CompactString> {
+        [("d".into(), self.text(MAX_DATA_BYTES - 1))].into()
+    }
+
+    fn user(&mut self) -> Option<CompactString> {
+        self.others.choose(self.rng).cloned()
+    }
+
+    /// At least one of the others.
+    fn users(&mut self, most: usize) -> Vec<CompactString> {
+        let count = self.rng.random_range(1..=most);
+        self.others.choose_multiple(self.rng, count).cloned().collect()
+    }
+}
+
+/// A number, padded to a length.
+fn numbered(number: usize, length: usize) -> CompactString {
+    format_compact!("{number:x<length$}")
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::SeedableRng as _;
+    use roost_client::protocol::{Encoding, RequestRef};
+
+    use super::*;
+
+    /// The operations that members do not draw, and why.
+    const LEFT_OUT: [(Kind, &str); 3] = [
+        (Kind::Connect, "every session begins with it"),
+        (Kind::Pull, "writers and members follow their queues"),
+        (Kind::Ack, "listeners and members acknowledge what they got"),
+    ];
+
+    fn drawn(is_upgraded: bool) -> Vec<Operation> {
+        let (groups, places) = (["g".into()], [("g".into(), 1)]);
+        let mut draw = Draw {
+            rng: &mut StdRng::seed_from_u64(1),
+            names: &mut 0,
+            others: &["m1".into(), "m2".into()],
+            groups: &groups,
+            owned: &groups,
+            sent: &places,
+            seen: &places,
+            is_upgraded,
+        };
+        (0..5_000).flat_map(|_| draw.next()).collect()
+    }
+
+    #[test]
+    fn every_operation_of_the_protocol_is_issued_or_named_as_left_out() {
+        let drawn = drawn(true);
+        for kind in Kind::ALL {
+            let is_drawn = drawn.iter().any(|operation| operation.kind() == *kind);
+            let is_left_out = LEFT_OUT.iter().any(|(left_out, _)| left_out == kind);
+            assert!(is_drawn != is_left_out, "{kind:?}: add it to MIX, or to LEFT_OUT");
+        }
+    }
+
+    #[test]
+    fn requests_reach_the_limits_and_do_not_pass_them() {
+        let drawn = drawn(true);
+        for operation in &drawn {
+            let (encoding, mut bytes) = (Encoding::MessagePack, [0_u8; 0][..].into());
+            encoding.encode_request(RequestRef { id: 1, operation }, &mut bytes);
+            assert_eq!(encoding.decode_request(&bytes).unwrap().operation, *operation);
+        }
+        let has = |is: fn(&Post) -> bool| {
+            drawn.iter().any(|operation| matches!(operation, Operation::Post(post) if is(post)))
+        };
+        assert!(has(|post| post.extras.mentions.len() == MAX_MENTIONS));
+        assert!(has(|post| post.extras.data.values().any(|it| it.len() + 1 == MAX_DATA_BYTES)));
+        assert!(has(|post| post.message.body.text().unwrap().len() == MAX_BODY_BYTES));
+        assert!(has(|post| post.message.ttl_ms == Some(MAX_TTL_MS)));
+    }
+
+    #[test]
+    fn older_releases_get_nothing_that_they_drop_or_fail_at() {
+        let names: Vec<_> = drawn(false).iter().flat_map(crate::tried::names).collect();
+        for name in ["send with data", "send with mentions", "retention until delivered"] {
+            assert!(!names.contains(&name), "{name}");
+        }
+        assert!(names.contains(&"react"));
+    }
+}

@@ -1,0 +1,28 @@
+//! Requests to the HTTP API whose refusals matter.
+
+use reqwest::{Method, StatusCode};
+use serde_json::Value;
+
+use super::Cluster;
+use crate::network::{self, CLIENT_PORT};
+
+impl Cluster {
+    /// Makes a request as the administrator; gives the answer's status and body.
+    pub(crate) async fn request(
+        &self,
+        node: u64,
+        method: Method,
+        path: &str,
+        body: Option<Value>,
+    ) -> anyhow::Result<(StatusCode, Value)> {
+        let url = format!("http://{}:{CLIENT_PORT}{path}", network::address(node));
+        let mut request = self.http.request(method, url).bearer_auth(&self.admin);
+        if let Some(body) = &body {
+            request = request.json(body);
+        }
+        let answer = request.send().await?;
+        let status = answer.status();
+        let body = answer.bytes().await?;
+        Ok((status, serde_json::from_slice(&body).unwrap_or_default()))
+    }
+}

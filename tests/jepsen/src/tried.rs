@@ -1,0 +1,144 @@
+//! Which operations a round really issued, and which operations and faults it did not try.
+
+use std::collections::BTreeMap;
+
+use clap::ValueEnum as _;
+use parking_lot::Mutex;
+use roost_client::protocol::{ConversationKind, Operation, OperationKind, Retention};
+
+use crate::nemesis::Kind;
+
+pub(crate) const DELETE_CONVERSATION: &str = "delete a conversation";
+pub(crate) const DELETE_USER: &str = "delete a user, keeping its messages";
+pub(crate) const DELETE_USER_AND_MESSAGES: &str = "delete a user and its messages";
+pub(crate) const LIMIT_QUEUE_ITEMS: &str = "limit a queue by items";
+pub(crate) const LIMIT_QUEUE_TIME: &str = "limit a queue by time";
+pub(crate) const FOLLOW: &str = "follow the feed";
+
+/// What back ends and operators can do. No client of this runner does those that have no constant.
+const BACK_END: [&str; 13] = [
+    DELETE_CONVERSATION,
+    DELETE_USER,
+    DELETE_USER_AND_MESSAGES,
+    LIMIT_QUEUE_ITEMS,
+    LIMIT_QUEUE_TIME,
+    FOLLOW,
+    "send over HTTP",
+    "reuse a deleted user's name",
+    "remove a device",
+    "webhooks and bots",
+    "filters and policies",
+    "retire a token key",
+    "eviction on a full disk",
+];
+
+/// A form of an operation that is counted on its own, and how to tell it.
+type Form = (&'static str, fn(&Operation) -> bool);
+
+const FORMS: [Form; 7] = [
+    ("send with data", |it| matches!(it, Operation::Post(it) if !it.extras.data.is_empty())),
+    (
+        "send with mentions",
+        |it| matches!(it, Operation::Post(it) if !it.extras.mentions.is_empty()),
+    ),
+    ("send as a reply", |it| matches!(it, Operation::Post(it) if it.extras.reply_to.is_some())),
+    ("send with a lifetime", |it| match it {
+        Operation::Send(message) => message.ttl_ms.is_some(),
+        Operation::Post(post) => post.message.ttl_ms.is_some(),
+        _ => false,
+    }),
+    (
+        "create a channel",
+        |it| matches!(it, Operation::CreateConversation(it) if it.kind == ConversationKind::Channel),
+    ),
+    ("retention by time", |it| matches!(retention(it), Some(Retention::Ttl { .. }))),
+    ("retention until delivered", |it| retention(it) == Some(Retention::UntilDelivered)),
+];
+
+fn retention(operation: &Operation) -> Option<Retention> {
+    match operation {
+        Operation::CreateConversation(request) => request.retention,
+        Operation::SetRetention(request) => Some(request.retention),
+        _ => None,
+    }
+}
+
+/// The names under which a request is counted.
+pub(crate) fn names(operation: &Operation) -> Vec<&'static str> {
+    let forms = FORMS.iter().filter(|(_, is)| is(operation)).map(|(name, _)| *name);
+    forms.chain([operation.kind().as_str()]).collect()
+}
+
+/// The operations that were issued, and how often each succeeded.
+#[derive(Debug, Default)]
+pub(crate) struct Tried(Mutex<BTreeMap<&'static str, u64>>);
+
+impl Tried {
+    /// A request has left, and ended.
+    pub(crate) fn note(&self, name: &'static str, succeeded: bool) {
+        *self.0.lock().entry(name).or_default() += u64::from(succeeded);
+    }
+
+    /// The lists of what was left out, with their titles, for a round that was to make some faults and made others.
+    pub(crate) fn gaps(&self, selected: &[Kind], made: &[Kind]) -> Vec<Gap> {
+        let issued = self.0.lock();
+        let mut all: Vec<&str> = OperationKind::ALL.iter().map(|kind| kind.as_str()).collect();
+        all.dedup();
+        all.extend(FORMS.iter().map(|(name, _)| *name).chain(BACK_END));
+        let operations = |successes: Option<&u64>| {
+            let names = all.iter().filter(|name| issued.get(**name) == successes);
+            names.map(|name| (*name).to_owned()).collect()
+        };
+        let faults = |is_selected: bool| {
+            let kinds = Kind::value_variants().iter();
+            let left = kinds.filter(|kind| !made.contains(kind));
+            let left = left.filter(|kind| selected.contains(kind) == is_selected);
+            left.filter_map(|kind| Some(kind.to_possible_value()?.get_name().to_owned())).collect()
+        };
+        [
+            ("Operations not tried", operations(None)),
+            ("Operations tried, but never successful", operations(Some(&0))),
+            ("Faults not tried in this time", faults(true)),
+            (
+                "Faults not tried, because they were not selected or not possible here",
+                faults(false),
+            ),
+        ]
+        .into_iter()
+        .map(|(title, names)| Gap { title, names })
+        .filter(|gap| !gap.names.is_empty())
+        .collect()
+    }
+}
+
+/// One list of what a round did not try.
+#[derive(Debug)]
+pub(crate) struct Gap {
+    pub(crate) title: &'static str,
+    pub(crate) names: Vec<String>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lists_follow_from_what_was_issued() {
+        let tried = Tried::default();
+        tried.note("edit", false);
+        tried.note("edit", true);
+        tried.note("recall", false);
+        let gaps = tried.gaps(&[Kind::Kill, Kind::BackUp], &[Kind::Kill]);
+        let lists = |name: &str| {
+            let with = gaps.iter().filter(|gap| gap.names.iter().any(|one| one == name));
+            with.map(|gap| gap.title).collect::<Vec<_>>()
+        };
+        assert!(lists("edit").is_empty() && lists("kill").is_empty());
+        assert_eq!(lists("recall"), ["Operations tried, but never successful"]);
+        for name in ["react", "send with data", DELETE_USER] {
+            assert_eq!(lists(name), ["Operations not tried"]);
+        }
+        assert_eq!(lists("back-up"), ["Faults not tried in this time"]);
+        assert!(lists("clock")[0].contains("not selected"));
+    }
+}
