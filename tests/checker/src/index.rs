@@ -207,7 +207,7 @@ impl<'h> Index<'h> {
                     drain.tail = drain.tail.max(*tail);
                     drain.event = end;
                     let reached = items.last().map_or(*after, |item| item.seq);
-                    drain.whole = !more && reached >= *tail;
+                    drain.whole = !more && (reached >= *tail || head > tail);
                 }
             }
             (Op::Push { user, .. }, Some(Answer::Items { items, .. })) => {

@@ -36,7 +36,7 @@ fn violate(
     why: &Unexplained<'_>,
 ) {
     let (anomaly, why) = match why {
-        Unexplained::NoCause => (anomaly, "nothing removed it".to_owned()),
+        Unexplained::NoCause => (anomaly, "nothing explains that".to_owned()),
         Unexplained::Awaited(awaited) => ("gone too early", awaited.to_string()),
     };
     let reader = miss.reader.unwrap_or_default();

@@ -47,7 +47,9 @@ fn a_message_with_a_lifetime_may_expire_and_no_other_may() {
 #[test]
 fn what_expired_before_anybody_saw_it_is_not_lost() {
     let with = |op| {
-        let mut script = sound();
+        let mut script = Script::default();
+        script.call(1, send("a"), sent(1));
+        script.call(1, send("b"), sent(2));
         script.call(1, op, sent(3));
         for node in [1, 2] {
             for user in ["alice", "bob"] {

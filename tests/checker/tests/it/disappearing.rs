@@ -3,9 +3,9 @@
 use roost_checker::{Answer, History, Op, Verdict, check};
 use roost_protocol::{Item, ItemContent, Recalled, Retention};
 
-use crate::by_hand::breaks;
+use crate::by_hand::{breaks, holds};
 use crate::changing::{brief_send, expired, group_send};
-use crate::support::{Script, item, pull, send, sent};
+use crate::support::{Script, item, last_pull, pull, send, sent};
 
 const EXPIRED: &str = "expired without a cause";
 const MISSING: &str = "missing without a cause";
@@ -234,7 +234,7 @@ fn the_past_is_hidden_only_from_who_joined_after_it() {
 }
 
 fn connects(script: &mut Script, user: &str, device: &str) {
-    let op = Op::Connect { user: user.into(), device: device.into(), after: None, window: None };
+    let op = Op::Connect { user: user.into(), device: device.into(), after: Some(0), window: None };
     let answer = Answer::Connected { head: 1, tail: 0, cursor: 0, resumed: true, applied: 0 };
     script.call(4, op, answer);
 }
@@ -338,6 +338,16 @@ fn a_queue_drops_only_what_is_past_its_limits() {
     breaks(&with(limit("bob", Some(2), None), 9), 20, TRIMMED);
     breaks(&with(limit("bob", None, Some(100)), 100), 20, TRIMMED);
     breaks(&with(limit("alice", Some(1), None), 9), 20, TRIMMED);
+}
+
+#[test]
+fn a_queue_that_was_emptied_is_read_whole() {
+    let mut script = two_messages();
+    script.done(delete_user("bob", true), 0);
+    script.drain(1, "alice", vec![item(1, "a", 1), item(2, "b", 2)]);
+    let empty = Answer::Items { items: vec![], head: 3, tail: 2, more: false, applied: 9 };
+    script.call(2, last_pull("bob"), empty);
+    holds(&script);
 }
 
 #[test]
