@@ -40,7 +40,9 @@ fn counts(index: &Index<'_>, report: &mut Report) {
             .filter_map(|(user, drains)| Some((*user, drains.get(&node)?)))
             .filter(|(_, drain)| drain.whole)
             .collect();
-        if drains.len() as u64 != *users {
+        // An empty queue may be that of somebody who is no user.
+        let filled = drains.iter().filter(|(_, drain)| drain.tail > 0).count();
+        if drains.len() as u64 != *users && filled as u64 != *users {
             continue;
         }
         let held: u64 =

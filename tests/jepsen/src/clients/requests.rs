@@ -395,7 +395,7 @@ mod tests {
     fn requests_reach_the_limits_and_do_not_pass_them() {
         let drawn = drawn(true);
         for operation in &drawn {
-            let (encoding, mut bytes) = (Encoding::MessagePack, [0_u8; 0][..].into());
+            let (encoding, mut bytes) = (Encoding::MessagePack, "".into());
             encoding.encode_request(RequestRef { id: 1, operation }, &mut bytes);
             assert_eq!(encoding.decode_request(&bytes).unwrap().operation, *operation);
         }
