@@ -57,6 +57,7 @@ pub use mending::{fetch_state, state_part};
 pub use nodes::{NodeChange, NodeChangeError, NodeChanged};
 pub use presence::{MAX_USERS_PER_CALL, OnlineDevice, OnlineUser, Silent};
 pub use room::{MeasureRoom, Room};
+pub use roost_raft::log_store::entry_payload;
 pub use roost_raft::timeline::Step;
 pub use roost_raft::{
     LOG_KEEP_ENTRIES, MemberNode, ReplicaOptions, TransportError, checkpoints, host, recovery,

@@ -18,7 +18,7 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{EntryPayload, LogState, OptionalSend, RaftLogReader};
 use roost_storage::log::{Done, Log, LogEntry};
 use roost_storage::planted::{self, Bug};
-use roost_storage::store::Store;
+use roost_storage::store::{Payload, Store};
 use roost_storage::{Fault, codec};
 use tokio::sync::oneshot;
 
@@ -81,6 +81,16 @@ pub fn encode_entry(entry: &Entry) -> LogEntry {
         EntryPayload::Membership(membership) => (KIND_MEMBERSHIP, codec::encode(membership).into()),
     };
     LogEntry { position: position(&entry.log_id), kind, payload }
+}
+
+/// What a stored entry asks of the store; `None` for an unknown kind.
+pub fn entry_payload(kept: &LogEntry) -> Option<Payload<'_>> {
+    match kept.kind {
+        KIND_BLANK => Some(Payload::Blank),
+        KIND_BATCH => Some(Payload::Batch(&kept.payload)),
+        KIND_MEMBERSHIP => Some(Payload::Membership(&kept.payload)),
+        _ => None,
+    }
 }
 
 /// The entry that the log keeps.

@@ -73,6 +73,7 @@ use signals::presence;
 use signals::typing::Typists;
 use traces::Traces;
 
+pub use events::call::LocalReceiver;
 pub use listeners::local::LocalEdge;
 pub(crate) use listeners::tls::check as check_certificate;
 pub use options::EdgeOptions;

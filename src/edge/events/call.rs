@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use futures_util::future::BoxFuture;
 use hmac::{Hmac, Mac as _};
 use ipnet::IpNet;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
@@ -93,10 +94,15 @@ impl Resolve for Resolver {
 
 /// Calls webhooks; cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Caller {
-    http: Client,
-    networks: Networks,
+pub(crate) enum Caller {
+    Http { http: Client, networks: Networks },
+    Local(LocalReceiver),
 }
+
+/// Takes webhook calls without a network. It gets a call's URL, id and body, and returns the response body, or `None`
+/// if the call failed.
+pub type LocalReceiver =
+    Arc<dyn Fn(&str, &str, &str) -> BoxFuture<'static, Option<Vec<u8>>> + Send + Sync>;
 
 /// What is sent.
 pub(crate) struct Call<'a> {
@@ -154,18 +160,26 @@ impl Caller {
             }
         }
         let http = http.build().map_err(|why| why.to_string())?;
-        Ok(Self { http, networks })
+        Ok(Self::Http { http, networks })
     }
 
     /// Calls a webhook.
     pub(crate) async fn call(&self, call: Call<'_>) -> Outcome {
-        if let Err(why) = check(call.url, &self.networks) {
+        let (http, networks) = match self {
+            Self::Http { http, networks } => (http, networks),
+            Self::Local(receiver) => {
+                return match receiver(call.url, call.id, &call.body).await {
+                    Some(answer) => Outcome::Taken { answer },
+                    None => Outcome::Failed("no response".to_owned()),
+                };
+            }
+        };
+        if let Err(why) = check(call.url, networks) {
             return Outcome::Failed(why);
         }
         let seconds = unix_ms() / 1_000;
         let signature = signatures(call.secrets, call.id, seconds, &call.body);
-        let request = self
-            .http
+        let request = http
             .post(call.url)
             .header(CONTENT_TYPE, "application/json")
             .header("webhook-id", call.id)

@@ -18,6 +18,8 @@ use tokio::sync::mpsc::error::SendError;
 use super::transport::{Farewell, Inbound, Link, Outbox};
 use crate::auth::Auth;
 use crate::edge::bounds::places::Origin;
+use crate::edge::events::call::{Caller, LocalReceiver};
+use crate::edge::events::webhooks;
 use crate::edge::session::driver;
 use crate::edge::signals::presence;
 use crate::edge::{Context, EdgeOptions, Hub};
@@ -34,6 +36,11 @@ impl LocalEdge {
         let context = Context::new(cluster, hub, auth, options, None);
         host::spawn(presence::run(Arc::clone(&context)));
         Self { context }
+    }
+
+    /// Calls webhooks while this node leads. All calls go to `receiver`, none to the network.
+    pub fn call_webhooks(&self, receiver: LocalReceiver) {
+        host::spawn(webhooks::run(Arc::clone(&self.context), Caller::Local(receiver)));
     }
 
     /// Carries one session until it has ended, or the client's sender is gone.
