@@ -1,36 +1,44 @@
 //! Clients: they connect anywhere, send, read, acknowledge, hang, vanish, and come back elsewhere.
 
+mod actions;
 mod burst;
 mod editor;
+mod leaver;
+mod letters;
 mod members;
+mod patient;
 
 pub(crate) use editor::Editor;
+pub(crate) use leaver::{GUEST, HOST, Leaver, Leaving};
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_checker::history::{Answer, Op};
-use roost_protocol::request::{Ack, Connect, CreateConversation, History, Pull, SendMessage};
+use roost_protocol::request::{Ack, Connect, CreateConversation, History, Pull};
 use roost_protocol::{
     CompactString, ConversationKind, Device, DeviceKind, Encoding, OkBody, Operation, Retention,
-    Target,
 };
 use tokio::time::{Instant, sleep};
 
+use self::letters::Letter;
 use crate::connection::{CallError, Connection};
-use crate::leaver::GUEST;
 use crate::net::Net;
 use crate::random::Random;
 use crate::record::{Caller, Record};
 
-/// How long a conversation that keeps messages until they are delivered keeps them at most.
-const UNDELIVERED_MS: u64 = 30 * 24 * 3_600_000;
-
 /// A group's id, and its members.
 type Group = (String, Vec<String>);
+
+/// A message that clients may refer to.
+#[derive(Debug, Clone)]
+pub(crate) struct Known {
+    conversation: CompactString,
+    seq: u64,
+    sender: String,
+}
 
 /// What clients share.
 #[derive(Clone)]
@@ -45,23 +53,16 @@ pub(crate) struct Clients {
     pub(crate) users: Arc<Vec<(String, String)>>,
     /// Groups that exist, with their members.
     pub(crate) groups: Arc<Mutex<Vec<Group>>>,
-    /// Those of them that keep messages until they are delivered.
-    pub(crate) fleeting: Arc<Mutex<BTreeSet<String>>>,
-    /// Whether somebody without a client may be in groups.
-    pub(crate) has_guest: bool,
+    /// Users who may be in groups, and never write there.
+    pub(crate) bystanders: Vec<&'static str>,
+    /// Messages that were acknowledged.
+    pub(crate) messages: Arc<Mutex<Vec<Known>>>,
+    /// In how many of 100 calls a client does something else than plain chat.
+    pub(crate) variety: u64,
     /// Set when they shall stop.
     pub(crate) stop: Arc<AtomicBool>,
     /// A client's pause between two calls, at most.
     pub(crate) pause_ms: u64,
-}
-
-/// A send that may have to be repeated.
-#[derive(Debug, Clone)]
-struct Letter {
-    client_id: String,
-    body: String,
-    to: Result<String, String>,
-    ttl_ms: Option<u64>,
 }
 
 /// One client.
@@ -145,6 +146,7 @@ impl Client {
             }
             let who = Caller { process: self.process, node };
             let went = match self.random.within(0, 99) {
+                _ if self.random.percent(self.all.variety) => self.act(connection, who).await,
                 0..50 => self.send(connection, who).await,
                 50..55 => self.burst(connection, who).await,
                 55..70 => self.pull(connection, who).await,
@@ -249,106 +251,6 @@ impl Client {
         }
     }
 
-    fn letter(&mut self) -> Letter {
-        if self.random.percent(70)
-            && let Some(letter) = self.unsettled.pop()
-        {
-            return letter;
-        }
-        if self.random.percent(5)
-            && let Some(letter) = self.settled.clone()
-        {
-            return letter;
-        }
-        self.new_letter()
-    }
-
-    fn new_letter(&mut self) -> Letter {
-        self.letters += 1;
-        let groups: Vec<String> = {
-            let all = self.all.groups.lock();
-            let mine = all.iter().filter(|(_, members)| members.contains(&self.user));
-            mine.map(|(id, _)| id.clone()).collect()
-        };
-        let to = if groups.is_empty() || self.random.percent(30) {
-            Err(self.random.pick(&self.all.users).0.clone())
-        } else {
-            Ok(self.random.pick(&groups).clone())
-        };
-        let client_id = format!("{}-{}", self.process, self.letters);
-        let long = *self.random.pick(&[0, 0, 0, 40, 400, 3_000]);
-        let body = format!("{client_id} {}", "x".repeat(long));
-        // Some end within the run, some when a clock jumps, some never.
-        let lifetimes = [300, 5_000, 60_000, 2 * 3_600_000, 10 * 24 * 3_600_000];
-        let ttl_ms = self.random.percent(20).then(|| *self.random.pick(&lifetimes));
-        let is_fleeting = to.as_ref().is_ok_and(|id| self.all.fleeting.lock().contains(id));
-        let ttl_ms = if is_fleeting { Some(UNDELIVERED_MS) } else { ttl_ms };
-        Letter { client_id, body, to, ttl_ms }
-    }
-
-    /// Sends something new, or something old again.
-    pub(crate) async fn send(&mut self, connection: &mut Connection, who: Caller) -> bool {
-        let letter = self.letter();
-        let (op, operation) = self.sending(&letter);
-        let call = self.all.record.begin(who, op);
-        let result = connection.call(operation).await;
-        self.sent(who, call, letter, result)
-    }
-
-    /// A letter as it is noted, and as it is sent.
-    fn sending(&self, letter: &Letter) -> (Op, Operation) {
-        let op = Op::Send {
-            user: self.user.clone(),
-            client_id: letter.client_id.clone(),
-            body: letter.body.clone(),
-            conversation: letter.to.clone().ok(),
-            to: letter.to.clone().err(),
-            ttl_ms: letter.ttl_ms,
-            extras: None,
-        };
-        let target = match &letter.to {
-            Ok(conversation) => Target::Conversation(CompactString::new(conversation)),
-            Err(user) => Target::User(CompactString::new(user)),
-        };
-        let request = SendMessage {
-            target,
-            client_id: CompactString::new(&letter.client_id),
-            body: letter.body.clone().into_bytes().into(),
-            content_type: None,
-            ttl_ms: letter.ttl_ms,
-        };
-        (op, Operation::Send(request))
-    }
-
-    /// Notes what became of a letter; whether the connection is still good.
-    fn sent(
-        &mut self,
-        who: Caller,
-        call: u64,
-        letter: Letter,
-        result: Result<OkBody, CallError>,
-    ) -> bool {
-        match result {
-            Ok(OkBody::Sent(sent)) => {
-                self.applied = self.applied.max(sent.applied);
-                self.settled = Some(letter);
-                let answer = Answer::Sent {
-                    conversation: sent.conversation.into(),
-                    seq: sent.seq,
-                    at_ms: sent.at_ms,
-                    duplicate: sent.duplicate,
-                    applied: sent.applied,
-                };
-                self.all.record.ok(who, call, answer);
-                true
-            }
-            result => {
-                self.unsettled.push(letter);
-                self.failed(who, call, result)
-            }
-        }
-    }
-
     async fn pull(&mut self, connection: &mut Connection, who: Caller) -> bool {
         let after = if self.random.percent(50) { 0 } else { self.random.within(0, self.seen) };
         let linearizable = self.random.percent(40);
@@ -418,16 +320,15 @@ impl Client {
         let request =
             History { conversation, before: None, after: Some(0), limit: Some(100), applied };
         match connection.call(Operation::History(request)).await {
-            Ok(OkBody::History(page)) => {
-                let (messages, more, applied) = (page.messages, page.more, page.applied);
-                self.all.record.ok(who, call, Answer::Messages { messages, more, applied });
+            Ok(page @ OkBody::History(_)) => {
+                self.all.record.ok(who, call, Answer::of(&page));
                 true
             }
             result => self.failed(who, call, result),
         }
     }
 
-    /// Makes a group with some users.
+    /// Makes a group or a channel with some users.
     pub(crate) async fn create(&mut self, connection: &mut Connection, who: Caller) -> bool {
         self.letters += 1;
         let client_id = format!("{}-{}", self.process, self.letters);
@@ -439,33 +340,24 @@ impl Client {
         members.retain(|user| *user != self.user);
         // A stream of its own: what else a seed decides is older.
         let mut random = self.random.fork(&client_id);
-        if self.all.has_guest && random.percent(50) {
-            members.push(GUEST.to_owned());
-        }
+        let bystanders = self.all.bystanders.iter().filter(|_| random.percent(40));
+        members.extend(bystanders.map(|name| (*name).to_owned()));
         let until_delivered = random.percent(30);
+        let is_channel = random.percent(self.all.variety);
         let request = CreateConversation {
-            kind: ConversationKind::Group,
+            kind: if is_channel { ConversationKind::Channel } else { ConversationKind::Group },
             members: members.iter().map(CompactString::new).collect(),
             name: None,
             retention: until_delivered.then_some(Retention::UntilDelivered),
             client_id: CompactString::new(&client_id),
         };
         members.push(self.user.clone());
-        let op = Op::Create {
-            user: self.user.clone(),
-            client_id,
-            members: members.clone(),
-            until_delivered,
-            ttl_ms: None,
-        };
-        let call = self.all.record.begin(who, op);
-        match connection.call(Operation::CreateConversation(request)).await {
+        let operation = Operation::CreateConversation(request);
+        let call = self.begin(who, &operation);
+        match connection.call(operation).await {
             Ok(OkBody::Created(created)) => {
                 self.applied = self.applied.max(created.applied);
                 let conversation = String::from(created.conversation);
-                if until_delivered {
-                    self.all.fleeting.lock().insert(conversation.clone());
-                }
                 self.all.groups.lock().push((conversation.clone(), members));
                 self.all.record.ok(who, call, Answer::Created { conversation });
                 true

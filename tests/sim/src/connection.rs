@@ -182,6 +182,7 @@ impl Connection {
         let operation = |id: u64| waiting.get(&id).copied();
         match self.encoding.decode_server(&bytes, &operation) {
             Ok(Some(ServerFrame::Reply { id, ok })) if operation(id).is_some() => {
+                self.record.coverage.note_operation(waiting[&id]);
                 Some((id, Ok(ok)))
             }
             Ok(Some(ServerFrame::Error { id, error })) if operation(id).is_some() => {

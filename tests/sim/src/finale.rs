@@ -12,11 +12,12 @@ use tokio::time::{Instant, sleep};
 use crate::bounded;
 use crate::client::Client;
 use crate::feed;
-use crate::leaver;
 use crate::links::{self, Cut};
 use crate::net::Place;
 use crate::random::Random;
+use crate::readback;
 use crate::record::Caller;
+use crate::webhooks::Receiver;
 use crate::world::World;
 
 /// By when after the last fault every node must have carried out a write, in milliseconds.
@@ -27,12 +28,14 @@ const ROSTER_MS: u64 = 60_000;
 const LEAVE_MS: u64 = 12_000;
 /// By when queues must hold no more than is kept of them, in milliseconds.
 const TRIM_MS: u64 = 40_000;
+/// By when webhooks must have taken all, in milliseconds: their pauses grow while the receiver is down.
+const WEBHOOK_MS: u64 = 120_000;
 /// By when all nodes must have the same state, in milliseconds.
 const AGREE_MS: u64 = 20_000;
 /// By when what was sent must be pushed.
 const PUSH: Duration = Duration::from_secs(7);
-/// By when clients must have stopped, in milliseconds.
-const STOP_MS: u64 = 40_000;
+/// By when clients must have stopped, and the deletion of a user must have ended, in milliseconds.
+const STOP_MS: u64 = 60_000;
 /// Processes that probe and read at the end are numbered from here.
 const PROBES: u64 = 1_000;
 const PROBES_OF_LINKS: u64 = 1_100;
@@ -60,15 +63,27 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
         });
     }
     if world.trace.violation().is_none() {
-        wait(world, TRIM_MS, "something is left of who was deleted", |world| {
-            world.all_stores(leaver::has_left)
-        });
+        catch_up_webhooks(world);
     }
     if world.trace.violation().is_none() {
         wait(world, AGREE_MS, "nodes did not agree", World::nodes_agree);
     }
     if world.trace.violation().is_none() {
+        if let Err(what) = readback::check(world) {
+            return world.trace.violate("read back", what);
+        }
         read_everything(world, &random);
+    }
+    world.note_clocks();
+}
+
+/// Webhooks must take all there is, and the bot's replies must have been sent once.
+fn catch_up_webhooks(world: &mut World) {
+    wait(world, WEBHOOK_MS, "webhooks did not catch up", |world| {
+        Receiver::has_caught_up(&world.reference.store)
+    });
+    if let Err(what) = world.surroundings.receiver.check_replies(&world.reference.store) {
+        world.trace.violate("webhooks", what);
     }
 }
 

@@ -8,9 +8,10 @@
 //! the process's source of randomness is replaced before anything else runs; so a seed needs a
 //! process of its own, and gives the same trace, byte for byte.
 //!
-//! A run: a [`mod@plan`] is drawn, faults come and go ([`world`]) while clients work and [`invariants`]
-//! are looked at after each turn; then faults end, every node must serve and agree, everything is
-//! read ([`finale`]), and the history that clients recorded ([`record`]) goes through the checker.
+//! A run: a [`mod@plan`] is drawn, faults come and go ([`world`]) while clients and a back end work
+//! ([`workload`]), [`invariants`] are looked at after each turn and a [`mod@reference`] store follows the
+//! log; then faults end, every node must serve and agree, everything is read ([`finale`]), and the
+//! history that clients recorded ([`record`]) goes through the checker.
 //!
 //! A seed that fails is run again in smaller forms ([`shrink`]), to show what its failure needs.
 //!
@@ -20,6 +21,7 @@ mod random;
 mod trace;
 
 mod plan;
+mod workload;
 
 mod net;
 mod link;
@@ -28,14 +30,23 @@ mod sessions;
 mod damage;
 mod feed;
 mod bounded;
-mod leaver;
+mod space;
+mod webhooks;
 mod node;
 
 mod record;
 mod connection;
 mod client;
+mod backend;
+mod generated;
+mod delivery;
+mod clocks;
 
 mod invariants;
+mod reference;
+mod causes;
+mod readback;
+mod coverage;
 mod world;
 mod roster;
 mod tokens;
@@ -67,6 +78,9 @@ struct Arguments {
     /// Goes on after a violation, with `--seeds`.
     #[arg(long)]
     go_on: bool,
+    /// With `--seeds`: stops once every command and operation was carried out under faults, and fails if one never was.
+    #[arg(long)]
+    until_covered: bool,
     /// Does not look for a smaller run that fails, with `--seeds`.
     #[arg(long)]
     no_shrink: bool,
@@ -148,6 +162,8 @@ fn go(arguments: &Arguments) -> anyhow::Result<bool> {
     say(&format!("seed {seed}: {outcome}"));
     if outcome.violation.is_some() {
         say(&outcome.evidence);
+    } else {
+        say(&outcome.coverage.line());
     }
     Ok(outcome.violation.is_none())
 }

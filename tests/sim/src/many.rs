@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::io::Read as _;
 use std::process::{Child, Command, Stdio};
 
+use crate::coverage;
 use crate::run::real_time;
 use crate::shrink::{Form, shrink};
 use crate::{Arguments, say};
@@ -13,19 +14,23 @@ pub(crate) fn run(arguments: &Arguments, first: u64, seeds: u64) -> anyhow::Resu
     let began = real_time();
     let whole = Form { planted: arguments.planted.clone(), ..Form::default() };
     let mut running: VecDeque<(u64, Child)> = VecDeque::new();
-    let mut next = first;
+    let mut begun = 0;
     let (mut passed, mut failed, mut simulated_s) = (0_u64, Vec::new(), 0.0);
+    let mut left_out = coverage::everything();
     loop {
-        let stopping = !failed.is_empty() && !arguments.go_on;
-        while !stopping && running.len() < arguments.jobs && next < first.saturating_add(seeds) {
-            running.push_back((next, start(&whole.arguments(next))?));
-            next += 1;
+        let stopping = !failed.is_empty() && !arguments.go_on
+            || arguments.until_covered && left_out.is_empty();
+        while !stopping && running.len() < arguments.jobs && begun < seeds {
+            let seed = first.wrapping_add(begun);
+            running.push_back((seed, start(&whole.arguments(seed))?));
+            begun += 1;
         }
         let Some((seed, child)) = running.pop_front() else { break };
         let (well, said) = wait(child)?;
         simulated_s += simulated(&said);
         if well {
             passed += 1;
+            coverage::strike_off(&mut left_out, &said);
         } else {
             failed.push(seed);
             say(&said);
@@ -42,10 +47,16 @@ pub(crate) fn run(arguments: &Arguments, first: u64, seeds: u64) -> anyhow::Resu
         simulated_s / 3_600.0,
         simulated_s / 3_600.0 / minutes,
     ));
+    if !left_out.is_empty() {
+        say(&format!(
+            "never carried out under faults: {}",
+            Vec::from_iter(left_out.clone()).join(", ")
+        ));
+    }
     if let Some(&seed) = failed.first().filter(|_| !arguments.no_shrink) {
         shrink(seed, whole)?;
     }
-    Ok(failed.is_empty())
+    Ok(failed.is_empty() && (left_out.is_empty() || !arguments.until_covered))
 }
 
 pub(crate) fn start(arguments: &[String]) -> anyhow::Result<Child> {

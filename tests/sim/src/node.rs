@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -15,7 +14,7 @@ use roost::auth::Auth;
 use roost::edge::{EdgeOptions, Hub, LocalEdge};
 use roost::keys::TokenKeys;
 use roost::node::GRACE;
-use roost_cluster::{Cluster, DiskUsage, NodeChange, NodeOptions, ReplicaOptions, host};
+use roost_cluster::{Cluster, NodeChange, NodeOptions, ReplicaOptions, host};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::Disk;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk, Trouble};
@@ -26,15 +25,15 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Notify;
 use tokio::time::{Instant, advance, sleep};
 
-use crate::bounded;
 use crate::feed;
-use crate::leaver;
 use crate::link::SimLink;
 use crate::net::{Net, Place};
 use crate::plan::{Plan, Since};
 use crate::random::Random;
 use crate::roster::Outcome;
 use crate::sessions;
+use crate::space::Disks;
+use crate::webhooks::Receiver;
 
 /// The wall clocks' beginning.
 pub(crate) const EPOCH_MS: u64 = 1_760_000_000_000;
@@ -46,9 +45,20 @@ pub(crate) const STATE_FOLDER: &str = "state";
 /// How often nodes look for expired messages: a run lasts no ten minutes.
 const EXPIRE_EVERY: Duration = Duration::from_secs(3);
 
+/// What all nodes are given.
+pub(crate) struct Surroundings {
+    /// The key that tokens are signed with.
+    pub(crate) keys: TokenKeys,
+    /// Whom webhooks call.
+    pub(crate) receiver: Receiver,
+    /// How full their disks are.
+    pub(crate) disks: Disks,
+}
+
 /// A node that runs.
 pub(crate) struct Running {
-    runtime: Runtime,
+    /// Where its tasks run.
+    pub(crate) runtime: Runtime,
     /// Its part of the cluster.
     pub(crate) cluster: Cluster,
     /// Its store.
@@ -84,7 +94,7 @@ pub(crate) struct Clock {
 
 impl Clock {
     /// What it shows.
-    fn unix_ms(self, now_ms: u64) -> u64 {
+    pub(crate) fn unix_ms(self, now_ms: u64) -> u64 {
         let drift = i64::try_from(now_ms).expect("a short run") * self.ppm / 1_000_000;
         (EPOCH_MS + now_ms).saturating_add_signed(self.offset_ms + drift)
     }
@@ -136,9 +146,6 @@ pub(crate) struct Node {
     /// The id of its data folder.
     store_id: u64,
     sync_ms: Arc<AtomicU64>,
-    /// When it says that its disk has no more room, and whether it does now.
-    full_ms: Range<u64>,
-    is_full: Arc<AtomicBool>,
     random: Random,
 }
 
@@ -163,8 +170,6 @@ impl Node {
             incarnation: 0,
             store_id: 1_000 + id,
             sync_ms: Arc::new(AtomicU64::new(plan.sync_ms)),
-            full_ms: plan.full_ms(id),
-            is_full: Arc::default(),
             random: random.fork(&format!("node {id}")),
         }
     }
@@ -198,7 +203,7 @@ impl Node {
         &mut self,
         plan: &Plan,
         net: &Net,
-        keys: &TokenKeys,
+        around: &Surroundings,
         now_ms: u64,
     ) -> Result<(), String> {
         self.start_at = None;
@@ -210,7 +215,7 @@ impl Node {
             .start_paused(true)
             .build()
             .map_err(|error| error.to_string())?;
-        let (cluster, store, log, edge) = runtime.block_on(self.bring_up(plan, net, keys))?;
+        let (cluster, store, log, edge) = runtime.block_on(self.bring_up(plan, net, around))?;
         self.running = Some(Running { runtime, cluster, store, log, edge, stopping: None });
         Ok(())
     }
@@ -219,7 +224,7 @@ impl Node {
         &mut self,
         plan: &Plan,
         net: &Net,
-        keys: &TokenKeys,
+        around: &Surroundings,
     ) -> Result<(Cluster, Arc<Store>, Arc<Log>, LocalEdge), String> {
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let fault = |fault: roost_storage::Fault| fault.to_string();
@@ -255,7 +260,7 @@ impl Node {
         let link = SimLink::new(net.clone(), self.id, net.listen(self.id));
         let cluster = Cluster::start_on(
             Arc::new(link),
-            self.options(plan),
+            self.options(plan, &around.disks),
             log.clone(),
             store.clone(),
             disk,
@@ -266,14 +271,7 @@ impl Node {
         if plan.has_feed {
             tokio::spawn(feed::want(cluster.clone(), store.clone()));
         }
-        if let Some(items) = plan.kept_items {
-            tokio::spawn(bounded::want(cluster.clone(), store.clone(), items));
-        }
-        if let Some(after_ms) = plan.guest_leaves_ms {
-            let after = Duration::from_millis(after_ms);
-            tokio::spawn(leaver::delete(cluster.clone(), store.clone(), after));
-        }
-        let auth = Auth::load(keys, &[] as &[&Path], &[] as &[&Path])
+        let auth = Auth::load(&around.keys, &[] as &[&Path], &[] as &[&Path])
             .map_err(|error| error.to_string())?;
         let listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
         let options = EdgeOptions {
@@ -283,12 +281,12 @@ impl Node {
             ..EdgeOptions::on(listen)
         };
         let edge = LocalEdge::new(cluster.clone(), hub, auth, options);
+        edge.call_webhooks(around.receiver.endpoint());
         tokio::spawn(sessions::listen(net.clone(), self.id, edge.clone()));
         Ok((cluster, store, log, edge))
     }
 
-    fn options(&self, plan: &Plan) -> NodeOptions {
-        let is_full = self.is_full.clone();
+    fn options(&self, plan: &Plan, disks: &Disks) -> NodeOptions {
         let others = (1..=plan.nodes).filter(|id| *id != self.id);
         let peers: BTreeMap<u64, String> =
             others.chain([self.id]).map(|id| (id, format!("node-{id}"))).collect();
@@ -307,16 +305,12 @@ impl Node {
             },
             expire_every: EXPIRE_EVERY,
             authority: None,
-            measure_room: Some(Arc::new(move |_| {
-                let used = if is_full.load(Ordering::Relaxed) { 100 } else { 10 };
-                DiskUsage { other: used, capacity: 100, limit: 100, ..DiskUsage::default() }
-            })),
+            measure_room: Some(disks.measure(self.id)),
         }
     }
 
     /// Gives it its turn.
     pub(crate) fn turn(&mut self, now_ms: u64, tick_ms: u64) {
-        self.is_full.store(self.full_ms.contains(&now_ms), Ordering::Relaxed);
         let Some(running) = &mut self.running else { return };
         if self.paused_until.is_some_and(|until| now_ms < until) {
             self.missed_ms += tick_ms;

@@ -6,13 +6,13 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::ops::Range;
 
 use roost_protocol::limits::DEDUP_WINDOW_MS;
 use roost_storage::fs::sim::Trouble;
 
 use crate::net::{CLIENTS, Place};
 use crate::random::Random;
+use crate::workload::Workload;
 
 /// How wrong a clock may get at once.
 const LONGEST_JUMP_MS: u64 = 2 * 3_600_000;
@@ -153,8 +153,8 @@ pub(crate) struct Plan {
     pub(crate) has_feed: bool,
     /// How many items are kept of each queue; all without it.
     pub(crate) kept_items: Option<u64>,
-    /// When a guest that is in groups is deleted, if there is one.
-    pub(crate) guest_leaves_ms: Option<u64>,
+    /// What goes on besides plain chat.
+    pub(crate) work: Workload,
     /// The faults, by time.
     pub(crate) faults: Vec<Fault>,
 }
@@ -204,10 +204,7 @@ impl Plan {
                 Some(3),
                 Some(60),
             ]),
-            guest_leaves_ms: Random::new(seed)
-                .fork("guest")
-                .percent(25)
-                .then(|| Random::new(seed).fork("guest leaves").within(1_000, faults_end_ms)),
+            work: Workload::new(seed, nodes, faults_end_ms),
             faults: Vec::new(),
         };
         plan.draw_faults(&mut random);
@@ -218,16 +215,6 @@ impl Plan {
         plan.draw_members(&mut Random::new(seed).fork("members"));
         plan.faults.sort_by_key(|fault| fault.at_ms);
         plan
-    }
-
-    /// When a node says that its disk has no more room: in a fifth of the runs one does for a while.
-    pub(crate) fn full_ms(&self, node: u64) -> Range<u64> {
-        let mut random = Random::new(self.faults_end_ms).fork("room");
-        if !random.percent(20) || random.within(1, self.nodes) != node {
-            return 0..0;
-        }
-        let from = random.within(0, self.faults_end_ms);
-        from..random.within(from, self.faults_end_ms)
     }
 
     /// How many nodes may lose what they fsynced.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use roost_checker::history::{Answer, Event, History, Op, Stage};
 
+use crate::coverage::Coverage;
 use crate::trace::Trace;
 
 /// The history. Clones share it.
@@ -12,6 +13,8 @@ use crate::trace::Trace;
 pub(crate) struct Record {
     state: Arc<Mutex<State>>,
     trace: Trace,
+    /// What the run has tried.
+    pub(crate) coverage: Coverage,
 }
 
 struct State {
@@ -33,12 +36,17 @@ impl Record {
     /// An empty history.
     pub(crate) fn new(trace: Trace) -> Self {
         let state = State { now_ms: 0, next_call: 1, history: History::default() };
-        Self { state: Arc::new(Mutex::new(state)), trace }
+        Self { state: Arc::new(Mutex::new(state)), trace, coverage: Coverage::default() }
     }
 
     /// The time of later events.
     pub(crate) fn set_time(&self, now_ms: u64) {
         self.state.lock().now_ms = now_ms;
+    }
+
+    /// The time of the run, in milliseconds.
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.state.lock().now_ms
     }
 
     /// A call begins; its number.

@@ -13,6 +13,7 @@ use rand010::SeedableRng as _;
 use rand010::rngs::StdRng;
 use roost_checker::report::describe;
 
+use crate::coverage::Coverage;
 use crate::finale;
 use crate::plan::Plan;
 use crate::trace::{Trace, Violation};
@@ -58,6 +59,8 @@ pub(crate) struct Outcome {
     pub(crate) calls: usize,
     /// Messages delivered.
     pub(crate) delivered: u64,
+    /// What was carried out while a fault was active.
+    pub(crate) coverage: Coverage,
     /// The evidence, for people.
     pub(crate) evidence: String,
 }
@@ -177,6 +180,7 @@ fn simulate(settings: &Settings, turns: Arc<AtomicU64>) -> anyhow::Result<Outcom
         real: real_time().saturating_sub(began),
         calls,
         delivered: world.net.delivered(),
+        coverage: world.record.coverage.clone(),
         evidence,
     })
 }

@@ -28,15 +28,20 @@ pub(crate) fn token_keys(mut random: Random) -> anyhow::Result<TokenKeys> {
     })
 }
 
-/// Each user's name and token.
-pub(crate) fn tokens(keys: &TokenKeys, users: u64) -> anyhow::Result<Vec<(String, String)>> {
-    host::simulate(EPOCH_MS - TOKEN_AGE_MS);
+/// Each of these users' name and token.
+pub(crate) fn tokens(
+    keys: &TokenKeys,
+    users: impl IntoIterator<Item = String>,
+) -> anyhow::Result<Vec<(String, String)>> {
+    let mint = |user: String| Ok((user.clone(), token_at(keys, &user, EPOCH_MS - TOKEN_AGE_MS)?));
+    users.into_iter().map(mint).collect()
+}
+
+/// A user's token, issued at this time.
+pub(crate) fn token_at(keys: &TokenKeys, user: &str, unix_ms: u64) -> anyhow::Result<String> {
+    host::simulate(unix_ms);
     let auth = Auth::load(keys, &[] as &[&std::path::Path], &[] as &[&std::path::Path])?;
-    let mint = |n: u64| {
-        let user = format!("user-{n}");
-        let grant =
-            Grant { user: UserId::new(&user)?, device: None, rights: Rights::User, ttl_s: TOKEN_S };
-        Ok((user, auth.signer().mint(&grant)?))
-    };
-    (1..=users).map(mint).collect()
+    let grant =
+        Grant { user: UserId::new(user)?, device: None, rights: Rights::User, ttl_s: TOKEN_S };
+    Ok(auth.signer().mint(&grant)?)
 }

@@ -5,29 +5,30 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use roost::keys::TokenKeys;
 use roost_storage::fs::sim::Trouble;
 use roost_storage::store::Store;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
-use crate::client::{Client, Clients, Editor};
+use crate::backend::Backend;
+use crate::causes::Causes;
+use crate::client::{Client, Clients};
+use crate::clocks::Clocks;
 use crate::damage;
 use crate::invariants::Invariants;
 use crate::net::{Net, Place};
-use crate::node::{Node, Part, Running};
+use crate::node::{Node, Part, Running, Surroundings};
 use crate::plan::{CALM_MS, Fault, Kind, Plan, Since};
 use crate::random::Random;
 use crate::record::Record;
+use crate::reference::Reference;
 use crate::roster::Roster;
+use crate::space::Disks;
 use crate::tokens::{token_keys, tokens};
 use crate::trace::Trace;
+use crate::webhooks::Receiver;
 
-/// In so many of 100 runs there is a client that edits its messages and takes them back.
-const EDITED_PERCENT: u64 = 40;
-/// Its process.
-const EDITOR: u64 = 900;
 /// How long a stopped node stays down before its operator starts it again, in milliseconds.
 const OPERATOR_MS: u64 = 400;
 /// By when a node must have stopped whose disk failed, in milliseconds.
@@ -51,12 +52,20 @@ pub(crate) struct World {
     pub(crate) clients: Clients,
     /// Where clients live.
     pub(crate) client_runtime: Runtime,
-    lives: Vec<JoinHandle<()>>,
+    /// Their tasks, and the back end's.
+    pub(crate) lives: Vec<JoinHandle<()>>,
+    /// The back end.
+    pub(crate) backend: Backend,
+    /// What the committed entries give.
+    pub(crate) reference: Reference,
+    /// What all nodes are given.
+    pub(crate) surroundings: Surroundings,
+    /// The latest time that a clock has shown.
+    pub(crate) clocks: Clocks,
     /// Simulated milliseconds since the beginning.
     pub(crate) now_ms: u64,
     /// Turns begun, for whoever looks from another thread.
     turns: Arc<AtomicU64>,
-    keys: TokenKeys,
     /// The operator's list.
     pub(crate) roster: Roster,
     pub(crate) random: Random,
@@ -85,13 +94,19 @@ impl World {
             net: net.clone(),
             record: record.clone(),
             nodes: plan.nodes + plan.newcomers,
-            users: Arc::new(tokens(&keys, plan.users)?),
+            users: Arc::new(tokens(&keys, (1..=plan.users).map(|n| format!("user-{n}")))?),
             groups: Arc::default(),
-            fleeting: Arc::default(),
-            has_guest: plan.guest_leaves_ms.is_some(),
+            bystanders: plan.work.bystanders(),
+            messages: Arc::default(),
+            variety: plan.work.variety,
             stop: Arc::new(AtomicBool::new(false)),
             pause_ms: plan.pause_ms,
         };
+        let receiver = Receiver::new(random.fork("receiver"), record.clone(), trace.clone());
+        let disks = Disks::new(plan.work.shortage.clone(), record.clone());
+        let (causes, coverage) = (Causes::new(disks.clone()), record.coverage.clone());
+        let reference = Reference::new(causes, receiver.clone(), coverage, trace.clone())?;
+        let backend = Backend::new(reference.store.clone(), clients.stop.clone(), record.clone());
         let all = 1..=plan.nodes + plan.newcomers;
         let nodes = all.map(|id| Node::new(id, &plan, &random)).collect();
         let client_runtime =
@@ -113,25 +128,16 @@ impl World {
             clients,
             client_runtime,
             lives: Vec::new(),
-            keys,
+            backend,
+            reference,
+            surroundings: Surroundings { keys, receiver, disks },
+            clocks: Clocks::default(),
         };
         for process in 1..=world.plan.clients {
             world.add_client(process, &random);
         }
-        if random.fork("editor").percent(EDITED_PERCENT) {
-            world.add_editor(&random)?;
-        }
+        world.start_workload(&random)?;
         Ok(world)
-    }
-
-    /// Its queue is read by nobody at the end, so that the checker can't compare what nodes count.
-    fn add_editor(&mut self, random: &Random) -> anyhow::Result<()> {
-        let users =
-            Arc::new(tokens(&self.keys, self.plan.users + 1)?.split_off(self.clients.users.len()));
-        let all = Clients { users, ..self.clients.clone() };
-        let client = Client::new(all, EDITOR, 0, "editor", random.fork("editor's life"));
-        self.lives.push(self.client_runtime.spawn(Editor::new(client).live()));
-        Ok(())
     }
 
     fn add_client(&mut self, process: u64, random: &Random) {
@@ -148,6 +154,7 @@ impl World {
             self.net.set_calm(self.now_ms < CALM_MS);
             self.end_faults();
             self.begin_faults();
+            self.record.coverage.count(!self.active.is_empty());
             self.turn();
         }
     }
@@ -156,6 +163,9 @@ impl World {
     pub(crate) fn heal(&mut self) {
         self.trace.line("all faults end");
         self.net.set_calm(true);
+        self.record.coverage.count(false);
+        self.surroundings.receiver.heal();
+        self.surroundings.disks.heal();
         self.active.clear();
         self.again.clear();
         self.next_fault = self.plan.faults.len();
@@ -207,8 +217,9 @@ impl World {
             Some(position.index)
         };
         let mut able = self.nodes.iter().filter(|node| node.is_able()).map(applied);
+        let committed = self.reference.store.applied_state().applied.map_or(0, |last| last.index);
         match able.next() {
-            Some(Some(first)) => able.all(|other| other == Some(first)),
+            Some(Some(first)) => first >= committed && able.all(|other| other == Some(first)),
             _ => false,
         }
     }
@@ -242,6 +253,7 @@ impl World {
         self.trace.set_time(self.now_ms);
         self.record.set_time(self.now_ms);
         self.net.deliver(self.now_ms);
+        self.watch_clocks();
         let mut order: Vec<usize> = (0..self.nodes.len()).collect();
         self.random.shuffle(&mut order);
         for at in order {
@@ -249,8 +261,10 @@ impl World {
             let node = &mut self.nodes[at];
             node.turn(self.now_ms, self.plan.tick_ms);
             self.invariants.look(node, &self.plan, &self.trace);
+            self.reference.follow(node);
             self.operate(at);
         }
+        self.deliver_commands();
         self.see_to_roster();
         let tick = Duration::from_millis(self.plan.tick_ms);
         self.client_runtime.block_on(async { sleep(tick).await });
@@ -265,7 +279,7 @@ impl World {
         }
         let id = node.id;
         node.excused = false;
-        match node.start(&self.plan, &self.net, &self.keys, now_ms) {
+        match node.start(&self.plan, &self.net, &self.surroundings, now_ms) {
             Ok(()) => {
                 self.trace.line(&format!("node {id} starts"));
                 self.invariants.started(id);

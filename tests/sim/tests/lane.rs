@@ -1,12 +1,15 @@
-//! The simulation's lane: fresh seeds, the seeds that once found something, and that a seed gives
-//! the same run again.
+//! The simulation's lane: the commit's seeds, the seeds that once found something, that no command is
+//! left out, and that a seed gives the same run again.
 
 use std::path::Path;
 use std::process::{Command, Output};
-use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Seeds that no run had before. `tests/nightly` tries thousands.
-const FRESH: u64 = 16;
+use roost_generator::seed_from_env;
+
+/// Seeds of each commit. `tests/nightly` tries thousands of fresh ones.
+const SEEDS: u64 = 16;
+/// Seeds within which every command and operation must have been carried out under faults.
+const COVERING_SEEDS: &str = "100";
 /// Processes at a time.
 const JOBS: &str = "2";
 
@@ -27,10 +30,28 @@ fn kept() -> Vec<String> {
 }
 
 #[test]
-fn fresh_seeds_break_no_promise() {
-    let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
-    let first = (now_s * FRESH).to_string();
-    assert_well(&sim(&[&first, "--seeds", &FRESH.to_string(), "--jobs", JOBS]));
+fn the_commits_seeds_break_no_promise() {
+    let seed = seed_from_env(1_000);
+    let first = seed.wrapping_mul(SEEDS).to_string();
+    let output = sim(&[&first, "--seeds", &SEEDS.to_string(), "--jobs", JOBS]);
+    let said = String::from_utf8_lossy(&output.stdout);
+    assert!(
+        output.status.success(),
+        "{said}\nreplay all with: ROOST_TEST_SEED={seed} cargo test -p roost-sim --test lane"
+    );
+}
+
+#[test]
+fn every_command_and_operation_is_carried_out_under_faults() {
+    assert_well(&sim(&["1", "--seeds", COVERING_SEEDS, "--jobs", JOBS, "--until-covered"]));
+}
+
+#[test]
+fn what_was_left_out_fails_the_run_and_is_named() {
+    let output = sim(&["1", "--seeds", "1", "--until-covered"]);
+    let said = String::from_utf8_lossy(&output.stdout);
+    assert!(said.contains("1 seeds passed") && !output.status.success(), "{said}");
+    assert!(said.contains("never carried out under faults: "), "{said}");
 }
 
 #[test]

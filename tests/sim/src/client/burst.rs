@@ -14,14 +14,8 @@ impl Client {
     pub(super) async fn burst(&mut self, connection: &mut Connection, who: Caller) -> bool {
         let count = self.random.within(2, 8);
         let letters: Vec<_> = (0..count).map(|_| self.new_letter()).collect();
-        let mut calls = Vec::new();
-        let mut operations = Vec::new();
-        for letter in &letters {
-            let (op, operation) = self.sending(letter);
-            calls.push(self.all.record.begin(who, op));
-            operations.push(operation);
-        }
-        let results = connection.calls(operations).await;
+        let calls: Vec<_> = letters.iter().map(|letter| self.begin(who, letter)).collect();
+        let results = connection.calls(letters.clone()).await;
         // The sends of one connection take effect in the order in which they were sent.
         let mut newest: BTreeMap<String, u64> = BTreeMap::new();
         let mut well = true;

@@ -8,16 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use roost_protocol::request::{
-    Connect, Edit, History, Pull, React, Recall, Relations, SendMessage, SetRelation,
+    Edit, History, Pull, React, Recall, Relations, SendMessage, SetRelation,
 };
-use roost_protocol::{
-    CompactString, Device, DeviceKind, Encoding, ErrorCode, ItemContent, OkBody, Operation, Target,
-};
+use roost_protocol::{CompactString, ErrorCode, ItemContent, OkBody, Operation, Target};
 use tokio::time::sleep;
 
 use super::Client;
-use crate::connection::{CallError, Connection};
-use crate::record::Caller;
+use super::patient::{Settled, Until};
 
 /// Messages that it sends, all of which fit into one page.
 const MOST: usize = 60;
@@ -35,9 +32,6 @@ pub(crate) struct Editor {
     remark: Option<CompactString>,
     changes: u64,
 }
-
-/// What an operation came to, and whether an attempt before had an unknown outcome.
-type Settled = (Result<OkBody, ErrorCode>, bool);
 
 impl Editor {
     /// An editor that acts through this client, whose user nobody else is.
@@ -172,54 +166,13 @@ impl Editor {
         self.messages.insert(seq, body);
     }
 
-    /// Repeats an operation, anywhere, until somebody says what came of it; none if the run ends.
     async fn settle(&mut self, operation: Operation) -> Option<Settled> {
-        let mut unknown = false;
-        while !self.client.stopping() {
-            if let Some(mut connection) = self.connect().await {
-                let result = connection.call(operation.clone()).await;
-                connection.leave(self.client.random.percent(30));
-                match result {
-                    Ok(ok) => return Some((Ok(ok), unknown)),
-                    Err(CallError::Answered(error)) if !error.retry => {
-                        return Some((Err(error.code), unknown));
-                    }
-                    Err(CallError::Answered(error)) => unknown |= error.code.outcome_unknown(),
-                    Err(CallError::Gone(_)) => unknown = true,
-                }
-            }
-            sleep(Duration::from_millis(self.client.random.within(5, 200))).await;
-        }
-        None
-    }
-
-    /// A connection to any node, to which nothing is pushed.
-    async fn connect(&mut self) -> Option<Connection> {
-        let Client { all, random, user, token, device, applied, process, .. } = &mut self.client;
-        let who = Caller { process: *process, node: random.within(1, all.nodes) };
-        let encoding = *random.pick(&[Encoding::Json, Encoding::MessagePack]);
-        let (net, record) = (all.net.clone(), all.record.clone());
-        let mut connection = Connection::open(net, record, who, user.clone(), encoding);
-        let request = Connect {
-            token: token.clone().into(),
-            device: Device { id: CompactString::new(device), kind: DeviceKind::App },
-            after: None,
-            window: Some(0),
-            applied: Some(*applied),
-            mark: None,
-        };
-        match connection.call(Operation::Connect(request)).await {
-            Ok(_) => Some(connection),
-            Err(_) => {
-                connection.leave(true);
-                None
-            }
-        }
+        self.client.settle(operation, Until::Stopped).await
     }
 
     /// Reads history and queue at one node, which must show what was answered.
     async fn read(&mut self) {
-        let Some(mut connection) = self.connect().await else { return };
+        let Ok(mut connection) = self.client.connect_anywhere().await else { return };
         let history = History {
             conversation: self.conversation.clone(),
             before: None,

@@ -1,0 +1,150 @@
+//! An application's back end: it hands commands to any node, as the HTTP API does.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roost_checker::history::{Answer, Op};
+use roost_cluster::{Committed, SubmitError};
+use roost_storage::command::{Command, Rejection};
+use roost_storage::store::{NEWEST_RULES, Store};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::record::{Caller, Record};
+use crate::world::World;
+
+/// How long a node works on a command.
+const DEADLINE: Duration = Duration::from_secs(4);
+/// How long the back end waits for the outcome: its node may be paused.
+const PATIENCE: Duration = Duration::from_secs(6);
+/// Between two attempts.
+const RETRY: Duration = Duration::from_millis(200);
+
+/// The back end, in the history.
+pub(crate) const CALLER: Caller = Caller { process: 800, node: 0 };
+
+/// What came of a command.
+pub(crate) type Submitted = Result<Committed, SubmitError>;
+
+/// A command on its way to a node, and who waits for its outcome.
+type Request = (Command, oneshot::Sender<Submitted>);
+
+/// The back end. Clones share it.
+#[derive(Clone)]
+pub(crate) struct Backend {
+    outbox: Arc<Mutex<Vec<Request>>>,
+    /// The [reference store](crate::reference), which has all that is committed.
+    pub(crate) store: Arc<Store>,
+    stop: Arc<AtomicBool>,
+    history: Record,
+}
+
+impl Backend {
+    /// One whose tasks end once `stop` is set.
+    pub(crate) fn new(store: Arc<Store>, stop: Arc<AtomicBool>, history: Record) -> Self {
+        Self { outbox: Arc::default(), store, stop, history }
+    }
+
+    /// Whether the faults have ended.
+    pub(crate) fn stopping(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
+
+    /// Waits until the cluster has formed and takes every command.
+    pub(crate) async fn ready(&self) {
+        while self.store.rules() < NEWEST_RULES && !self.stopping() {
+            sleep(RETRY).await;
+        }
+    }
+
+    /// The time of the run, in milliseconds.
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.history.now_ms()
+    }
+
+    /// Waits until this time of the run, or until the faults end.
+    pub(crate) async fn sleep_until(&self, at_ms: u64) {
+        while self.now_ms() < at_ms && !self.stopping() {
+            sleep(RETRY).await;
+        }
+    }
+
+    /// Settles a command that must be accepted, and records it for the checker. If any attempt has an unknown outcome, so
+    /// has the call: that attempt may still take effect.
+    pub(crate) async fn record(&self, op: Op, command: Command) {
+        let call = self.history.begin(CALLER, op);
+        match self.submit(command.clone()).await {
+            Ok(done) => self.history.ok(CALLER, call, Answer::Done { applied: done.index }),
+            Err(why) => {
+                self.history.unknown(CALLER, call, &why.to_string());
+                self.settle(command).await.expect("the command is valid");
+            }
+        }
+    }
+
+    /// Submits commands to one node without waiting in between; their outcomes, in the same order.
+    pub(crate) async fn submit_all(&self, commands: Vec<Command>) -> Vec<Submitted> {
+        let mut waiting = Vec::new();
+        for command in commands {
+            let (sender, receiver) = oneshot::channel();
+            self.outbox.lock().push((command, sender));
+            waiting.push(receiver);
+        }
+        let until = Instant::now() + PATIENCE;
+        let mut outcomes = Vec::new();
+        for receiver in waiting {
+            let outcome = timeout(until.saturating_duration_since(Instant::now()), receiver).await;
+            let outcome = outcome.ok().and_then(Result::ok);
+            outcomes.push(outcome.unwrap_or(Err(SubmitError::DeadlineExceeded)));
+        }
+        outcomes
+    }
+
+    /// Submits one command, once.
+    pub(crate) async fn submit(&self, command: Command) -> Submitted {
+        self.submit_all(vec![command]).await.pop().expect("one command, one outcome")
+    }
+
+    /// Repeats a command until the store has accepted or rejected it.
+    pub(crate) async fn settle(&self, command: Command) -> Result<Committed, Rejection> {
+        loop {
+            match self.submit(command.clone()).await {
+                Ok(committed) => return Ok(committed),
+                Err(SubmitError::Rejected(Rejection::NotYet(_))) => {}
+                Err(SubmitError::Rejected(rejection)) => return Err(rejection),
+                Err(_) => {}
+            }
+            sleep(RETRY).await;
+        }
+    }
+}
+
+impl World {
+    /// Hands what the back end submitted in this turn to a member that runs.
+    pub(crate) fn deliver_commands(&mut self) {
+        let requests = std::mem::take(&mut *self.backend.outbox.lock());
+        if requests.is_empty() {
+            return;
+        }
+        let mut members = self.members();
+        members.retain(|id| self.running(*id).is_some());
+        if members.is_empty() {
+            return;
+        }
+        let id = *self.random.pick(&members);
+        self.trace.line(&format!("the back end submits {} commands to node {id}", requests.len()));
+        for (command, _) in &requests {
+            self.reference.causes.note_request(command);
+        }
+        let Some(running) = self.running(id) else { return };
+        for (command, sender) in requests {
+            let cluster = running.cluster.clone();
+            running.runtime.spawn(async move {
+                // The back end may have given up.
+                let _ = sender.send(cluster.submit(command, Instant::now() + DEADLINE).await);
+            });
+        }
+    }
+}

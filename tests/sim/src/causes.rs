@@ -1,0 +1,200 @@
+//! Nothing disappears without a cause, judged in the [reference store](crate::reference) at the entry that deletes.
+//!
+//! A message that is still shown may be released only if it is older than the eviction horizon, or if its conversation keeps
+//! messages until they are delivered and no device or webhook awaits it. The horizon may move only when Roost's own data
+//! filled a disk. A cause counts if it holds before the entry or after it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use roost_storage::Fault;
+use roost_storage::command::{Batch, Command};
+use roost_storage::limits::MAX_PAGE;
+use roost_storage::model::{ConversationId, ConversationRecord, ItemContent, Retention, UserId};
+use roost_storage::store::{HistoryRange, View};
+
+use crate::space::Disks;
+
+/// What is remembered between entries.
+pub(crate) struct Causes {
+    /// Unconditional releases that the back end asked for, which need no other cause.
+    requested: BTreeSet<(ConversationId, u64)>,
+    /// The latest time of any entry: a lifetime that ended by a wrong clock has ended.
+    latest_ms: u64,
+    /// Messages from before this time may be evicted.
+    horizon_ms: u64,
+    disks: Disks,
+}
+
+/// A message that must stay, as the state before an entry has it.
+pub(crate) struct Needed {
+    conversation: ConversationId,
+    record: ConversationRecord,
+    seq: u64,
+    at_ms: u64,
+    /// The queue that awaits it, and its place there; none if its conversation keeps it anyway.
+    awaited: Option<(UserId, u64)>,
+}
+
+/// The conversation whose oldest messages a command releases, and the last of them.
+fn released(command: &Command) -> Option<(ConversationId, u64)> {
+    match command.unguarded() {
+        Command::Release { conversation, to } | Command::ReleaseDue { conversation, to } => {
+            Some((conversation.clone(), *to))
+        }
+        _ => None,
+    }
+}
+
+impl Causes {
+    /// Before the first entry.
+    pub(crate) fn new(disks: Disks) -> Self {
+        Self { requested: BTreeSet::new(), latest_ms: 0, horizon_ms: 0, disks }
+    }
+
+    /// Notes a command of the back end.
+    pub(crate) fn note_request(&mut self, command: &Command) {
+        if let Command::Release { conversation, to } = command.unguarded() {
+            self.requested.insert((conversation.clone(), *to));
+        }
+    }
+
+    /// What must stay of the messages that this batch would release.
+    pub(crate) fn before(&mut self, view: &View<'_>, batch: &Batch) -> Result<Vec<Needed>, Fault> {
+        self.latest_ms = self.latest_ms.max(batch.at_ms);
+        let mut needed = Vec::new();
+        let releases = batch.commands.iter().filter_map(released);
+        let requested = releases.filter(|release| self.requested.contains(release));
+        let exempt: Vec<_> = requested.map(|(conversation, _)| conversation).collect();
+        for (at, command) in batch.commands.iter().enumerate() {
+            let Some((conversation, to)) = released(command) else { continue };
+            // Between two other commands, a cause may hold that holds neither before the entry nor after it.
+            let is_between = [&batch.commands[..at], &batch.commands[at + 1..]]
+                .iter()
+                .all(|side| side.iter().any(|other| released(other).is_none()));
+            if !is_between && !exempt.contains(&conversation) {
+                needed.extend(self.needed(view, &conversation, to)?);
+            }
+        }
+        Ok(needed)
+    }
+
+    /// What the entry deleted without a cause, if anything.
+    pub(crate) fn after(
+        &mut self,
+        view: &View<'_>,
+        needed: &[Needed],
+    ) -> Result<Option<String>, Fault> {
+        let horizon_ms = view.oldest()?.before_ms;
+        if horizon_ms > self.horizon_ms {
+            let Some(min_age_ms) = self.disks.evictable_after_ms() else {
+                return Ok(Some("messages are evicted, although they filled no disk".to_owned()));
+            };
+            if horizon_ms > (self.latest_ms + 1).saturating_sub(min_age_ms) {
+                return Ok(Some(format!("messages younger than {min_age_ms} ms are evicted")));
+            }
+            self.horizon_ms = horizon_ms;
+        }
+        for Needed { conversation, record: before, seq, at_ms, awaited } in needed {
+            let Some(record) = view.conversation(conversation)? else { continue };
+            let retention = before.retention;
+            let has_changed = (record.retention, record.existence) != (retention, before.existence);
+            if record.let_go.to < *seq || has_changed || *at_ms < self.horizon_ms {
+                continue;
+            }
+            let gone = format!("message {seq} of {conversation} was released");
+            let Some((owner, place)) = awaited else {
+                return Ok(Some(format!("{gone}, whose retention is {retention:?}")));
+            };
+            let reads = owner.is_feed() || view.role_of(owner, conversation)?.is_some();
+            if reads && first_awaited(view, owner)?.is_some_and(|first| first <= *place) {
+                return Ok(Some(format!("{gone} before {owner:?} took item {place}")));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The oldest message up to `to` that must stay, for each who needs one.
+    fn needed(&self, view: &View<'_>, id: &ConversationId, to: u64) -> Result<Vec<Needed>, Fault> {
+        let Some(record) = view.conversation(id)? else { return Ok(Vec::new()) };
+        let shown = self.shown(view, id, to)?;
+        let Some((&oldest, _)) = shown.first_key_value() else { return Ok(Vec::new()) };
+        let needed = |seq, awaited| Needed {
+            conversation: id.clone(),
+            record: record.clone(),
+            seq,
+            at_ms: shown[&seq],
+            awaited,
+        };
+        if !matches!(record.retention, Retention::UntilDelivered { .. }) {
+            return Ok(vec![needed(oldest, None)]);
+        }
+        let mut all = Vec::new();
+        for owner in view.members(id)?.keys().chain([&UserId::feed()]) {
+            if let Some((seq, place)) = awaited(view, owner, id, &shown)? {
+                all.push(needed(seq, Some((owner.clone(), place))));
+            }
+        }
+        Ok(all)
+    }
+
+    /// The times of the messages up to `to` that have neither ended nor may be evicted, by sequence.
+    fn shown(
+        &self,
+        view: &View<'_>,
+        id: &ConversationId,
+        to: u64,
+    ) -> Result<BTreeMap<u64, u64>, Fault> {
+        let (mut shown, mut after) = (BTreeMap::new(), 0);
+        while after < to {
+            let page =
+                view.history(id, None, HistoryRange::After(after), MAX_PAGE, self.latest_ms)?;
+            after = page.messages.last().filter(|_| page.more).map_or(to, |last| last.seq);
+            let kept =
+                page.messages.iter().filter(|it| it.seq <= to && it.at_ms >= self.horizon_ms);
+            shown.extend(kept.map(|message| (message.seq, message.at_ms)));
+        }
+        Ok(shown)
+    }
+}
+
+/// The first of these messages that a queue's readers have not all taken, and its place in the queue.
+fn awaited(
+    view: &View<'_>,
+    owner: &UserId,
+    id: &ConversationId,
+    messages: &BTreeMap<u64, u64>,
+) -> Result<Option<(u64, u64)>, Fault> {
+    let Some(first) = first_awaited(view, owner)? else { return Ok(None) };
+    let mut after = first - 1;
+    loop {
+        let page = view.queue_page(owner, after, MAX_PAGE, 0)?;
+        for item in page.items {
+            after = item.seq;
+            if let ItemContent::Message { conversation, message } = item.content
+                && conversation == *id
+                && messages.contains_key(&message.seq)
+            {
+                return Ok(Some((message.seq, item.seq)));
+            }
+        }
+        if !page.more {
+            return Ok(None);
+        }
+    }
+}
+
+/// The first item of a queue that some reader has not taken; none if nobody is waited for. A user without a reader has
+/// taken nothing.
+fn first_awaited(view: &View<'_>, owner: &UserId) -> Result<Option<u64>, Fault> {
+    let mut hooks = view.feed().webhooks;
+    hooks.retain(|(_, hook)| hook.settings.queue() == *owner);
+    let active = hooks
+        .iter()
+        .filter(|(_, hook)| hook.settings.paused.is_none() && hook.settings.kinds.is_empty());
+    let devices = view.devices(owner)?;
+    let cursors = devices.iter().map(|(_, device)| device.cursor);
+    let cursor = cursors.chain(active.map(|(_, hook)| hook.taken)).min();
+    let has_no_reader = !owner.is_feed() && hooks.is_empty() && view.deletion(owner)?.is_none();
+    let head = view.queue_bounds(owner)?.head;
+    Ok(cursor.or(has_no_reader.then_some(0)).map(|cursor| head.max(cursor + 1)))
+}

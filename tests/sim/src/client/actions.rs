@@ -1,0 +1,162 @@
+//! All other operations of the protocol, in the conversations that the checker judges: a new one does not compile until it
+//! is issued here.
+
+use roost_checker::history::Answer;
+use roost_protocol::limits::{
+    MAX_GREETING_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_PUSH_TOKEN_BYTES, MAX_REACTION_BYTES,
+};
+use roost_protocol::request::{
+    Arrange, Ban, ChangeConversation, Conversations, Edit, MarkRead, Members, Mute,
+    OneConversation, OperationKind, Pin, Ping, Profile, QueryPresence, QueryProfiles, React,
+    Reactions, Recall, Relations, SetNotifications, SetPush, SetRelation, SetRetention, SetRole,
+    Typing, Unread,
+};
+use roost_protocol::{CompactString, Operation, Past, Retention, Role, Terms, Who};
+
+use super::{Client, Known};
+use crate::connection::Connection;
+use crate::record::Caller;
+
+/// Operations that change what readers see of messages, and so are drawn more often.
+const FREQUENT: [OperationKind; 4] =
+    [OperationKind::Edit, OperationKind::Recall, OperationKind::React, OperationKind::Read];
+/// The newest messages of which one is referred to.
+const RECENT: usize = 30;
+
+impl Client {
+    /// Issues any operation.
+    pub(super) async fn act(&mut self, connection: &mut Connection, who: Caller) -> bool {
+        let kinds = if self.random.percent(30) { &FREQUENT[..] } else { OperationKind::ALL };
+        let kind = *self.random.pick(kinds);
+        if kind == OperationKind::CreateConversation {
+            return self.create(connection, who).await;
+        }
+        let Some(operation) = self.operation(kind) else { return true };
+        let call = self.begin(who, &operation);
+        match connection.call(operation).await {
+            Ok(ok) => {
+                self.applied = self.applied.max(ok.applied());
+                self.all.record.ok(who, call, Answer::of(&ok));
+                true
+            }
+            result => self.failed(who, call, result),
+        }
+    }
+
+    /// One of the newest messages that its user sent, or that are in its groups.
+    fn message(&mut self) -> Option<Known> {
+        let groups = if self.random.percent(50) { self.own_groups() } else { Vec::new() };
+        let all = self.all.messages.lock();
+        let is_near =
+            |known: &&Known| known.sender == self.user || groups.contains(&known.conversation);
+        let near: Vec<&Known> = all.iter().rev().filter(is_near).take(RECENT).collect();
+        (!near.is_empty()).then(|| (*self.random.pick(&near)).clone())
+    }
+
+    fn flag(&mut self) -> Option<bool> {
+        *self.random.pick(&[None, Some(true), Some(false)])
+    }
+
+    fn maybe_text(&mut self, limit: usize) -> Option<CompactString> {
+        self.random.percent(60).then(|| self.text(limit))
+    }
+
+    /// An operation of this kind; none if there is nothing to refer to yet, or sessions issue it otherwise.
+    fn operation(&mut self, kind: OperationKind) -> Option<Operation> {
+        use {Operation as O, OperationKind as K};
+        let Known { conversation, seq, .. } = self.message()?;
+        let groups = self.own_groups();
+        let group =
+            if groups.is_empty() { &conversation } else { self.random.pick(&groups) }.clone();
+        let (user, on, applied) = (self.any_user(), self.random.percent(60), Some(self.applied));
+        Some(match kind {
+            K::Connect
+            | K::Send
+            | K::Post
+            | K::Pull
+            | K::Ack
+            | K::History
+            | K::CreateConversation
+            | K::AddMembers
+            | K::RemoveMembers
+            | K::Leave => return None,
+            K::Edit => {
+                let client_id = self.client_id();
+                let body = format!("{client_id} edited").into_bytes().into();
+                O::Edit(Edit { conversation, seq, client_id, body })
+            }
+            K::Recall => O::Recall(Recall { conversation, seq, client_id: self.client_id() }),
+            K::React => {
+                let long = "!".repeat(MAX_REACTION_BYTES);
+                let reaction = (*self.random.pick(&["+1", "+1", "❤", &long])).into();
+                O::React(React { conversation, seq, reaction, on })
+            }
+            K::Read => O::Read(MarkRead { conversation, seq }),
+            K::Pin => O::Pin(Pin { conversation, seq, on }),
+            K::Arrange => O::Arrange(Arrange {
+                conversation,
+                pinned: self.flag(),
+                hidden: self.flag(),
+                unread: self.flag(),
+                cleared_to: self.random.percent(25).then_some(seq),
+            }),
+            K::SetRetention => {
+                let ttl_ms = *self.random.pick(&[2_000, 60_000, 10 * 24 * 3_600_000]);
+                let all =
+                    [Retention::Forever, Retention::UntilDelivered, Retention::Ttl { ttl_ms }];
+                O::SetRetention(SetRetention { conversation, retention: *self.random.pick(&all) })
+            }
+            K::SetRole => {
+                let role =
+                    *self.random.pick(&[Role::Admin, Role::Admin, Role::Member, Role::Owner]);
+                O::SetRole(SetRole { conversation: group, user, role })
+            }
+            K::Mute => O::Mute(Mute { conversation: group, user, until_ms: None, on }),
+            K::Ban => O::Ban(Ban { conversation: group, user, on }),
+            K::ChangeConversation => O::ChangeConversation(self.change(group)),
+            K::SetRelation => O::SetRelation(SetRelation {
+                user,
+                contact: self.flag(),
+                text: self.maybe_text(MAX_GREETING_BYTES),
+                remark: self.maybe_text(MAX_NAME_BYTES),
+                blocked: self.flag(),
+            }),
+            K::SetProfile => O::SetProfile(Profile {
+                name: self.maybe_text(MAX_NAME_BYTES),
+                picture: self.maybe_text(MAX_PICTURE_BYTES),
+                data: self.data(),
+            }),
+            K::SetPush => {
+                O::SetPush(SetPush { token: self.maybe_text(MAX_PUSH_TOKEN_BYTES), service: None })
+            }
+            K::SetNotifications => O::SetNotifications(SetNotifications { conversation, on }),
+            K::Typing => O::Typing(Typing { conversation }),
+            K::Ping => O::Ping(Ping {}),
+            K::Presence => O::Presence(QueryPresence { users: vec![user] }),
+            K::Profiles => O::Profiles(QueryProfiles { users: vec![user] }),
+            K::Conversations => O::Conversations(Conversations { applied, ..Default::default() }),
+            K::Conversation => O::Conversation(OneConversation { conversation, applied }),
+            K::Members => O::Members(Members { conversation, after: None, limit: None, applied }),
+            K::Relations => O::Relations(Relations { applied, ..Default::default() }),
+            K::Unread => O::Unread(Unread { applied }),
+            K::Reactions => {
+                O::Reactions(Reactions { conversation, seq, after: None, limit: None, applied })
+            }
+        })
+    }
+
+    fn change(&mut self, conversation: CompactString) -> ChangeConversation {
+        let mut who =
+            || *self.random.pick(&[None, None, None, Some(Who::Members), Some(Who::Admins)]);
+        let (write, add, change) = (who(), who(), who());
+        let history = *self.random.pick(&[None, None, Some(Past::All), Some(Past::Joined)]);
+        ChangeConversation {
+            conversation,
+            version: None,
+            name: self.maybe_text(MAX_NAME_BYTES),
+            picture: self.maybe_text(MAX_PICTURE_BYTES),
+            data: self.random.percent(50).then(|| self.data()),
+            terms: Terms { write, add, change, history },
+        }
+    }
+}

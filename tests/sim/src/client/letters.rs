@@ -1,0 +1,156 @@
+//! Sends: new ones, with `data`, mentions and replies up to their limits, and old ones again.
+
+use std::collections::BTreeMap;
+
+use roost_checker::history::{Answer, Op};
+use roost_protocol::limits::{
+    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_ID_BYTES, MAX_MENTIONS,
+};
+use roost_protocol::request::SendMessage;
+use roost_protocol::{CompactString, Extras, OkBody, Operation, Post, Target};
+
+use super::{Client, Known};
+use crate::connection::{CallError, Connection};
+use crate::record::Caller;
+
+/// A send that may have to be repeated.
+pub(super) type Letter = Operation;
+
+impl Client {
+    fn letter(&mut self) -> Letter {
+        if self.random.percent(70)
+            && let Some(letter) = self.unsettled.pop()
+        {
+            return letter;
+        }
+        if self.random.percent(5)
+            && let Some(letter) = self.settled.clone()
+        {
+            return letter;
+        }
+        self.new_letter()
+    }
+
+    pub(super) fn new_letter(&mut self) -> Letter {
+        let groups = self.own_groups();
+        let target = if self.only_new {
+            // Nobody can mute, ban or block it there.
+            Target::User(CompactString::new(&self.user))
+        } else if groups.is_empty() || self.random.percent(30) {
+            Target::User(self.any_user())
+        } else {
+            Target::Conversation(self.random.pick(&groups).clone())
+        };
+        let client_id = self.client_id();
+        let long = *self.random.pick(&[0, 0, 0, 40, 400, 3_000]);
+        let mut body = format!("{client_id} {}", "x".repeat(long));
+        // Some end within the run, some when a clock jumps, some never.
+        let lifetimes = [300, 5_000, 60_000, 2 * 3_600_000, 10 * 24 * 3_600_000];
+        let ttl_ms = self.random.percent(20).then(|| *self.random.pick(&lifetimes));
+        let says_more = !self.only_new && self.random.percent(self.all.variety);
+        let extras = if says_more { self.extras(&target) } else { Extras::default() };
+        if says_more && self.random.within(0, 199) == 0 {
+            body += &"y".repeat(MAX_BODY_BYTES - body.len());
+        }
+        let content_type = says_more.then(|| self.text(MAX_CONTENT_TYPE_BYTES));
+        let content_type = content_type.filter(|text| !text.is_empty());
+        let message =
+            SendMessage { target, client_id, body: body.into_bytes().into(), content_type, ttl_ms };
+        match extras == Extras::default() {
+            true => Operation::Send(message),
+            false => Operation::Post(Post { message, extras: Box::new(extras) }),
+        }
+    }
+
+    fn extras(&mut self, target: &Target) -> Extras {
+        let newest = match target {
+            Target::Conversation(id) => {
+                let all = self.all.messages.lock();
+                all.iter().rev().find(|known| known.conversation == *id).map(|known| known.seq)
+            }
+            Target::User(_) => None,
+        };
+        let mut mentions = Vec::new();
+        if self.random.percent(40) {
+            mentions.push(self.any_user());
+        }
+        if self.random.percent(5) {
+            let stranger = |n| CompactString::new(format!("{n:x>MAX_ID_BYTES$}"));
+            mentions.extend((mentions.len()..MAX_MENTIONS).map(stranger));
+        }
+        Extras {
+            reply_to: newest.filter(|_| self.random.percent(40)),
+            mentions,
+            data: self.data(),
+            silent: self.random.percent(20),
+        }
+    }
+
+    /// Application data: none, a little, or as much as there may be.
+    pub(super) fn data(&mut self) -> BTreeMap<CompactString, CompactString> {
+        let text = self.text(MAX_DATA_BYTES - 1);
+        if text.is_empty() { BTreeMap::new() } else { [("k".into(), text)].into() }
+    }
+
+    /// A text that is empty, short, or as long as the limit.
+    pub(super) fn text(&mut self, limit: usize) -> CompactString {
+        let bytes = *self.random.pick(&[0, 5, 5, 5, limit]);
+        let word = format!("{:08x}", self.random.next() >> 32);
+        word.repeat(bytes.div_ceil(word.len()))[..bytes].into()
+    }
+
+    /// A new name for a request.
+    pub(super) fn client_id(&mut self) -> CompactString {
+        self.letters += 1;
+        format!("{}-{}", self.process, self.letters).into()
+    }
+
+    /// One of the users who have clients.
+    pub(super) fn any_user(&mut self) -> CompactString {
+        CompactString::new(&self.random.pick(&self.all.users).0)
+    }
+
+    /// The groups that it believes its user to be in.
+    pub(super) fn own_groups(&self) -> Vec<CompactString> {
+        let all = self.all.groups.lock();
+        let own = all.iter().filter(|(_, members)| members.contains(&self.user));
+        own.map(|(id, _)| CompactString::new(id)).collect()
+    }
+
+    /// Sends something new, or something old again.
+    pub(crate) async fn send(&mut self, connection: &mut Connection, who: Caller) -> bool {
+        let letter = self.letter();
+        let call = self.begin(who, &letter);
+        let result = connection.call(letter.clone()).await;
+        self.sent(who, call, letter, result)
+    }
+
+    /// Records that a call begins; its number.
+    pub(super) fn begin(&self, who: Caller, operation: &Operation) -> u64 {
+        self.all.record.begin(who, Op::of(&self.user, &self.device, operation))
+    }
+
+    /// Notes what became of a letter; whether the connection is still good.
+    pub(super) fn sent(
+        &mut self,
+        who: Caller,
+        call: u64,
+        letter: Letter,
+        result: Result<OkBody, CallError>,
+    ) -> bool {
+        match result {
+            Ok(ref ok @ OkBody::Sent(ref sent)) => {
+                self.applied = self.applied.max(sent.applied);
+                self.settled = Some(letter);
+                let (conversation, sender) = (sent.conversation.clone(), self.user.clone());
+                self.all.messages.lock().push(Known { conversation, seq: sent.seq, sender });
+                self.all.record.ok(who, call, Answer::of(ok));
+                true
+            }
+            result => {
+                self.unsettled.push(letter);
+                self.failed(who, call, result)
+            }
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Calls that are not in the checker's history, repeated at any node until their outcome is known.
+
+use std::time::Duration;
+
+use roost_protocol::request::Connect;
+use roost_protocol::{CompactString, Device, DeviceKind, Encoding, ErrorCode, OkBody, Operation};
+use tokio::time::sleep;
+
+use super::Client;
+use crate::connection::{CallError, Connection};
+use crate::record::Caller;
+
+/// What an operation came to, and whether an attempt before had an unknown outcome.
+pub(super) type Settled = (Result<OkBody, ErrorCode>, bool);
+
+/// How long an operation is repeated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Until {
+    /// Until it is answered, or clients shall stop.
+    Stopped,
+    /// Until it is answered.
+    Answered,
+}
+
+impl Client {
+    /// Repeats an operation, anywhere, until somebody says what came of it or refuses the token; none if the run ends.
+    pub(super) async fn settle(&mut self, operation: Operation, until: Until) -> Option<Settled> {
+        let mut unknown = false;
+        while until == Until::Answered || !self.stopping() {
+            match self.connect_anywhere().await {
+                Ok(mut connection) => {
+                    let result = connection.call(operation.clone()).await;
+                    connection.leave(self.random.percent(30));
+                    match result {
+                        Ok(ok) => return Some((Ok(ok), unknown)),
+                        Err(CallError::Answered(error)) if !error.retry => {
+                            return Some((Err(error.code), unknown));
+                        }
+                        Err(CallError::Answered(error)) => unknown |= error.code.outcome_unknown(),
+                        Err(CallError::Gone(_)) => unknown = true,
+                    }
+                }
+                Err(CallError::Answered(error)) if error.code == ErrorCode::Unauthorized => {
+                    return Some((Err(error.code), unknown));
+                }
+                Err(_) => {}
+            }
+            sleep(Duration::from_millis(self.random.within(5, 200))).await;
+        }
+        None
+    }
+
+    /// A connection to any node, to which nothing is pushed.
+    pub(super) async fn connect_anywhere(&mut self) -> Result<Connection, CallError> {
+        let Self { all, random, user, token, device, applied, process, .. } = self;
+        let who = Caller { process: *process, node: random.within(1, all.nodes) };
+        let encoding = *random.pick(&[Encoding::Json, Encoding::MessagePack]);
+        let (net, record) = (all.net.clone(), all.record.clone());
+        let mut connection = Connection::open(net, record, who, user.clone(), encoding);
+        let request = Connect {
+            token: token.clone().into(),
+            device: Device { id: CompactString::new(device), kind: DeviceKind::App },
+            after: None,
+            window: Some(0),
+            applied: Some(*applied),
+            mark: None,
+        };
+        match connection.call(Operation::Connect(request)).await {
+            Ok(_) => Ok(connection),
+            Err(error) => {
+                connection.leave(true);
+                Err(error)
+            }
+        }
+    }
+}

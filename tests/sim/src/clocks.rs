@@ -1,0 +1,40 @@
+//! The latest time that any node's clock has shown: by it the checker knows which lifetimes may have ended.
+
+use roost_checker::history::{Answer, Op};
+use roost_cluster::host;
+
+use crate::backend::CALLER;
+use crate::world::World;
+
+/// It is recorded before it has grown by this much, in milliseconds.
+const RECORD_EVERY_MS: u64 = 500;
+
+/// The latest time, and the one that was recorded last, in milliseconds since the Unix epoch.
+#[derive(Default)]
+pub(crate) struct Clocks {
+    latest_ms: u64,
+    recorded_ms: u64,
+}
+
+impl World {
+    /// Reads all clocks before a turn: as they are, and as their nodes correct them by the others'.
+    pub(crate) fn watch_clocks(&mut self) {
+        let shown = self.nodes.iter().map(|node| {
+            let own_ms = node.clock.unix_ms(self.now_ms);
+            host::simulate(own_ms);
+            own_ms.max(node.running.as_ref().map_or(0, |running| running.cluster.unix_ms()))
+        });
+        let latest_ms = shown.fold(self.clocks.latest_ms, u64::max);
+        if latest_ms > self.clocks.recorded_ms + RECORD_EVERY_MS {
+            self.note_clocks();
+        }
+        self.clocks.latest_ms = latest_ms;
+    }
+
+    /// Records the latest time so far.
+    pub(crate) fn note_clocks(&mut self) {
+        let latest_ms = self.clocks.latest_ms;
+        self.clocks.recorded_ms = latest_ms;
+        self.record.note(CALLER, Op::Clock { latest_ms }, Answer::Done { applied: 0 });
+    }
+}

@@ -1,0 +1,95 @@
+//! Which commands the store accepted, and which operations a node answered, while a fault was active.
+//!
+//! Each run prints its own; over many seeds none may be left out.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use roost_generator::Kind;
+use roost_protocol::request::OperationKind;
+use roost_storage::command::Command;
+
+/// What a run's line starts with.
+const HEADING: &str = "carried out under faults:";
+
+/// What one run carried out. Clones share it.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Coverage(Arc<Mutex<State>>);
+
+#[derive(Debug, Default)]
+struct State {
+    counts: bool,
+    done: BTreeSet<String>,
+}
+
+fn command(kind: Kind) -> String {
+    format!("Command::{}", kind.name())
+}
+
+fn operation(kind: OperationKind) -> String {
+    format!("Operation::{kind:?}")
+}
+
+impl Coverage {
+    /// Says whether a fault is active.
+    pub(crate) fn count(&self, counts: bool) {
+        self.0.lock().counts = counts;
+    }
+
+    /// The store accepted a command.
+    pub(crate) fn note_command(&self, accepted: &Command) {
+        self.note(|| command(Kind::of(accepted)));
+        self.note(|| command(Kind::of(accepted.unguarded())));
+    }
+
+    /// A node carried out an operation.
+    pub(crate) fn note_operation(&self, kind: OperationKind) {
+        self.note(|| operation(kind));
+    }
+
+    fn note(&self, name: impl FnOnce() -> String) {
+        let mut state = self.0.lock();
+        if state.counts {
+            state.done.insert(name());
+        }
+    }
+
+    /// The line that a run prints.
+    pub(crate) fn line(&self) -> String {
+        self.0.lock().done.iter().fold(HEADING.to_owned(), |line, name| line + " " + name)
+    }
+}
+
+/// The names of all commands and operations.
+pub(crate) fn everything() -> BTreeSet<String> {
+    let operations = OperationKind::ALL.iter().copied().map(operation);
+    Kind::ALL.iter().copied().map(command).chain(operations).collect()
+}
+
+/// Removes the names that a run printed.
+pub(crate) fn strike_off(left_out: &mut BTreeSet<String>, said: &str) {
+    for name in
+        said.lines().filter_map(|line| line.strip_prefix(HEADING)).flat_map(str::split_whitespace)
+    {
+        left_out.remove(name);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_was_carried_out_during_a_fault_is_struck_off() {
+        let coverage = Coverage::default();
+        coverage.note_operation(OperationKind::Ping);
+        coverage.count(true);
+        coverage.note_operation(OperationKind::Pin);
+        coverage.note_command(&Command::Life { id: 1 });
+        let mut left_out = everything();
+        strike_off(&mut left_out, &format!("seed 1: ok\n{}\n", coverage.line()));
+        let struck: Vec<_> = everything().difference(&left_out).cloned().collect();
+        assert_eq!(struck, ["Command::Life", "Operation::Pin"]);
+    }
+}

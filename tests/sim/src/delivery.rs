@@ -1,0 +1,69 @@
+//! Two users with more `until_delivered` groups than one step of the search for delivered messages covers. They write
+//! in all of them and acknowledge now and then, so that messages come between the steps. [`causes`](crate::causes) judges
+//! what is released.
+
+use std::time::Duration;
+
+use roost_storage::command::{Attempt, Command, Reply, Target};
+use roost_storage::limits::MAX_TTL_MS;
+use roost_storage::model::{
+    ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, Retention, UserId,
+};
+use tokio::time::sleep;
+
+use crate::backend::Backend;
+use crate::random::Random;
+
+/// How many groups they have.
+const GROUPS: u64 = 24;
+
+/// Writes and acknowledges until the faults end.
+pub(crate) async fn run(backend: Backend, mut random: Random) {
+    let users = ["reader-1", "reader-2"].map(|name| UserId::new(name).expect("a short name"));
+    let device = DeviceId::new("phone").expect("a short name");
+    let name = |text: String| ClientId::new(text).expect("a short name");
+    backend.ready().await;
+    for user in users.clone() {
+        let command =
+            Command::RegisterDevice { user, device: device.clone(), kind: DeviceKind::App };
+        backend.settle(command).await.expect("a first device is accepted");
+    }
+    let creations = (0..GROUPS).map(|n| Command::CreateConversation {
+        owner: users[0].clone(),
+        kind: ConversationKind::Group,
+        members: users.to_vec(),
+        name: None,
+        retention: Retention::UntilDelivered { ttl_ms: MAX_TTL_MS },
+        client_id: name(format!("group-{n}")),
+        attempt: Attempt(0),
+    });
+    let created = backend.submit_all(creations.collect()).await.into_iter().flatten();
+    let groups: Vec<ConversationId> = created
+        .filter_map(|committed| match committed.reply {
+            Reply::Created { conversation, .. } => Some(conversation),
+            _ => None,
+        })
+        .collect();
+    let mut sent = 0;
+    while !groups.is_empty() && !backend.stopping() {
+        sleep(Duration::from_millis(random.within(20, 400))).await;
+        let user = random.pick(&users).clone();
+        let command = if random.percent(30) {
+            let seq = backend.store.queue_bounds(&user).map_or(0, |bounds| bounds.tail);
+            Command::Acknowledge { user, device: device.clone(), seq }
+        } else {
+            sent += 1;
+            Command::Send {
+                sender: user,
+                target: Target::Conversation(random.pick(&groups).clone()),
+                client_id: name(format!("message-{sent}")),
+                attempt: Attempt(0),
+                body: "keep this".into(),
+                content_type: None,
+                ttl_ms: None,
+            }
+        };
+        // The log says what became of it.
+        let _ = backend.submit(command).await;
+    }
+}

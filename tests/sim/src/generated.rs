@@ -1,0 +1,91 @@
+//! Commands of every kind from the generator that the model test uses too, submitted at any node while faults go on.
+//!
+//! Its users are its own, so the checker does not see them. The [reference store](crate::reference) judges them.
+
+use std::time::Duration;
+
+use roost_cluster::SubmitError;
+use roost_generator::{Burst, Generator, Kind, Options};
+use tokio::time::sleep;
+
+use crate::backend::Backend;
+use crate::random::Random;
+use crate::webhooks::URL;
+
+/// Commands that the generator must not issue here: they would lie to the nodes about their clocks, leaders, members and
+/// disks. The nodes and [`space`](crate::space) issue them, and [`coverage`](crate::coverage) checks that they do.
+const LEFT_TO_OTHERS: [Kind; 5] =
+    [Kind::Clock, Kind::Life, Kind::RetireNode, Kind::SetEviction, Kind::Evict];
+/// Commands of a burst that are submitted without waiting for each other.
+const IN_FLIGHT: u64 = 80;
+/// The largest burst. Larger ones are left to the model test, which pays for one store and not for six.
+const LARGEST_BURST: usize = 120;
+
+/// What a seed decides about them.
+#[derive(Debug, Clone)]
+pub(crate) struct Generated {
+    /// The pause after some commands, at most.
+    pause_ms: u64,
+    /// When which burst begins.
+    bursts: Vec<(u64, Burst)>,
+}
+
+impl Generated {
+    /// For a run whose faults end then.
+    pub(crate) fn new(random: &mut Random, end_ms: u64) -> Self {
+        let mut bursts = Vec::new();
+        for _ in 0..random.within(0, 3) {
+            bursts.push((random.within(0, end_ms), *random.pick(Burst::ALL)));
+        }
+        if random.percent(50) {
+            bursts.push((random.within(0, end_ms / 2), Burst::FullMessages));
+        }
+        bursts.sort_by_key(|(at_ms, _)| *at_ms);
+        Self { pause_ms: *random.pick(&[50, 200, 600]), bursts }
+    }
+
+    /// Issues commands until the faults end.
+    pub(crate) async fn run(self, backend: Backend, mut random: Random) {
+        let options = Options {
+            prefix: "gen-".to_owned(),
+            kinds: Kind::ALL
+                .iter()
+                .copied()
+                .filter(|kind| !LEFT_TO_OTHERS.contains(kind))
+                .collect(),
+            shared: false,
+            url: URL.to_owned(),
+            ..Options::default()
+        };
+        let mut generator = Generator::new(random.next(), options);
+        let mut bursts = self.bursts.into_iter().peekable();
+        backend.ready().await;
+        while !backend.stopping() {
+            let is_due = |(at_ms, _): &(u64, Burst)| {
+                !generator.in_burst()
+                    && *at_ms <= backend.now_ms()
+                    && generator.conversations().next().is_some()
+            };
+            if let Some((_, burst)) = bursts.next_if(is_due) {
+                generator.begin(burst, burst.past_step().min(LARGEST_BURST));
+            }
+            generator.observe(&backend.store).expect("the reference store meets no fault");
+            let (now_ms, in_burst) = (backend.store.now_ms(), generator.in_burst());
+            let mut commands = Vec::new();
+            for _ in 0..random.within(1, if in_burst { IN_FLIGHT } else { 4 }) {
+                if generator.in_burst() == in_burst {
+                    commands.push(generator.draw(now_ms));
+                }
+            }
+            let outcomes = backend.submit_all(commands.clone()).await;
+            for (command, outcome) in commands.iter().zip(outcomes) {
+                match outcome {
+                    Ok(committed) => generator.learn(command, &Ok(committed.reply)),
+                    Err(SubmitError::Rejected(why)) => generator.learn(command, &Err(why)),
+                    Err(_) => {}
+                }
+            }
+            sleep(Duration::from_millis(random.within(1, self.pause_ms))).await;
+        }
+    }
+}

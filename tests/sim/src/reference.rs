@@ -1,0 +1,111 @@
+//! A reference store, to which the simulation applies every committed entry itself.
+//!
+//! It meets no fault and keeps everything in memory, so it says what every node must hold
+//! ([`readback`](crate::readback)). And it shows the state right before and after each entry, whatever clients were told:
+//! what is judged there ([`causes`](crate::causes), [`webhooks`](crate::webhooks)) needs no guess at unknown outcomes.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+
+use roost_cluster::entry_payload;
+use roost_storage::command::{Effect, Reply};
+use roost_storage::engine::memory::MemoryEngine;
+use roost_storage::fs::sim::SimDisk;
+use roost_storage::log::LogEntry;
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::store::{Payload, Store, StoreOptions};
+use roost_storage::{Fault, codec};
+
+use crate::causes::Causes;
+use crate::coverage::Coverage;
+use crate::node::{Node, STATE_FOLDER};
+use crate::trace::Trace;
+use crate::webhooks::Receiver;
+
+/// Payload bytes that are read from a log at a time.
+const READ_BYTES: usize = 4 * 1024 * 1024;
+
+/// The store, and what judges its entries.
+pub(crate) struct Reference {
+    /// It has applied all that any node has.
+    pub(crate) store: Arc<Store>,
+    /// Every user whose queue ever had an item.
+    pub(crate) users: BTreeSet<UserId>,
+    /// Every conversation that a reply named.
+    pub(crate) conversations: BTreeSet<ConversationId>,
+    /// Judges deletions.
+    pub(crate) causes: Causes,
+    /// The index of the next entry.
+    next: u64,
+    receiver: Receiver,
+    coverage: Coverage,
+    trace: Trace,
+}
+
+impl Reference {
+    /// An empty one.
+    pub(crate) fn new(
+        causes: Causes,
+        receiver: Receiver,
+        coverage: Coverage,
+        trace: Trace,
+    ) -> Result<Self, Fault> {
+        let options = StoreOptions { inline_checkpoints: true, ..StoreOptions::default() };
+        let (disk, engine) = (Arc::new(SimDisk::new()), Arc::new(MemoryEngine::whole()));
+        let store = Arc::new(Store::open(disk, Path::new(STATE_FOLDER), engine, options)?);
+        let (users, conversations) = Default::default();
+        Ok(Self { store, users, conversations, causes, next: 0, receiver, coverage, trace })
+    }
+
+    /// Applies what a node has applied in its turn, if it is the first to do so.
+    pub(crate) fn follow(&mut self, node: &Node) {
+        let Some(running) = &node.running else { return };
+        let Some(applied) = running.store.applied_state().applied else { return };
+        while self.next <= applied.index && self.trace.violation().is_none() {
+            // Where this node's disk has failed, another node has the entries.
+            let entries = running.log.read(self.next, applied.index + 1, READ_BYTES);
+            let entries = entries.unwrap_or_default();
+            if entries.first().is_none_or(|first| first.position.index != self.next) {
+                return;
+            }
+            for entry in entries {
+                if let Err(fault) = self.apply(&entry) {
+                    let what = format!("entry {} in the reference store: {fault}", self.next);
+                    return self.trace.violate("read back", what);
+                }
+                self.next += 1;
+            }
+        }
+    }
+
+    fn apply(&mut self, entry: &LogEntry) -> Result<(), Fault> {
+        let payload = entry_payload(entry).ok_or_else(|| Fault::Engine("unknown kind".into()))?;
+        let Payload::Batch(bytes) = payload else {
+            return self.store.apply(entry.position, payload).map(drop);
+        };
+        let batch = codec::decode_batch(bytes)?;
+        let before = self.store.view(|view| self.causes.before(view, &batch))?;
+        let applied = self.store.apply(entry.position, payload)?;
+        let index = entry.position.index;
+        if let Some(what) = self.store.view(|view| self.causes.after(view, &before))? {
+            self.trace.violate("cause of deletion", format!("entry {index}: {what}"));
+        }
+        if let Some(what) = self.receiver.check_cursors(&self.store)? {
+            self.trace.violate("webhooks", format!("entry {index}: {what}"));
+        }
+        for (command, outcome) in batch.commands.iter().zip(applied.outcomes) {
+            let Ok(reply) = outcome else { continue };
+            self.coverage.note_command(command);
+            if let Reply::Sent { conversation, .. } | Reply::Created { conversation, .. } = reply {
+                self.conversations.insert(conversation);
+            }
+        }
+        for effect in applied.effects {
+            if let Effect::QueueGrew { user, .. } = effect {
+                self.users.insert(user);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,138 @@
+//! Disks that run short of space, as their nodes measure it: filled by Roost's own messages, which may then be evicted,
+//! or on one node by other files, for which nothing may be deleted. [`causes`](crate::causes) judges what is.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use roost_checker::history::Op;
+use roost_cluster::{DiskUsage, MeasureRoom};
+use roost_storage::command::Command;
+use roost_storage::store::Store;
+
+use crate::backend::{Backend, CALLER};
+use crate::net::Place;
+use crate::random::Random;
+use crate::record::Record;
+use crate::workload::span;
+
+/// The size of a disk that no run fills.
+const AMPLE: u64 = 1 << 30;
+
+/// What a seed decides about it.
+#[derive(Debug, Clone)]
+pub(crate) struct Shortage {
+    cause: Cause,
+    /// Whether eviction is enabled.
+    evicts: bool,
+    /// Younger messages are not evicted; 0 for no such age.
+    min_age_ms: u64,
+    /// When the same is set again, which ends a round that is running.
+    again_ms: u64,
+}
+
+#[derive(Debug, Clone)]
+enum Cause {
+    /// Every node may use only so many bytes.
+    Own { limit: u64 },
+    /// For a while, other files leave a node so many per cent of what its store takes: another program's files, or
+    /// temporary ones in its data folder.
+    Files { node: Place, during_ms: Range<u64>, percent_left: u64, are_foreign: bool },
+}
+
+impl Shortage {
+    /// That of a run with so many nodes, whose faults end then; most have none.
+    pub(crate) fn draw(random: &mut Random, nodes: u64, end_ms: u64) -> Option<Self> {
+        let cause = match random.within(0, 99) {
+            0..15 => Cause::Own { limit: random.within(100, 600) * 1024 },
+            15..35 => Cause::Files {
+                node: random.within(1, nodes),
+                during_ms: span(random, end_ms / 2, 2 * end_ms),
+                percent_left: *random.pick(&[0, 60, 100]),
+                are_foreign: random.percent(75),
+            },
+            _ => return None,
+        };
+        let (evicts, min_age_ms) = (random.percent(85), *random.pick(&[0, 0, 3_000]));
+        Some(Self { cause, evicts, min_age_ms, again_ms: random.within(0, end_ms) })
+    }
+
+    /// Whether messages may be evicted in this run.
+    pub(crate) fn may_evict(&self) -> bool {
+        self.evicts && matches!(self.cause, Cause::Own { .. })
+    }
+}
+
+/// Sets what becomes of the oldest messages on a full disk.
+pub(crate) async fn set_eviction(backend: Backend, shortage: Shortage) {
+    let (enabled, min_age_ms) = (Some(shortage.evicts), Some(shortage.min_age_ms));
+    backend.ready().await;
+    for at_ms in [0, shortage.again_ms] {
+        backend.sleep_until(at_ms).await;
+        let command = Command::SetEviction { enabled, min_age_ms };
+        backend.settle(command).await.expect("the age is valid");
+    }
+}
+
+/// The disks of all nodes. Clones share them.
+#[derive(Clone)]
+pub(crate) struct Disks(Arc<Shared>);
+
+struct Shared {
+    shortage: Option<Shortage>,
+    has_ended: AtomicBool,
+    were_filled: AtomicBool,
+    record: Record,
+}
+
+impl Disks {
+    /// Those of a run with this shortage.
+    pub(crate) fn new(shortage: Option<Shortage>, record: Record) -> Self {
+        let (has_ended, were_filled) = Default::default();
+        Self(Arc::new(Shared { shortage, has_ended, were_filled, record }))
+    }
+
+    /// Ends the shortage.
+    pub(crate) fn heal(&self) {
+        self.0.has_ended.store(true, Ordering::Relaxed);
+    }
+
+    /// If eviction is enabled and a node has measured that its store takes nine tenths of what it may: the age below
+    /// which nothing may be evicted.
+    pub(crate) fn evictable_after_ms(&self) -> Option<u64> {
+        let shortage = self.0.shortage.as_ref()?;
+        self.0.were_filled.load(Ordering::Relaxed).then_some(shortage.min_age_ms)
+    }
+
+    /// How a node measures its own.
+    pub(crate) fn measure(&self, node: Place) -> MeasureRoom {
+        let shared = self.0.clone();
+        Arc::new(move |store: &Store| shared.usage(node, store.tier_stats().cold_bytes))
+    }
+}
+
+impl Shared {
+    fn usage(&self, id: Place, store: u64) -> DiskUsage {
+        let usage = DiskUsage { store, capacity: AMPLE, limit: u64::MAX, ..DiskUsage::default() };
+        let shortage = self.shortage.as_ref().filter(|_| !self.has_ended.load(Ordering::Relaxed));
+        let Some(Shortage { cause, evicts, .. }) = shortage else { return usage };
+        match cause {
+            Cause::Own { limit } => {
+                let is_due = *evicts && store >= limit / 10 * 9;
+                if is_due && !self.were_filled.swap(true, Ordering::Relaxed) {
+                    // It never ends: messages may be evicted from now on.
+                    self.record.begin(CALLER, Op::Evict {});
+                }
+                DiskUsage { limit: *limit, ..usage }
+            }
+            Cause::Files { node, during_ms, percent_left, are_foreign } => {
+                let is_short = *node == id && during_ms.contains(&self.record.now_ms());
+                let files = if is_short { AMPLE - store * percent_left / 100 } else { 0 };
+                match are_foreign {
+                    true => DiskUsage { foreign: files, ..usage },
+                    false => DiskUsage { other: files, ..usage },
+                }
+            }
+        }
+    }
+}

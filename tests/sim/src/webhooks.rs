@@ -1,0 +1,226 @@
+//! Webhooks: leaders call a simulated receiver, which is slow, fails, loses its responses and is down for a while.
+//!
+//! One webhook reads the feed. Another reads the queue of a bot, which is in the clients' groups and replies to every call.
+//! A cursor in the log may pass only what the receiver took; in the end both have caught up, and each reply was sent once.
+//! That `until_delivered` waits for the cursors is judged with all other [`causes`](crate::causes).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roost::edge::LocalReceiver;
+use roost_checker::history::{Answer, Op};
+use roost_storage::Fault;
+use roost_storage::command::Command;
+use roost_storage::feed::{FeedKept, WebhookSettings};
+use roost_storage::limits::MAX_PAGE;
+use roost_storage::model::{ConversationId, ItemContent, UserId, WebhookId};
+use roost_storage::store::Store;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::backend::{Backend, CALLER};
+use crate::random::Random;
+use crate::record::Record;
+use crate::trace::Trace;
+
+/// The user whose queue a webhook reads, and that webhook's name.
+pub(crate) const BOT: &str = "bot";
+/// Whom the bot's replies go to.
+const OWNER: &str = "bot-owner";
+/// The name of the feed's webhook.
+const FEED: &str = "feed";
+/// The URL of every webhook. No call leaves the process.
+pub(crate) const URL: &str = "http://receiver.invalid/";
+/// Calls of a hundred that fail before the receiver takes them, and as many after.
+const FAILED_PERCENT: u64 = 2;
+/// What precedes an event's sequence in its id: `evt_` and the cluster's life.
+const EVENT_ID_PREFIX: usize = 20;
+
+/// What a seed decides about webhooks.
+#[derive(Debug, Clone)]
+pub(crate) struct Webhooks {
+    /// When they are set.
+    pub(crate) at_ms: u64,
+    /// When the receiver is down.
+    pub(crate) down_ms: Range<u64>,
+}
+
+/// The receiver of all webhooks. Clones share it.
+#[derive(Clone)]
+pub(crate) struct Receiver {
+    state: Arc<Mutex<State>>,
+    record: Record,
+    trace: Trace,
+}
+
+struct State {
+    random: Random,
+    down_ms: Range<u64>,
+    is_reliable: bool,
+    /// What it took of [`FEED`] and [`BOT`].
+    hooks: BTreeMap<&'static str, Taken>,
+    /// The bot's calls that it replied to, by their last events, and whether any repetition of one must have had events.
+    replied: BTreeMap<String, bool>,
+}
+
+#[derive(Default)]
+struct Taken {
+    /// Events by sequence, and the message of each that showed one.
+    events: BTreeMap<u64, BTreeSet<(String, u64)>>,
+    /// Up to where the cursor was checked.
+    checked: Option<u64>,
+}
+
+fn user(name: &str) -> UserId {
+    UserId::new(name).expect("a short name")
+}
+
+/// Sets both webhooks.
+pub(crate) async fn set(backend: Backend, receiver: Receiver, webhooks: Webhooks) {
+    receiver.state.lock().down_ms = webhooks.down_ms;
+    backend.sleep_until(webhooks.at_ms).await;
+    let feed = Command::Feed { kept: Some(FeedKept::default()) };
+    backend.settle(feed).await.expect("the default feed is valid");
+    for (name, reads) in [(FEED, None), (BOT, Some(BOT))] {
+        let settings = WebhookSettings {
+            user: reads.map(user),
+            url: URL.to_owned(),
+            secrets: vec!["secret".to_owned()],
+            kinds: Vec::new(),
+            paused: None,
+        };
+        let id = WebhookId::new(name).expect("a short name");
+        let op = Op::SetWebhook { name: name.to_owned(), user: reads.map(str::to_owned) };
+        backend.record(op, Command::SetWebhook { id, settings, after: None }).await;
+    }
+}
+
+impl Receiver {
+    /// One that has taken nothing.
+    pub(crate) fn new(random: Random, record: Record, trace: Trace) -> Self {
+        let hooks = [FEED, BOT].map(|id| (id, Taken::default())).into();
+        let state =
+            State { random, down_ms: 0..0, is_reliable: false, hooks, replied: BTreeMap::new() };
+        Self { state: Arc::new(Mutex::new(state)), record, trace }
+    }
+
+    /// No call fails from now on.
+    pub(crate) fn heal(&self) {
+        self.state.lock().is_reliable = true;
+    }
+
+    /// What a node calls.
+    pub(crate) fn endpoint(&self) -> LocalReceiver {
+        let receiver = self.clone();
+        Arc::new(move |_, id, body| {
+            Box::pin(receiver.clone().respond(id.to_owned(), body.to_owned()))
+        })
+    }
+
+    async fn respond(self, id: String, body: String) -> Option<Vec<u8>> {
+        let (delay_ms, arrives, returns) = {
+            let State { random, down_ms, is_reliable, .. } = &mut *self.state.lock();
+            let is_down = down_ms.contains(&self.record.now_ms());
+            let mut works = || *is_reliable || !is_down && !random.percent(FAILED_PERCENT);
+            let (arrives, returns) = (works(), works());
+            (random.within(1, 20), arrives, returns)
+        };
+        sleep(Duration::from_millis(delay_ms)).await;
+        self.trace.line(&format!("webhook call {id}: arrives {arrives}, returns {returns}"));
+        let response = arrives.then(|| self.take(&id, &body))?;
+        sleep(Duration::from_millis(delay_ms)).await;
+        returns.then_some(response)
+    }
+
+    /// Takes a call; the response's body.
+    fn take(&self, id: &str, body: &str) -> Vec<u8> {
+        let body: Value = serde_json::from_str(body).expect("a call's body is JSON");
+        let events = body["events"].as_array().expect("a call has events");
+        let name = body["webhook"].as_str().expect("a call names its webhook");
+        let mut state = self.state.lock();
+        // The generator's webhooks are not judged.
+        let Some(taken) = state.hooks.get_mut(name) else { return Vec::new() };
+        let (mut newest, mut messages) = (0, Vec::new());
+        for event in events {
+            let seq = event["id"].as_str().and_then(|id| id.get(EVENT_ID_PREFIX..));
+            let seq = seq.and_then(|seq| u64::from_str_radix(seq, 16).ok()).expect("an event's id");
+            if seq <= newest {
+                self.trace.violate("webhooks", format!("call {id}: event {seq} follows {newest}"));
+            }
+            newest = seq;
+            let message = event["conversation"].as_str().zip(event["message"]["seq"].as_u64());
+            let message = message.map(|(conversation, seq)| (conversation.to_owned(), seq));
+            if event["kind"] == "message" || event["kind"] == "recall" {
+                messages.extend(message.clone());
+            }
+            taken.events.entry(seq).or_default().extend(message);
+        }
+        let heard = Answer::Heard { messages, last: false };
+        self.record.note(CALLER, Op::Webhook { name: name.to_owned() }, heard);
+        if name != BOT {
+            return Vec::new();
+        }
+        // The bot's own messages are events only once they are gone.
+        let is_certain = events.iter().any(|event| event["kind"] != "expired");
+        let last = id.rsplit('-').next().unwrap_or_default();
+        *state.replied.entry(last.to_owned()).or_default() |= is_certain;
+        json!({ "replies": [{ "to": OWNER, "body": last }] }).to_string().into_bytes()
+    }
+
+    /// What a cursor has passed since the last entry that the receiver did not take, if anything.
+    pub(crate) fn check_cursors(&self, store: &Store) -> Result<Option<String>, Fault> {
+        let mut state = self.state.lock();
+        for (id, hook) in store.feed().webhooks {
+            let Some(taken) = state.hooks.get_mut(id.as_str()) else { continue };
+            let from = taken.checked.replace(hook.taken).unwrap_or(hook.taken);
+            if hook.taken < from {
+                return Ok(Some(format!("webhook {id} went back from {from} to {}", hook.taken)));
+            }
+            let owner = hook.settings.queue();
+            for after in (from..hook.taken).step_by(MAX_PAGE) {
+                let count = usize::try_from(hook.taken - after).unwrap_or(MAX_PAGE);
+                let items = store.queue_page(&owner, after, count, 0)?.items;
+                for item in items.into_iter().filter(|item| item.seq <= hook.taken) {
+                    let ItemContent::Message { conversation, message } = item.content else {
+                        continue;
+                    };
+                    let expected = (conversation.to_string(), message.seq);
+                    let found = taken.events.get(&item.seq);
+                    let is_right = found.is_some_and(|all| all.iter().all(|it| *it == expected));
+                    if !is_right && message.sender != owner {
+                        let passed = format!("webhook {id} passed event {}", item.seq);
+                        return Ok(Some(format!("{passed}, {expected:?}; it took {found:?}")));
+                    }
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether both webhooks have taken all there is.
+    pub(crate) fn has_caught_up(store: &Store) -> bool {
+        store.feed().webhooks.iter().filter(|(id, _)| [FEED, BOT].contains(&id.as_str())).all(
+            |(_, hook)| {
+                let bounds = store.queue_bounds(&hook.settings.queue());
+                bounds.is_ok_and(|bounds| bounds.tail == hook.taken)
+            },
+        )
+    }
+
+    /// Checks, once the bot has caught up, that it sent one message for each call that was replied to.
+    pub(crate) fn check_replies(&self, store: &Store) -> Result<(), String> {
+        let id = ConversationId::direct(&user(BOT), &user(OWNER));
+        let record = store.conversation(&id).map_err(|fault| fault.to_string())?;
+        let sent = record.map_or(0, |record| record.tail);
+        let state = self.state.lock();
+        let least = state.replied.values().filter(|is_certain| **is_certain).count() as u64;
+        let most = state.replied.len() as u64;
+        match (least..=most).contains(&sent) {
+            true => Ok(()),
+            false => Err(format!("the bot sent {sent} messages for {least} to {most} replies")),
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! What goes on in a run besides plain chat: what a seed decides about it, and how it is started.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use crate::client::{Client, Clients, Editor, GUEST, HOST, Leaver, Leaving};
+use crate::generated::Generated;
+use crate::plan::CALM_MS;
+use crate::random::Random;
+use crate::space::{self, Shortage};
+use crate::tokens::tokens;
+use crate::webhooks::{self, BOT, Webhooks};
+use crate::world::World;
+use crate::{bounded, delivery};
+
+/// The processes of clients that the checker does not know are numbered from here.
+const UNRECORDED: u64 = 900;
+
+/// What a seed decides about it.
+#[derive(Debug, Clone)]
+pub(crate) struct Workload {
+    /// In how many of 100 calls clients do something else than plain chat.
+    pub(crate) variety: u64,
+    /// How disks run short of space, if they do.
+    pub(crate) shortage: Option<Shortage>,
+    /// Whether a client edits its messages and takes them back.
+    has_editor: bool,
+    /// Whether two users write in many `until_delivered` groups.
+    has_delivery: bool,
+    generated: Option<Generated>,
+    webhooks: Option<Webhooks>,
+    leaving: Option<Leaving>,
+}
+
+/// A span of time before `end_ms` that lasts `longest_ms` at most.
+pub(crate) fn span(random: &mut Random, end_ms: u64, longest_ms: u64) -> Range<u64> {
+    let from = random.within(0, end_ms);
+    from..from + random.within(0, longest_ms)
+}
+
+impl Workload {
+    /// That of a run with so many nodes, whose faults end then.
+    pub(crate) fn new(seed: u64, nodes: u64, end_ms: u64) -> Self {
+        let random = &mut Random::new(seed).fork("workload");
+        let shortage = Shortage::draw(random, nodes, end_ms);
+        // The editor takes every missing message for lost.
+        let has_editor = random.percent(40) && !shortage.as_ref().is_some_and(Shortage::may_evict);
+        Self {
+            variety: *random.pick(&[0, 0, 5, 20, 40]),
+            shortage,
+            has_editor,
+            has_delivery: random.percent(25),
+            generated: random.percent(50).then(|| Generated::new(random, end_ms)),
+            webhooks: random.percent(30).then(|| Webhooks {
+                at_ms: random.within(0, 2 * CALM_MS),
+                down_ms: span(random, end_ms, 7_000),
+            }),
+            leaving: random.percent(30).then(|| Leaving {
+                at_ms: random.within(1_000, end_ms),
+                keeps_messages: random.percent(50),
+            }),
+        }
+    }
+
+    /// Users who may be in the clients' groups, and never write there.
+    pub(crate) fn bystanders(&self) -> Vec<&'static str> {
+        let guest = self.leaving.map(|_| GUEST);
+        guest.into_iter().chain(self.webhooks.as_ref().map(|_| BOT)).collect()
+    }
+}
+
+impl World {
+    /// Starts all of it. Nobody reads these users' queues at the end, so the checker can't compare what nodes count then.
+    pub(crate) fn start_workload(&mut self, random: &Random) -> anyhow::Result<()> {
+        let Workload { shortage, has_editor, has_delivery, generated, webhooks, leaving, .. } =
+            self.plan.work.clone();
+        let (backend, keys) = (self.backend.clone(), self.surroundings.keys.clone());
+        let users = Arc::new(tokens(&keys, ["editor", GUEST, HOST].map(str::to_owned))?);
+        let [editor, guest, host] = [0, 1, 2].map(|user| {
+            let (all, process) = (
+                Clients { users: users.clone(), ..self.clients.clone() },
+                UNRECORDED + user as u64,
+            );
+            Client::new(all, process, user, "phone", random.fork(&format!("client {process}")))
+        });
+        if has_editor {
+            self.start(Editor::new(editor).live());
+        }
+        if let Some(leaving) = leaving {
+            let may_evict = shortage.as_ref().is_some_and(Shortage::may_evict);
+            self.start(Leaver::new(guest, host, may_evict).live(backend.clone(), keys, leaving));
+        }
+        if let Some(items) = self.plan.kept_items {
+            self.start(bounded::want(backend.clone(), items));
+        }
+        if let Some(shortage) = shortage {
+            self.start(space::set_eviction(backend.clone(), shortage));
+        }
+        if let Some(webhooks) = webhooks {
+            self.start(webhooks::set(
+                backend.clone(),
+                self.surroundings.receiver.clone(),
+                webhooks,
+            ));
+        }
+        if has_delivery {
+            self.start(delivery::run(backend.clone(), random.fork("delivery")));
+        }
+        if let Some(generated) = generated {
+            self.start(generated.run(backend, random.fork("generated")));
+        }
+        Ok(())
+    }
+
+    fn start(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+        self.lives.push(self.client_runtime.spawn(Box::pin(task)));
+    }
+}
