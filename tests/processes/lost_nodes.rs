@@ -2,10 +2,10 @@
 
 use std::fs;
 use std::process::Output;
-use std::time::{Duration, Instant};
 
 use roost_client::Calls as _;
 use roost_client::protocol::CloseCode;
+use roost_cluster::SubmitError;
 use serde_json::{Value, json};
 
 use crate::harness::{Cluster, Sender, body_of, connected, eventually, roost, said};
@@ -35,12 +35,12 @@ fn await_removed(cluster: &Cluster, node: usize) {
     assert_eq!(cluster.ask(node, "GET", "/readyz", &Value::Null).unwrap().0, 503);
     assert_eq!(cluster.ask(node, "GET", "/healthz", &Value::Null).unwrap().0, 200);
     assert!(cluster.printed(node).contains("does not belong to this cluster any more"));
-    let asked = Instant::now();
     for (method, path) in [("DELETE", "/v1/conversations/g-0-1"), ("GET", "/v1/webhooks")] {
         let (status, refused) = cluster.ask(node, method, path, &Value::Null).unwrap();
         assert_eq!((status, &refused["error"]["code"]), (503, &json!("not_available")), "{path}");
+        // A node that had waited for a leader would give another reason.
+        assert_eq!(refused["error"]["message"], SubmitError::Stopped.to_string(), "{path}");
     }
-    assert!(asked.elapsed() < Duration::from_secs(5), "it waits for nobody");
 }
 
 #[test]

@@ -1,7 +1,8 @@
 // How soon the pages show something, and whether long lists scroll without a jerk, in real Chromium.
 //
-// Cheap by default, with bounds for a slow machine that does something else as well. ROOST_LONG=1 takes as much as
-// anybody has, for some minutes, and says what docs/performance.md quotes.
+// Times are printed, never asserted. The test is for their causes: modules are preloaded, and long lists render only
+// the rows near the view and leave no gap. ROOST_LONG=1 is the benchmark: it takes as much as anybody has, for some
+// minutes, and says what docs/performance.md quotes.
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
@@ -11,8 +12,8 @@ import { begin, complaints, until, visit } from './support.js'
 /** @typedef {import('playwright-core').Locator} Locator */
 
 const [MESSAGES, CONVERSATIONS] = process.env.ROOST_LONG ? [100_000, 2_000] : [2_000, 500]
-/** How long the first paint and a frame may take here, in milliseconds. */
-const [PAINT, FRAME] = [1_500, 400]
+/** Most rows that a list may have in the document, however long it is. */
+const MOST_ROWS = 200
 /** Requests that fill the node at a time. */
 const PARALLEL = 64
 
@@ -27,7 +28,7 @@ before(async () => {
   conversation = await fill(session.people.map(({ user }) => user))
 })
 
-test('a page asks for all of its modules at once, and paints soon', async () => {
+test('a page asks for all of its modules at once', async () => {
   for (const path of ['/', '/console', '/api']) {
     const paints = []
     for (let visits = 0; visits < 3; visits++) {
@@ -52,13 +53,11 @@ test('a page asks for all of its modules at once, and paints soon', async () => 
       paints.push(paint)
       await page.close()
     }
-    const said = `first paint of ${path}: ${Math.round(part(paints, 0.5))} ms`
-    console.log(said)
-    assert.ok(part(paints, 0.5) < PAINT, said)
+    console.log(`first paint of ${path}: ${Math.round(part(paints, 0.5))} ms`)
   }
 })
 
-test('a long conversation and a long list scroll without a jerk in the chat page', async () => {
+test('a long conversation and a long list scroll with few rows and no gap in the chat page', async () => {
   // The session is put into the tab, since the page's own way there would begin a conversation by itself.
   const page = await visit(browser, `http://${nodes.addresses[0]}/api`)
   await page.evaluate((kept) => sessionStorage.setItem('roost-chat', kept), JSON.stringify(session))
@@ -82,7 +81,7 @@ test('a long conversation and a long list scroll without a jerk in the chat page
     return (await size(log.getByRole('article'))) === MESSAGES
   }
   await until('all messages are there', allThere, MESSAGES * 10)
-  judge('up to the oldest', { times, blank: 0 })
+  judge('up to the oldest', { times, blank: 0, rows: await log.getByRole('article').count() })
   judge(`${MESSAGES} messages`, await scroll(log, 300, 60))
   assert.deepEqual(complaints(page), [])
   await page.close()
@@ -142,7 +141,8 @@ async function fill([ada, bo]) {
 /**
  * Scrolls by so many pixels a frame.
  * @param {Locator} element @param {number} step @param {number} frames
- * @returns {Promise<{ times: number[], blank: number }>} how long each took, and how many had no row in the middle
+ * @returns {Promise<{ times: number[], blank: number, rows: number }>} how long each took, how many had no row in the
+ *   middle, and the most rows that one had
  */
 const scroll = (element, step, frames) =>
   element.evaluate(
@@ -151,13 +151,14 @@ const scroll = (element, step, frames) =>
         /** @type {number[]} */
         const times = []
         const { left, top, width, height } = node.getBoundingClientRect()
-        let [last, blank] = [0, 0]
+        let [last, blank, rows] = [0, 0, 0]
         const next = (/** @type {number} */ now) => {
           if (last) times.push(now - last)
           last = now
           const middle = document.elementFromPoint(left + width / 2, top + height / 2)
           if (!middle?.closest('[role=option], article')) blank += 1
-          if (times.length === frames) return resolve({ times, blank })
+          rows = Math.max(rows, node.querySelectorAll('[role=option], article').length)
+          if (times.length === frames) return resolve({ times, blank, rows })
           node.scrollTop += step
           requestAnimationFrame(next)
         }
@@ -170,9 +171,9 @@ const scroll = (element, step, frames) =>
 const part = (times, most) => times.toSorted((a, b) => a - b)[Math.ceil(most * times.length) - 1]
 
 /** @param {string} what @param {Awaited<ReturnType<typeof scroll>>} seen */
-function judge(what, { times, blank }) {
+function judge(what, { times, blank, rows }) {
   const [median, late, worst] = [0.5, 0.99, 1].map((most) => part(times, most))
-  const said = `${what}: frames of ${median.toFixed(1)} ms, p99 ${late.toFixed(1)}, at most ${worst.toFixed(1)}; ${blank} blank`
+  const said = `${what}: frames of ${median.toFixed(1)} ms, p99 ${late.toFixed(1)}, at most ${worst.toFixed(1)}; ${blank} blank, ${rows} rows`
   console.log(said)
-  assert.ok(worst < FRAME && !blank, said)
+  assert.ok(rows <= MOST_ROWS && !blank, said)
 }

@@ -6,13 +6,12 @@ import asyncio
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 from typing import Any
 
 import pytest
-from cluster import Cluster
+from cluster import DEADLINE_S, Cluster
 
 from roost_im import (
     AsyncClient,
@@ -33,6 +32,7 @@ from roost_im import (
     StoreMismatch,
     Terms,
     TooLarge,
+    connection,
 )
 
 Named = Callable[[str], str]
@@ -116,16 +116,21 @@ def test_the_blocking_face_keeps_the_same_promise(cluster: Cluster, named: Named
     assert seen == sent
 
 
-def test_a_frozen_node_is_left_within_two_seconds(cluster: Cluster, named: Named) -> None:
+def test_a_frozen_node_is_left_when_it_owes_an_answer(
+    cluster: Cluster, named: Named, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert connection.QUIET_S + connection.PROBE_S < 2
+    # Only the probe for an awaited answer is left to end the connection.
+    monkeypatch.setattr(connection, "IDLE_S", 3_600.0)
+
     async def run() -> None:
         follower = (cluster.leader() + 1) % 3
         nodes = cluster.addresses[follower:] + cluster.addresses[:follower]
         async with AsyncClient(nodes, token=cluster.token_of(named("ann"))) as client:
             await client.send("before", to=named("ben"))
             with cluster.frozen(follower):
-                began = time.monotonic()
-                await client.send("meanwhile", to=named("ben"))
-                assert time.monotonic() - began < 2.5
+                sent = await asyncio.wait_for(client.send("meanwhile", to=named("ben")), DEADLINE_S)
+            assert sent.seq == 2
 
     asyncio.run(run())
 
