@@ -4,10 +4,12 @@
 //! and every acknowledged message exactly once, ascending, with the acknowledged text and sender;
 //! nothing else of these conversations; and over all days, no message after one that was sent only
 //! when it was already acknowledged (real-time order). Items of other conversations, from other
-//! users of the cluster, are counted and otherwise left alone.
+//! users of the cluster, are counted and otherwise left alone. At full size, messages also have what was
+//! added to them, and each reaction has one item, in order, between its message and the day's next one.
 
 use std::collections::HashMap;
 
+use super::full_size::{Added, Extras};
 use super::ledger::Ledger;
 use super::trace::Trace;
 
@@ -38,6 +40,19 @@ pub(crate) enum Content<'a> {
         body: &'a str,
         /// The sender's name for it.
         client_id: &'a str,
+        /// What it has besides.
+        extras: Extras<'a>,
+    },
+    /// A member reacted.
+    Reaction {
+        /// In which conversation.
+        conversation: &'a str,
+        /// To which message.
+        seq: u64,
+        /// Who.
+        user: &'a str,
+        /// With what.
+        text: &'a str,
     },
     /// A member joined.
     Joined {
@@ -56,15 +71,15 @@ pub(crate) enum Content<'a> {
 /// What is wrong, by kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
 pub(crate) struct Faults {
-    /// Acknowledged messages and joins that are not in a queue.
+    /// Acknowledged messages, reactions and joins that are not in a queue.
     pub(crate) lost: u64,
-    /// Messages and joins that are in a queue more than once.
+    /// Messages, reactions and joins that are in a queue more than once.
     pub(crate) duplicated: u64,
-    /// Messages that stand before one that was earlier.
+    /// Messages and reactions that stand before one that was earlier.
     pub(crate) out_of_order: u64,
     /// Items of the replay's conversations that nobody sent.
     pub(crate) unexpected: u64,
-    /// Messages with another text, sender or client id than was acknowledged.
+    /// Messages with another text, sender, client id, `data`, mentions or reactions than was acknowledged.
     pub(crate) altered: u64,
     /// Places where a queue's sequence is not the next.
     pub(crate) gaps: u64,
@@ -99,6 +114,8 @@ struct Progress {
     last: u64,
     /// Which places of the page were seen, a bit each.
     seen: Vec<u64>,
+    /// Which reactions were seen, a bit each, by their message's sequence.
+    reacted: HashMap<u64, u64>,
 }
 
 /// The check of one queue.
@@ -153,9 +170,14 @@ impl<'a> QueueCheck<'a> {
         }
         self.last = Some(item.seq);
         match item.content {
-            Content::Message { conversation, seq, sender, body, client_id } => {
+            Content::Message { conversation, seq, sender, body, client_id, extras } => {
                 if let Some(day) = self.ledger.day(conversation) {
-                    self.message(item.seq, day, seq, (sender, body, client_id));
+                    self.message(item.seq, day, seq, (sender, body, client_id), extras);
+                }
+            }
+            Content::Reaction { conversation, seq, user, text } => {
+                if let Some(day) = self.ledger.day(conversation) {
+                    self.reaction(item.seq, day, seq, (user, text));
                 }
             }
             Content::Joined { conversation, user } => {
@@ -182,7 +204,7 @@ impl<'a> QueueCheck<'a> {
                 "{items} items up to {last}, but the ends are {head} and {tail}"
             ));
         }
-        let mut lost = Vec::new();
+        let (mut lost, mut lost_reactions) = (Vec::new(), Vec::new());
         for (day, progress) in &self.progress {
             if progress.joined == 0 {
                 lost.push((*day, 0));
@@ -191,6 +213,13 @@ impl<'a> QueueCheck<'a> {
             for (place, entry) in page.acknowledged.iter().enumerate() {
                 if progress.seen[place / 64] & 1 << (place % 64) == 0 {
                     lost.push((*day, entry.seq));
+                }
+                let added = Added::to(self.trace, *day as usize, entry.say as usize);
+                for (place, (by, _)) in added.reactions().enumerate() {
+                    let reacted = progress.reacted.get(&entry.seq).copied().unwrap_or(0);
+                    if reacted & 1 << place == 0 && added.tells(self.user, by) {
+                        lost_reactions.push((*day, entry.seq));
+                    }
                 }
             }
         }
@@ -203,6 +232,11 @@ impl<'a> QueueCheck<'a> {
                 seq => self.example(format_args!("message {seq} of {conversation} is lost")),
             }
         }
+        self.faults.lost += lost_reactions.len() as u64;
+        if let Some((day, seq)) = lost_reactions.into_iter().min() {
+            let conversation = &self.ledger.pages[day as usize].conversation;
+            self.example(format_args!("a reaction to message {seq} of {conversation} is lost"));
+        }
         (self.items, self.faults)
     }
 
@@ -212,6 +246,7 @@ impl<'a> QueueCheck<'a> {
         day: u32,
         seq: u64,
         (sender, body, client_id): (&str, &str, &str),
+        extras: Extras<'_>,
     ) {
         let page = &self.ledger.pages[day as usize];
         let line = client_id.strip_prefix(self.prefix).and_then(|rest| rest.strip_prefix('-'));
@@ -233,7 +268,10 @@ impl<'a> QueueCheck<'a> {
         let entry = page.acknowledged[place];
         let say = &self.trace.days[day as usize].says[entry.say as usize];
         let same_id = line == Some(say.line);
-        if !same_id || sender != self.trace.users[say.user as usize] || body != self.trace.text(say)
+        if !same_id
+            || sender != self.trace.users[say.user as usize]
+            || body != self.trace.text(say)
+            || !Added::to(self.trace, day as usize, entry.say as usize).is(extras)
         {
             self.faults.altered += 1;
             self.example(format_args!(
@@ -255,6 +293,32 @@ impl<'a> QueueCheck<'a> {
                 "item {at}, message {seq} of {}, comes too late",
                 page.conversation
             ));
+        }
+    }
+
+    fn reaction(&mut self, at: u64, day: u32, seq: u64, (user, text): (&str, &str)) {
+        let (trace, page) = (self.trace, &self.ledger.pages[day as usize]);
+        let (Some(place), Some(progress)) = (page.find(seq), self.progress.get_mut(&day)) else {
+            // Beyond a limit the message itself is judged.
+            if trace.cut.is_none() {
+                self.unexpected(at);
+            }
+            return;
+        };
+        let added = Added::to(trace, day as usize, page.acknowledged[place].say as usize);
+        let is_sent = |(by, sent): (u32, &str)| sent == text && trace.users[by as usize] == user;
+        let Some(bit) = added.reactions().position(is_sent).map(|place| 1_u64 << place) else {
+            return self.unexpected(at);
+        };
+        let in_order = seq == progress.last;
+        let reacted = progress.reacted.entry(seq).or_default();
+        let before = std::mem::replace(reacted, *reacted | bit);
+        if before & bit != 0 {
+            self.faults.duplicated += 1;
+            self.example(format_args!("item {at} repeats a reaction"));
+        } else if before > bit || !in_order {
+            self.faults.out_of_order += 1;
+            self.example(format_args!("item {at}, a reaction, is out of order"));
         }
     }
 

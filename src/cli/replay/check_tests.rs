@@ -1,6 +1,12 @@
 //! The check against fabricated queues: it must pass the right one, and fail each wrong one.
 
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::super::full_size::Reaction;
 use super::super::ledger::{Acknowledged, Page};
+use super::super::text::Text;
 use super::*;
 
 const PREFIX: &str = "p";
@@ -36,7 +42,7 @@ fn message(
     body: &'static str,
     client_id: &'static str,
 ) -> Content<'static> {
-    Content::Message { conversation, seq, sender, body, client_id }
+    Content::Message { conversation, seq, sender, body, client_id, extras: Extras::default() }
 }
 
 fn join(conversation: &'static str) -> Content<'static> {
@@ -252,4 +258,88 @@ fn faults_of_many_queues_add_up_with_few_examples() {
     assert_eq!(sum.lost, 20);
     assert_eq!(sum.examples.len(), MAX_EXAMPLES);
     assert!(!sum.none());
+}
+
+/// Checks the queue of the only speaker of 101 messages at full size, after a change to the
+/// hundredth message and one to the items. That message is item 100, and its reactions follow it.
+fn check_full_size(alter: fn(&mut Value), change: fn(&mut Vec<Content<'_>>)) -> Faults {
+    let mut trace = Trace::parse("d\t00:00\tsay\tu1\thi\n".repeat(101).as_bytes(), 999).unwrap();
+    trace.full_size = true;
+    let entry =
+        |say| Acknowledged { seq: u64::from(say) + 1, say, started_us: 0, acknowledged_us: 0 };
+    let page = Page { conversation: "c".into(), acknowledged: (0..101).map(entry).collect() };
+    let ledger = Ledger::new(&trace, vec![page]);
+
+    let shown = (0..101).map(|say| {
+        let added = Added::to(&trace, 0, say);
+        let reactions = added.reactions().map(|(_, text)| json!({ "text": text, "count": 1 }));
+        let mut shown = json!([
+            format!("{PREFIX}-{}", say + 1),
+            BTreeMap::from_iter(added.data()),
+            added.mentions().collect::<Vec<_>>(),
+            reactions.collect::<Vec<_>>(),
+        ]);
+        if say == 99 {
+            alter(&mut shown);
+        }
+        shown
+    });
+    let shown = Value::from_iter(shown).to_string();
+    type Shown<'a> = (&'a str, BTreeMap<Text<'a>, Text<'a>>, Vec<Text<'a>>, Vec<Reaction<'a>>);
+    let shown: Vec<Shown<'_>> = serde_json::from_str(&shown).unwrap();
+
+    let (conversation, user) = ("c", "u1");
+    let mut items = vec![Content::Joined { conversation, user }];
+    for (say, (client_id, data, mentions, reactions)) in shown.iter().enumerate() {
+        let (seq, extras) = (say as u64 + 1, Extras { data: Some(data), mentions, reactions });
+        items.push(Content::Message {
+            conversation,
+            seq,
+            sender: user,
+            body: "hi",
+            client_id,
+            extras,
+        });
+        let reactions = Added::to(&trace, 0, say).reactions();
+        items.extend(reactions.map(|(_, text)| Content::Reaction {
+            conversation,
+            seq,
+            user,
+            text,
+        }));
+    }
+    change(&mut items);
+    let mut check = QueueCheck::new(&trace, &ledger, PREFIX, 0);
+    for (seq, content) in (1..).zip(&items) {
+        check.item(Seen { seq, content: *content });
+    }
+    check.finish(1, items.len() as u64).1
+}
+
+#[test]
+fn other_data_mentions_or_reactions_are_noticed() {
+    assert_eq!(check_full_size(|_| (), |_| ()), Faults::default());
+    let alterations: [fn(&mut Value); 5] = [
+        |shown| shown[1] = json!({}),
+        |shown| shown[1]["filler"] = json!("other"),
+        |shown| shown[2][49] = json!("u2"),
+        |shown| shown[3] = json!([]),
+        |shown| shown[3][31]["count"] = json!(2),
+    ];
+    for alter in alterations {
+        assert_eq!(check_full_size(alter, |_| ()).altered, 1);
+    }
+}
+
+#[test]
+fn a_lost_repeated_or_misplaced_reaction_is_noticed() {
+    let counts = |change| {
+        let faults = check_full_size(|_| (), change);
+        (faults.lost, faults.duplicated, faults.out_of_order)
+    };
+    assert_eq!(counts(|items| _ = items.remove(110)), (1, 0, 0));
+    assert_eq!(counts(|items| items.insert(110, items[110])), (0, 1, 0));
+    assert_eq!(counts(|items| items.swap(110, 111)), (0, 0, 1));
+    assert_eq!(counts(|items| items.swap(100, 101)), (0, 0, 1));
+    assert_eq!(counts(|items| items.swap(132, 133)), (0, 0, 1));
 }

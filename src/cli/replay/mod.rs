@@ -1,7 +1,7 @@
 //! `roost replay`: real chat into a cluster, and proof of what became of it.
 //!
-//! [`trace`] is what is played, read by [`lines`], [`play`] sends it, [`ledger`] keeps what was acknowledged, [`verify`]
-//! reads every queue back, [`check`] says what is wrong with one, [`report`] says it all.
+//! [`trace`] is what is played, read by [`lines`] and enlarged by [`full_size`], [`play`] sends it, [`ledger`] keeps what was
+//! acknowledged, [`verify`] reads every queue back, [`check`] says what is wrong with one, [`report`] says it all.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -20,6 +20,8 @@ use crate::config::path_parser;
 
 mod lines;
 mod trace;
+mod text;
+mod full_size;
 mod ledger;
 mod play;
 mod check;
@@ -51,6 +53,7 @@ Examples:
   roost replay chat.tsv.gz
   roost replay chat.tsv --limit 10000 --senders 16 --json
   roost replay chat.tsv --speed 60                 an hour of chat a minute
+  roost replay chat.tsv --full-size --verify-members 3
   roost replay chat.tsv --verify-only --verify-nodes all")]
 pub(crate) struct Replay {
     /// The trace; - reads it from stdin
@@ -65,6 +68,9 @@ pub(crate) struct Replay {
     /// Play the first so many messages only
     #[arg(long, value_name = "N")]
     limit: Option<usize>,
+    /// Add 2 KiB of `data` to every message, and 50 mentions and 32 reactions to every hundredth, and check them too
+    #[arg(long)]
+    full_size: bool,
     /// What client ids begin with; another one plays the same file anew [default: from the content]
     #[arg(long, value_name = "TEXT", value_parser = prefix)]
     prefix: Option<String>,
@@ -77,6 +83,9 @@ pub(crate) struct Replay {
     /// Read each queue from one node, in turn, or from all
     #[arg(long, value_enum, default_value = "one")]
     verify_nodes: VerifyNodes,
+    /// Read the queues of only N members of each day's group; each holds all of its messages [default: all]
+    #[arg(long, value_name = "N", value_parser = at_least_one)]
+    verify_members: Option<usize>,
     /// Print the outcome as JSON
     #[arg(long)]
     json: bool,
@@ -111,7 +120,13 @@ fn prefix(text: &str) -> Result<String, String> {
 impl Replay {
     /// Plays, checks, reports.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
-        let trace = Arc::new(Trace::read(&self.file, self.limit.unwrap_or(usize::MAX))?);
+        let mut trace = Trace::read(&self.file, self.limit.unwrap_or(usize::MAX))?;
+        if self.full_size {
+            trace.full_size = true;
+            // Other contents need other client ids.
+            trace.fingerprint.push_str("full");
+        }
+        let trace = Arc::new(trace);
         if trace.messages() == 0 {
             bail!("{} has no messages", self.file.display());
         }
@@ -129,14 +144,18 @@ impl Replay {
         let queues_of =
             if self.verify_nodes == VerifyNodes::All { addresses.len() as u64 } else { 1 };
         let references = ledger.references(&trace);
+        let users = verify::members(&trace, self.verify_members.unwrap_or(usize::MAX));
+        let days = users.iter().flat_map(|user| ledger.days_of(*user));
+        let to_read: usize = days.map(|day| ledger.pages[*day as usize].acknowledged.len()).sum();
         let reader = Arc::new(Reader {
             api: player.api.clone(),
             trace: trace.clone(),
             ledger: ledger.clone(),
             prefix: player.prefix.clone(),
+            users,
             all_nodes: self.verify_nodes == VerifyNodes::All,
             patience: self.give_up,
-            progress: Progress::new("reading queues", references * queues_of),
+            progress: Progress::new("reading queues", to_read as u64 * queues_of),
             next: AtomicUsize::new(0),
         });
         let reading = Instant::now();

@@ -8,6 +8,7 @@
 //! The administrators' HTTP is used rather than a connection for each user: a trace has thousands of
 //! speakers with a few words each, and connecting would be most of the work.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -20,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
+use super::full_size::Added;
 use super::ledger::{Acknowledged, Page};
 use super::progress::Progress;
 use super::trace::{Day, Trace};
@@ -72,6 +74,16 @@ struct NewGroup<'a> {
     members: Vec<&'a str>,
     name: &'a str,
     client_id: String,
+}
+
+#[derive(Serialize)]
+struct Post<'a> {
+    #[serde(flatten)]
+    message: NewMessage<'a>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    data: BTreeMap<&'a str, &'a str>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    mentions: Vec<&'a str>,
 }
 
 #[derive(Deserialize)]
@@ -175,8 +187,12 @@ impl Player {
             }
             let client_id = format!("{}-{}", self.prefix, say.line);
             let sender = &self.trace.users[say.user as usize];
-            let json =
-                json(&NewMessage { sender, client_id: &client_id, body: self.trace.text(say) })?;
+            let added = Added::to(&self.trace, day, index);
+            let json = json(&Post {
+                message: NewMessage { sender, client_id: &client_id, body: self.trace.text(say) },
+                data: added.data().into_iter().collect(),
+                mentions: added.mentions().collect(),
+            })?;
             let started = Instant::now();
             let answer =
                 self.api.call(*node, Method::POST, &path, Some(json), started + self.give_up).await;
@@ -199,8 +215,31 @@ impl Player {
                 started_us,
                 acknowledged_us,
             });
+            let reacted = self.react(node, &conversation, sent.seq, added).await;
+            reacted
+                .with_context(|| format!("a reaction to line {} was not acknowledged", say.line))?;
         }
         Ok(Page { conversation, acknowledged })
+    }
+
+    /// Sends a message's reactions one after the other. Repeating one changes nothing.
+    async fn react(
+        &self,
+        node: &mut usize,
+        conversation: &str,
+        seq: u64,
+        added: Added<'_>,
+    ) -> anyhow::Result<()> {
+        for (user, reaction) in added.reactions() {
+            let user = path_segment(&self.trace.users[user as usize]);
+            let path = format!("/v1/users/{user}/requests");
+            let request = json(&serde_json::json!({
+                "react": { "conversation": conversation, "seq": seq, "reaction": reaction },
+            }))?;
+            let deadline = Instant::now() + self.give_up;
+            *node = self.api.call(*node, Method::POST, &path, Some(request), deadline).await?.node;
+        }
+        Ok(())
     }
 
     /// Makes a day's group, or finds it if an earlier replay made it.

@@ -36,6 +36,8 @@ pub(crate) struct Trace {
     pub(crate) cut: Option<u64>,
     /// Names the content: equal files, equal fingerprint.
     pub(crate) fingerprint: String,
+    /// Whether its messages are played with what [`full_size`](super::full_size) adds.
+    pub(crate) full_size: bool,
     text: String,
 }
 
@@ -55,6 +57,8 @@ pub(crate) struct Day {
 pub(crate) struct Say {
     /// Its line in the file, from 1.
     pub(crate) line: u64,
+    /// Its place among the file's messages, from 1.
+    pub(crate) number: usize,
     /// Who says it, as an index into the trace's users.
     pub(crate) user: u32,
     /// Minutes since the day's first message.
@@ -183,7 +187,14 @@ impl Parser {
             self.taken += 1;
             let start = self.trace.text.len();
             self.trace.text.push_str(text);
-            into.says.push(Say { line, user, minute, start, len: text.len() as u32 });
+            into.says.push(Say {
+                line,
+                number: self.taken,
+                user,
+                minute,
+                start,
+                len: text.len() as u32,
+            });
         }
     }
 

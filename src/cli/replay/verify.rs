@@ -1,7 +1,7 @@
 //! After playing: waits until all nodes are equally far, compares their states, and reads every
 //! queue against the ledger.
 
-use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -10,14 +10,15 @@ use anyhow::{Context as _, bail};
 use futures_util::future::join_all;
 use reqwest::Method;
 use roost_storage::limits::MAX_PAGE;
-use serde::de::{Deserializer, Error, Visitor};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::check::{Content, Faults, QueueCheck, Seen};
+use super::full_size::{Extras, Reaction};
 use super::ledger::Ledger;
 use super::progress::Progress;
+use super::text::Text;
 use super::trace::Trace;
 use crate::cli::access::Access;
 use crate::cli::api::{Api, ApiError, path_segment};
@@ -58,6 +59,8 @@ pub(crate) struct Reader {
     pub(crate) trace: Arc<Trace>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) prefix: Arc<str>,
+    /// Whose queues are read.
+    pub(crate) users: Vec<u32>,
     /// Whether each queue is read from every node, or each from one of them in turn.
     pub(crate) all_nodes: bool,
     /// How long one page may take.
@@ -126,7 +129,13 @@ fn settled(statuses: &[&NodeStatus]) -> Option<Settled> {
     Some(Settled { nodes: statuses.len(), applied, digest: equal.then_some(first) })
 }
 
-/// Reads the queues of all members.
+/// The first `most` members of each day, in the order of the trace's users.
+pub(crate) fn members(trace: &Trace, most: usize) -> Vec<u32> {
+    let all = trace.days.iter().flat_map(|day| day.members.iter().take(most).copied());
+    all.collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// Reads the reader's queues.
 ///
 /// # Errors
 /// A queue could not be read: that says nothing about its content.
@@ -151,16 +160,12 @@ impl Reader {
     async fn read_many(self: Arc<Self>) -> anyhow::Result<Read> {
         let mut sum = Read::default();
         loop {
-            let user = self.next.fetch_add(1, Ordering::Relaxed);
-            if user >= self.trace.users.len() {
+            let Some(&user) = self.users.get(self.next.fetch_add(1, Ordering::Relaxed)) else {
                 return Ok(sum);
-            }
-            if self.ledger.days_of(user as u32).is_empty() {
-                continue;
-            }
+            };
             let nodes = if self.all_nodes { self.api.addresses().len() } else { 1 };
             for node in 0..nodes {
-                let (items, faults) = self.read_one(user as u32, user + node).await?;
+                let (items, faults) = self.read_one(user, user as usize + node).await?;
                 sum.queues += 1;
                 sum.dense += u64::from(faults.gaps == 0);
                 sum.items += items;
@@ -184,7 +189,8 @@ impl Reader {
             for item in &page.items {
                 check.item(item.seen());
             }
-            self.progress.add(page.items.len() as u64);
+            let messages = page.items.iter().filter(|item| item.message.is_some());
+            self.progress.add(messages.count() as u64);
             match page.items.last() {
                 Some(last) if page.more && last.seq > after => after = last.seq,
                 _ if page.more => {
@@ -219,6 +225,18 @@ struct QueueItem<'a> {
     user: Option<Text<'a>>,
     #[serde(borrow, default)]
     change: Option<Text<'a>>,
+    #[serde(borrow, default)]
+    reaction: Option<QueueReaction<'a>>,
+}
+
+#[derive(Deserialize)]
+struct QueueReaction<'a> {
+    seq: u64,
+    #[serde(borrow)]
+    user: Text<'a>,
+    #[serde(borrow)]
+    text: Text<'a>,
+    on: bool,
 }
 
 #[derive(Deserialize)]
@@ -230,6 +248,12 @@ struct QueueMessage<'a> {
     body: Option<Text<'a>>,
     #[serde(borrow, default)]
     client_id: Option<Text<'a>>,
+    #[serde(borrow, default)]
+    data: Option<BTreeMap<Text<'a>, Text<'a>>>,
+    #[serde(borrow, default)]
+    mentions: Vec<Text<'a>>,
+    #[serde(borrow, default)]
+    reactions: Vec<Reaction<'a>>,
 }
 
 impl QueueItem<'_> {
@@ -243,6 +267,20 @@ impl QueueItem<'_> {
                     sender: message.sender.as_str(),
                     body: message.body.as_ref().map_or("", Text::as_str),
                     client_id: message.client_id.as_ref().map_or("", Text::as_str),
+                    extras: Extras {
+                        data: message.data.as_ref(),
+                        mentions: &message.mentions,
+                        reactions: &message.reactions,
+                    },
+                },
+                ("reaction", Some(conversation), ..) => match &self.reaction {
+                    Some(QueueReaction { seq, user, text, on: true }) => Content::Reaction {
+                        conversation,
+                        seq: *seq,
+                        user: user.as_str(),
+                        text: text.as_str(),
+                    },
+                    _ => Content::Other { conversation: Some(conversation) },
                 },
                 ("member", Some(conversation), _, Some(user), Some(change))
                     if change.as_str() == "joined" =>
@@ -252,34 +290,6 @@ impl QueueItem<'_> {
                 (_, conversation, ..) => Content::Other { conversation },
             };
         Seen { seq: self.seq, content }
-    }
-}
-
-/// A text that is borrowed unless it had escapes. (`Option<Cow<str>>` always copies.)
-struct Text<'a>(Cow<'a, str>);
-
-impl Text<'_> {
-    fn as_str(&self) -> &str {
-        &self.0
-    }
-}
-
-impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct TextVisitor;
-        impl<'de> Visitor<'de> for TextVisitor {
-            type Value = Text<'de>;
-            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.write_str("text")
-            }
-            fn visit_borrowed_str<E: Error>(self, text: &'de str) -> Result<Text<'de>, E> {
-                Ok(Text(Cow::Borrowed(text)))
-            }
-            fn visit_str<E: Error>(self, text: &str) -> Result<Text<'de>, E> {
-                Ok(Text(Cow::Owned(text.to_owned())))
-            }
-        }
-        deserializer.deserialize_str(TextVisitor)
     }
 }
 
