@@ -61,8 +61,13 @@ impl Cluster {
 
     /// The same with another build.
     pub(crate) fn start_program(program: Option<&Path>, count: usize, settings: &[&str]) -> Self {
+        Self::stopped(count, settings).launch(program)
+    }
+
+    /// Folder and addresses for nodes that do not run yet, so that a test can give them data.
+    pub(crate) fn stopped(count: usize, settings: &[&str]) -> Self {
         let turn = turn();
-        let mut cluster = Self {
+        Self {
             nodes: free_addresses(count, &[]),
             folder: TempDir::new().unwrap(),
             settings: settings.iter().map(|&word| word.to_owned()).collect(),
@@ -70,15 +75,19 @@ impl Cluster {
             http: reqwest::Client::builder().timeout(Duration::from_secs(5)).build().unwrap(),
             runtime: Runtime::new().unwrap(),
             _turn: turn,
-        };
-        for node in 0..count {
-            cluster.restart_program(node, program);
         }
-        for node in 0..count {
-            cluster.await_ready(node);
+    }
+
+    /// Starts all nodes and waits until all serve.
+    pub(crate) fn launch(mut self, program: Option<&Path>) -> Self {
+        for node in 0..self.len() {
+            self.restart_program(node, program);
         }
-        cluster.admin = cluster.token(&["--admin"]);
-        cluster
+        for node in 0..self.len() {
+            self.await_ready(node);
+        }
+        self.admin = self.token(&["--admin"]);
+        self
     }
 
     /// Starts a node that does not belong to the cluster yet, under the next number; gives its place.

@@ -12,6 +12,7 @@
 )]
 
 mod harness;
+mod programs;
 mod trace;
 
 mod backups;
@@ -26,5 +27,8 @@ mod told;
 mod manual;
 mod nginx;
 mod acme;
+mod quick_start;
 mod upgrade;
+mod released_data;
 mod replay_chaos;
+mod full_size;

@@ -1,0 +1,136 @@
+//! Chat with `data`, mentions and reactions at their limits: through three nodes that are killed in
+//! turn, into a backup, and out of a new cluster that is restored from it.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::Duration;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::harness::{Cluster, said};
+use crate::programs::{restored, succeeds};
+use crate::trace::{self, Shape};
+
+/// Kills during each trace.
+const KILLS: u64 = 6;
+/// The time between two looks at the progress.
+const POLL: Duration = Duration::from_millis(10);
+
+/// The first messages of a trace.
+struct Part {
+    file: PathBuf,
+    messages: u64,
+}
+
+#[test]
+fn a_made_up_trace_survives_kills_and_a_restore() {
+    let text = trace::generate(&Shape { days: 2, messages_per_day: 900, users: 12 });
+    let folder = TempDir::new().unwrap();
+    let part = Part { file: folder.path().join("trace.tsv"), messages: trace::messages(&text) };
+    fs::write(&part.file, text).unwrap();
+    survives(&[part]);
+}
+
+#[test]
+#[ignore = "needs the real chat traces, in the folder that ROOST_TRACE_DIR names"]
+fn the_start_of_both_real_traces_survives_kills_and_a_restore() {
+    survives(&[real("ubuntu-irc", 6_000), real("kdconv", 10_000)]);
+}
+
+#[test]
+#[ignore = "needs the real chat traces as well, and takes many minutes"]
+fn both_whole_traces_survive_kills_and_a_restore() {
+    survives(&[real("ubuntu-irc", 221_597), real("kdconv", 19_058)]);
+}
+
+fn real(name: &str, messages: u64) -> Part {
+    let folder = std::env::var_os("ROOST_TRACE_DIR").expect("ROOST_TRACE_DIR names a folder");
+    Part { file: PathBuf::from(folder).join(format!("{name}.tsv.gz")), messages }
+}
+
+fn survives(parts: &[Part]) {
+    // Little memory, so that most messages are read from checkpoints.
+    let mut cluster = Cluster::start(3, &["--dirty-bytes", "16MiB"]);
+    let mut stored = 0;
+    for part in parts {
+        // Each message from every node here; every member's queue after the restore.
+        let mut command = replay(&cluster, part);
+        command.args(["--verify-members", "2", "--verify-nodes", "all"]);
+        // The progress goes into a file: a pipe that nobody reads would fill.
+        let log = cluster.folder().join("replay.log");
+        command.stdout(Stdio::piped()).stderr(fs::File::create(&log).unwrap());
+        let mut playing = command.spawn().expect("the binary was built");
+        let in_time = kill_in_turn(&mut cluster, &mut playing, stored, part.messages);
+        let mut output = playing.wait_with_output().unwrap();
+        output.stderr = fs::read(log).unwrap();
+        assert!(output.status.success(), "{}", said(&output));
+        check_report("under kills", &String::from_utf8(output.stdout).unwrap(), part);
+        assert!(in_time >= 3, "only {in_time} kills came before the last message");
+        stored += part.messages;
+    }
+    (0..3).for_each(|node| cluster.await_ready(node));
+    assert_eq!(cluster.await_equal_states()["counts"]["messages"], stored);
+
+    let backups = TempDir::new().unwrap();
+    succeeds(cluster.command("backup").arg(backups.path()));
+    drop(cluster);
+    let cluster = restored(backups.path(), &[]);
+    for part in parts {
+        check_report("restored", &succeeds(replay(&cluster, part).arg("--verify-only")), part);
+    }
+    assert_eq!(cluster.await_equal_states()["counts"]["messages"], stored);
+}
+
+fn replay(cluster: &Cluster, part: &Part) -> Command {
+    let mut command = cluster.command("replay --full-size --json --give-up 5m");
+    command.arg(&part.file).args(["--limit", &part.messages.to_string()]);
+    command
+}
+
+/// Kills the next node each time another share of the messages is stored, and starts the previous one
+/// again. The replay stalls until that one has caught up, so it cannot outrun the kills. Gives how many
+/// came before the last message.
+fn kill_in_turn(cluster: &mut Cluster, playing: &mut Child, before: u64, messages: u64) -> u64 {
+    let mut down = None;
+    let mut in_time = 0;
+    for kill in 0..KILLS {
+        let (victim, witness) = (kill as usize % 3, (kill as usize + 1) % 3);
+        let due = before + messages * (kill + 1) / (KILLS + 2);
+        let Some(stored) = await_stored(cluster, witness, due, playing) else { break };
+        cluster.kill(victim);
+        in_time += u64::from(stored < before + messages);
+        if let Some(previous) = down.replace(victim) {
+            cluster.restart(previous);
+        }
+    }
+    if let Some(last) = down {
+        cluster.restart(last);
+    }
+    in_time
+}
+
+/// Waits until a node has `due` messages, or the replay has given up.
+fn await_stored(cluster: &Cluster, node: usize, due: u64, playing: &mut Child) -> Option<u64> {
+    while playing.try_wait().unwrap().is_none() {
+        let stored = cluster.status(node).and_then(|status| status["counts"]["messages"].as_u64());
+        if stored >= Some(due) {
+            return stored;
+        }
+        thread::sleep(POLL);
+    }
+    None
+}
+
+fn check_report(when: &str, report: &str, part: &Part) {
+    let report: Value = serde_json::from_str(report).unwrap();
+    println!("{}, {when}: {report}", part.file.display());
+    assert_eq!(report["ok"], true);
+    assert_eq!(report["messages"], part.messages);
+    assert!(report["queues"]["items"].as_u64() > Some(part.messages));
+    for fault in ["lost", "duplicated", "out_of_order", "altered"] {
+        assert_eq!(report["queues"]["faults"][fault], 0, "{fault}");
+    }
+}

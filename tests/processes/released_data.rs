@@ -1,0 +1,118 @@
+//! What release ffa86b3 stored opens whole, on both engines, although it cut message segments without
+//! counting `data`. `tests/released/record.py` had it write the archives, and says what they hold.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::harness::{Cluster, eventually, roost};
+use crate::programs::{restored, succeeds};
+
+const ENGINES: [&str; 2] = ["fjall", "sled"];
+/// Whom ann wrote to in the first backup, and how many messages.
+const CHECKPOINTED: [(&str, u64); 2] = [("bob", 60), ("cat", 480)];
+/// The same with what came after it.
+const ALL: [(&str, u64); 3] = [CHECKPOINTED[0], CHECKPOINTED[1], ("dan", 600)];
+
+fn unpack(engine: &str) -> TempDir {
+    let folder = TempDir::new().unwrap();
+    let archive =
+        format!("{}/tests/released/data/ffa86b3-{engine}.tar.gz", env!("CARGO_MANIFEST_DIR"));
+    succeeds(Command::new("tar").args(["-xzf", &archive, "-C"]).arg(folder.path()));
+    folder
+}
+
+/// Starts today's build on these data folders.
+fn start_on(folders: &[&Path]) -> Cluster {
+    let cluster = Cluster::stopped(folders.len(), &[]);
+    for (node, folder) in folders.iter().enumerate() {
+        fs::rename(folder, cluster.data(node)).unwrap();
+    }
+    cluster.launch(None)
+}
+
+/// The messages in a user's queue, as one node has them.
+fn messages(cluster: &Cluster, node: usize, user: &str) -> Vec<Value> {
+    let (mut after, mut all) = (json!(0), Vec::new());
+    loop {
+        let path = format!("/v1/users/{user}/queue?after={after}");
+        let (_, page) = eventually("a page of the queue", || {
+            cluster.ask(node, "GET", &path, &Value::Null).filter(|(status, _)| *status == 200)
+        });
+        let items = page["items"].as_array().unwrap();
+        all.extend(items.iter().filter_map(|item| item.get("message").cloned()));
+        match items.last() {
+            Some(last) if page["more"] == true => after = last["seq"].clone(),
+            _ => return all,
+        }
+    }
+}
+
+/// Every node has exactly these messages, each with its `data`, in a store that is consistent.
+fn assert_whole(cluster: &Cluster, sent: &[(&str, u64)]) {
+    let total: u64 = sent.iter().map(|(_, count)| count).sum();
+    assert_eq!(cluster.await_equal_states()["counts"]["messages"], total);
+    for node in 0..cluster.len() {
+        for &(user, count) in sent {
+            let found = messages(cluster, node, user);
+            assert_eq!(found.len() as u64, count, "{user} at node {}", node + 1);
+            for (seq, message) in (1..).zip(found) {
+                assert_eq!(message["body"], format!("{user} {seq}"));
+                assert_eq!(message["data"], json!({ "card": format!("{seq:x>2044}") }));
+            }
+        }
+        assert!(!cluster.printed(node).contains("ERROR"), "{}", cluster.printed(node));
+    }
+    succeeds(&mut cluster.command("check"));
+}
+
+/// Has every node write a checkpoint, and start from it.
+fn restart_all(cluster: &mut Cluster) {
+    (0..cluster.len()).for_each(|node| cluster.stop(node));
+    (0..cluster.len()).for_each(|node| cluster.restart(node));
+    (0..cluster.len()).for_each(|node| cluster.await_ready(node));
+}
+
+#[test]
+fn oversized_segments_are_read_and_the_reaction_in_the_log_is_applied() {
+    for engine in ENGINES {
+        let mut cluster = start_on(&[&unpack(engine).path().join("node")]);
+        let reactions = |cluster: &Cluster| messages(cluster, 0, "bob")[0]["reactions"].clone();
+        assert_whole(&cluster, &ALL);
+        assert_eq!(reactions(&cluster), json!([{ "text": "yes", "count": 1 }]), "{engine}");
+        restart_all(&mut cluster);
+        assert_whole(&cluster, &ALL);
+        assert_eq!(reactions(&cluster), json!([{ "text": "yes", "count": 1 }]), "{engine}");
+    }
+}
+
+#[test]
+fn three_nodes_that_stopped_at_a_checkpoint_start_again_with_nothing_lost() {
+    for engine in ENGINES {
+        let stored = unpack(engine);
+        let folders = [1, 2, 3].map(|node| stored.path().join(format!("stopped/node-{node}")));
+        let mut cluster = start_on(&folders.each_ref().map(|folder| folder.as_path()));
+        assert_whole(&cluster, &[("bob", 600)]);
+        restart_all(&mut cluster);
+        assert_whole(&cluster, &[("bob", 600)]);
+    }
+}
+
+#[test]
+fn a_backup_with_oversized_segments_is_restored_alone_and_with_the_log_after_it() {
+    for engine in ENGINES {
+        let stored = unpack(engine);
+        let backups = stored.path().join("backups");
+        let files: Vec<_> = fs::read_dir(&backups).unwrap().map(|it| it.unwrap().path()).collect();
+        assert_eq!(files.len(), 2, "a backup, and a part of the log");
+        for file in &files {
+            succeeds(roost().args(["backup", "verify"]).arg(file));
+        }
+        let backup = files.iter().find(|file| file.extension().is_some_and(|it| it == "backup"));
+        assert_whole(&restored(backup.unwrap(), &["--engine", engine]), &CHECKPOINTED);
+        assert_whole(&restored(&backups, &["--engine", engine]), &ALL);
+    }
+}
