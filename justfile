@@ -1,4 +1,5 @@
-# What everyone runs by hand. `just verify` only looks; `just fix` mends what a tool can mend.
+# What everyone runs by hand. `just quick` and `just verify` only check; `just fix` repairs what a tool can repair.
+# A change lands when `.ci/run` passes.
 #
 # Recipes that follow the tests build with `--workspace`, as the tests do: one package by itself gives its
 # dependencies other features, and all of them are compiled again.
@@ -9,8 +10,13 @@ export RUSTDOCFLAGS := "-D warnings"
 default:
     @just --list
 
-# Everything that must hold before a change lands. Changes no file.
-verify: lint test doc deny
+# Formatting, unit tests and the rules for source files: the check to run while editing.
+quick:
+    cargo fmt --all --check
+    cargo test --workspace --locked --lib --test tidy --test imports
+
+# The Rust checks that need no root and no services: the stages `lint` and `test` of `.ci/run`. Changes no file.
+verify: lint doc deny test
 
 # Formatting and lints.
 lint:
@@ -40,9 +46,13 @@ fix:
     cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
     cargo fmt --all
 
-# The tests that play the real chat trace; DATA is the folder that has it.
+# The tests that play parts of the real chat traces, plain and at full size; DATA is the folder that has them.
 trace DATA="../shared/data":
-    ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored replay_chaos
+    ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored replay_chaos full_size::the_start
+
+# Both traces whole and at full size, through kills, a backup and a restore. Reads back tens of gigabytes.
+whole-traces DATA="../shared/data":
+    ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored --nocapture full_size::both_whole
 
 # A web page's way through the real nginx, with the lines of `docs/operations.md`. Needs Debian's package.
 proxy:
@@ -82,10 +92,9 @@ sdks *ARGS:
     cargo build --workspace --locked --example adapter
     ROOST_ADAPTER=target/debug/examples/adapter tests/sdk/check {{ ARGS }}
 
-# The first release's Rust client, as it was, against today's nodes, and its nodes beside today's.
-released:
-    cargo build --release --locked
-    ROOST_BINARY=target/release/roost tests/released/check
+# The clients and SDKs of each release against today's nodes, and its nodes beside today's. As root.
+released *RELEASES:
+    tests/released/check {{ RELEASES }}
 
 # The container image and the three-node compose file, really built and run. As root.
 docker:

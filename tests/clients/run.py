@@ -10,6 +10,7 @@ again on what came back. Fails loudly; the last line counts. Needs the packages 
 
 import argparse
 import asyncio
+import os
 import shutil
 import sys
 import tempfile
@@ -89,9 +90,10 @@ async def everything(report, cluster, only):
 
 
 async def with_faults(report, cluster, checks):
-    for seed in (1, 2):
+    first = int(os.environ.get("ROOST_TEST_SEED") or 1)
+    for turn, seed in enumerate((first, first + 1), start=1):
         name = f"faults: nodes killed while every transport talks (seed {seed})"
-        await report.run(name, faults.run(cluster, seed, f"f{seed}"))
+        await report.run(name, faults.run(cluster, seed, f"f{turn}"))
     for node in range(NODES):
         await asyncio.to_thread(cluster.wait_ready, node)
     await conformance(report, cluster, "afterwards", checks)

@@ -12,7 +12,7 @@ import argparse
 import asyncio
 import itertools
 import json
-import random
+import os
 import shlex
 import sys
 import tempfile
@@ -42,7 +42,8 @@ def main() -> int:
     options.add_argument("--only", default="", help="the scripts with this in their names")
     options.add_argument("--all", action="store_true", help="those that take long as well")
     options.add_argument("--invent", type=int, default=0, metavar="N", help="and N random ones")
-    options.add_argument("--seed", type=int, default=random.randrange(10**6), help="of the first")  # noqa: S311
+    first = os.environ.get("ROOST_TEST_SEED") or "1"
+    options.add_argument("--seed", type=int, default=first, help="of the first")
     chosen = options.parse_args()
     paths = sorted((HERE / "scripts").glob("**/*.jsonl" if chosen.all else "*.jsonl"))
     scripts = {path.stem: read(path) for path in paths if chosen.only in path.stem}

@@ -19,6 +19,15 @@ const SHRINK_RUNS: usize = 5_000;
 /// How long it may take.
 const SHRINK_TIME: Duration = Duration::from_secs(20);
 
+/// When a target has been fuzzed enough.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Budget {
+    /// After this time.
+    Time(Duration),
+    /// After this many inputs: with the same seed, the same inputs on every machine.
+    Runs(u64),
+}
+
 /// An input that panics.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
@@ -75,8 +84,8 @@ pub fn run_once(target: &dyn Target, input: &[u8]) -> Result<String, String> {
     result.map_err(|_| said)
 }
 
-/// Fuzzes a target for a while, or until it panics.
-pub fn fuzz(target: &dyn Target, time: Duration, seed: u64) -> Summary {
+/// Fuzzes a target until the budget is spent, or until it panics.
+pub fn fuzz(target: &dyn Target, budget: Budget, seed: u64) -> Summary {
     let mut rng = StdRng::seed_from_u64(seed);
     let mut corpus = Vec::new();
     let mut outcomes = HashSet::new();
@@ -91,7 +100,10 @@ pub fn fuzz(target: &dyn Target, time: Duration, seed: u64) -> Summary {
         corpus.push(input);
     }
     assert!(!corpus.is_empty(), "{} has no corpus", target.name());
-    while began.elapsed() < time {
+    while match budget {
+        Budget::Time(time) => began.elapsed() < time,
+        Budget::Runs(runs) => summary.runs < runs,
+    } {
         let mut input = pick(&mut rng, &corpus).clone();
         let other = pick(&mut rng, &corpus);
         mutate(&mut rng, &mut input, other);

@@ -17,7 +17,7 @@ mod seal;
 
 pub mod targets;
 
-pub use fuzzer::{Finding, Summary, fuzz, run_once};
+pub use fuzzer::{Budget, Finding, Summary, fuzz, run_once};
 
 /// Something that takes any bytes.
 pub trait Target: Send + Sync {

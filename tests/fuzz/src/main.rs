@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::bail;
 use clap::Parser;
 use roost_fuzz::targets::all;
-use roost_fuzz::{Summary, Target, fuzz};
+use roost_fuzz::{Budget, Summary, Target, fuzz};
 
 /// Feed Roost's decoders with what nobody would send
 #[derive(Debug, Parser)]
@@ -23,6 +23,9 @@ struct Arguments {
     /// How long, for all of them together
     #[arg(long, conflicts_with = "time", value_parser = humantime::parse_duration)]
     total: Option<Duration>,
+    /// How many inputs, for each, instead of a time: the same seed then gives the same run
+    #[arg(long, conflicts_with_all = ["time", "total"])]
+    runs: Option<u64>,
     /// Where chance begins
     #[arg(long)]
     seed: Option<u64>,
@@ -48,6 +51,7 @@ fn main() -> anyhow::Result<ExitCode> {
     let jobs = arguments.jobs.max(1);
     let turns = u32::try_from(targets.len().div_ceil(jobs))?;
     let time = arguments.total.map_or(arguments.time, |total| total / turns);
+    let budget = arguments.runs.map_or(Budget::Time(time), Budget::Runs);
     let seed = arguments.seed.unwrap_or_else(rand::random);
     say(&format!("seed {seed}"));
     let waiting = Mutex::new(targets);
@@ -56,7 +60,7 @@ fn main() -> anyhow::Result<ExitCode> {
         for _ in 0..jobs {
             scope.spawn(|| {
                 while let Some(target) = next(&waiting) {
-                    let summary = fuzz(&*target, time, seed);
+                    let summary = fuzz(&*target, budget, seed);
                     say(&format!(
                         "{}: {} inputs, {} outcomes",
                         summary.target, summary.runs, summary.outcomes

@@ -1,10 +1,9 @@
 //! The fuzzer finds what is planted; what it found in Roost stays found; a short run of each target.
 
 use std::path::Path;
-use std::time::Duration;
 
 use roost_fuzz::targets::all;
-use roost_fuzz::{Target, fuzz, run_once};
+use roost_fuzz::{Budget, Target, fuzz, run_once};
 
 /// A decoder with a bug behind a length, a kind and a value, each with its own error.
 struct Planted {
@@ -50,8 +49,7 @@ impl Target for Planted {
 #[test]
 fn planted_panics_are_found_and_shrunk() {
     for checksum in [false, true] {
-        // A bound for a machine that does something else; it takes a moment.
-        let summary = fuzz(&Planted { checksum }, Duration::from_secs(60), 7);
+        let summary = fuzz(&Planted { checksum }, Budget::Runs(50_000_000), 7);
         let finding = summary.finding.expect("the planted panic");
         assert!(finding.panic.contains("planted"), "{}", finding.panic);
         assert!(finding.input.len() <= 9, "{} bytes", finding.input.len());
@@ -61,9 +59,10 @@ fn planted_panics_are_found_and_shrunk() {
 #[test]
 fn every_decoder_takes_its_corpus_and_some_mutations_of_it() {
     for target in all() {
-        let summary = fuzz(&*target, Duration::from_secs(2), 1);
+        let summary = fuzz(&*target, Budget::Runs(2_000), 1);
         assert_eq!(summary.finding, None);
-        assert!(summary.runs > 100 && summary.outcomes > 1, "{summary:?}");
+        assert!(summary.runs == 2_000 && summary.outcomes > 1, "{summary:?}");
+        assert_eq!(fuzz(&*target, Budget::Runs(2_000), 1), summary, "a seed gives one run");
     }
 }
 
