@@ -172,8 +172,8 @@ pub fn stand_alone(log: &Log, survey: &Survey) -> io::Result<()> {
 /// the log goes on behind it, with all that this node had promised. `elected` is the leader that the neighbour follows.
 ///
 /// # Errors
-/// The log begins after that state, or followed another leader; what can't be read or written. The same call may be
-/// repeated.
+/// The log begins after that state, has committed other entries, or followed another leader: it is unchanged then. What
+/// can't be read or written. The same call may be repeated.
 pub fn take_over(
     id: NodeId,
     log: &Log,
@@ -188,12 +188,22 @@ pub fn take_over(
     if logged.purged.is_some_and(|purged| purged > state) {
         return Err(io::Error::other("the neighbour's state ends before this node's log begins"));
     }
-    if logged.last.is_some_and(|last| last.index >= state.index)
-        && position_at(state.index)? != Some(state)
+    let reaches = logged.last.is_some_and(|last| last.index >= state.index);
+    let disagrees = reaches && position_at(state.index)? != Some(state);
+    // Committed entries are in every later log, and terms never fall along a log.
+    let contradicts = |committed: &LogPosition| match committed.index >= state.index {
+        true if reaches => disagrees,
+        true => committed.term < state.term,
+        false => committed.term > state.term,
+    };
+    if let Some(committed) =
+        [logged.committed, logged.purged].iter().flatten().find(|at| contradicts(at))
     {
-        // A leader that was replaced had sent them, and no majority took them.
-        let before = state.index.checked_sub(1).map(position_at).transpose()?.flatten();
-        durable(|done| log.truncate_after(before, done))?;
+        return Err(io::Error::other(format!(
+            "the peer's state ends with entry {} of term {}, but this node's log is committed up to entry {} of \
+             term {} and disagrees: they belong to different histories",
+            state.index, state.term, committed.index, committed.term
+        )));
     }
 
     let vote = logged.vote.map(|bytes| wire::decode::<Vote>("vote", &bytes)).transpose()?;
@@ -205,6 +215,11 @@ pub fn take_over(
     {
         let why = format!("in term {term} the neighbour followed another leader than this node");
         return Err(io::Error::other(why));
+    }
+    if disagrees {
+        // A leader that was replaced had sent them, and no majority took them.
+        let before = state.index.checked_sub(1).map(position_at).transpose()?.flatten();
+        durable(|done| log.truncate_after(before, done))?;
     }
     let vote = match elected {
         Some((newer, leader)) if newer > term || newer == term && !is_elected => {

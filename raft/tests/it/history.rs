@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use openraft::storage::RaftLogStorage;
 use roost_raft::log_store::LogStore;
+use roost_raft::recovery::take_over;
 use roost_raft::state_machine::ApplyObserver;
 use roost_raft::types::{NodeId, Vote, log_id};
 use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, TransportError};
@@ -166,4 +167,27 @@ async fn a_log_that_agrees_with_the_state_starts() {
     let purged = Folder::with(&[1; 4], &[1; 4]).voted(1);
     purged.log.purge(LogPosition { term: 1, index: 3 }, Box::new(|_| ())).unwrap();
     assert_eq!(purged.start().await, None);
+}
+
+#[test]
+fn a_peers_state_that_contradicts_committed_entries_is_refused_and_the_log_kept() {
+    let at = |term, index| LogPosition { term, index };
+    let folder = Folder::with(&[1, 1, 2, 2, 2, 2], &[]).voted(2);
+    folder.log.save_committed(Some(at(2, 3))).unwrap();
+    let before = folder.log.state();
+    // Another term at or below the commit position, and an older term after it.
+    for state in [at(3, 3), at(3, 2), at(1, 2), at(1, 4), at(1, 9)] {
+        let refused = take_over(2, &folder.log, state, Some((3, 3))).unwrap_err().to_string();
+        assert!(refused.contains("different histories"), "{state:?}: {refused}");
+        assert_eq!(folder.log.state(), before, "{state:?}");
+    }
+    // Neither may a refusal for another reason cost entries.
+    assert!(take_over(2, &folder.log, at(3, 4), Some((2, 3))).is_err());
+    assert!(folder.log.truncate_after(Some(at(2, 2)), Box::new(|_| ())).is_err());
+    assert_eq!(folder.log.state(), before);
+
+    take_over(2, &folder.log, at(2, 2), Some((2, 1))).unwrap();
+    assert_eq!(folder.log.state(), before, "the state is a part of this log");
+    take_over(2, &folder.log, at(3, 4), Some((3, 3))).unwrap();
+    assert_eq!(folder.log.state().last, Some(at(2, 3)), "only uncommitted entries go");
 }

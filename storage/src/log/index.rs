@@ -181,7 +181,15 @@ impl Index {
                 state.purged, state.last
             )));
         }
-        Ok(self.state.last != last)
+        let changes = self.state.last != last;
+        let keeps =
+            |committed: &LogPosition| last.is_some_and(|last| last.index >= committed.index);
+        match self.state.committed.filter(|committed| changes && !keeps(committed)) {
+            Some(committed) => Err(Fault::misuse(format!(
+                "truncation after {last:?} would drop entries that are committed, up to {committed:?}"
+            ))),
+            None => Ok(changes),
+        }
     }
 
     /// Drops the entries after `last`.

@@ -293,7 +293,7 @@ impl Log {
     }
 
     /// Drops the entries after `last`, all of them for `None`. `last` must be an entry of the log,
-    /// or the newest purged one.
+    /// or the newest purged one, and not before the commit position.
     pub fn truncate_after(&self, last: Option<LogPosition>, done: Done) -> Result<(), Fault> {
         self.submit(Some(done), |index| {
             if !index.check_truncate(last)? {

@@ -49,7 +49,7 @@ fn call(step: &Step, model: &Model) -> Option<Op> {
         Step::Truncate { entries } => {
             let kept =
                 model.entries.values().rev().nth(entries as usize).map(|entry| entry.position);
-            Op::Truncate(kept.or(model.state.purged))
+            Op::Truncate(kept.or(model.state.purged).max(model.state.committed))
         }
         Step::PurgePart { tenths } => {
             let count = (model.entries.len() as u64 * tenths / 10).checked_sub(1)?;
