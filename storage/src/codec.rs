@@ -81,8 +81,8 @@ pub(crate) fn encode_into<T: Serialize + ?Sized>(value: &T, bytes: &mut Vec<u8>)
 /// Decodes what [`encode`] gave. `what` names the record in errors; `max_len` bounds its bytes.
 ///
 /// # Errors
-/// [`Fault::Version`] for another version, [`Fault::Corrupt`] for anything else that is not exactly
-/// one value of the type. No content gets into the message.
+/// [`Fault::Version`] for another version, [`Fault::Invariant`] past `max_len`, [`Fault::Corrupt`] for anything else
+/// that is not exactly one value of the type. No content gets into the message.
 pub fn decode<T: DeserializeOwned>(what: &str, bytes: &[u8], max_len: usize) -> Result<T, Fault> {
     check_length(what, bytes, max_len)?;
     decode_body(what, body(what, bytes)?)
@@ -114,11 +114,11 @@ pub fn encode_batch(batch: &Batch) -> Result<Vec<u8>, BatchTooLarge> {
 /// Decodes a log entry's payload.
 ///
 /// # Errors
-/// Those of [`decode`], and [`Fault::Corrupt`] for more than [`MAX_BATCH_COMMANDS`] commands.
+/// Those of [`decode`], and [`Fault::Invariant`] for more than [`MAX_BATCH_COMMANDS`] commands.
 pub fn decode_batch(bytes: &[u8]) -> Result<Batch, Fault> {
     let batch: Batch = decode("a log entry's batch", bytes, MAX_ENTRY_BYTES)?;
     if batch.commands.len() > MAX_BATCH_COMMANDS {
-        return Err(Fault::corrupt("a log entry's batch has too many commands"));
+        return Err(Fault::invariant("a log entry's batch has too many commands"));
     }
     Ok(batch)
 }
@@ -138,7 +138,7 @@ fn check_length(what: &str, bytes: &[u8], max_len: usize) -> Result<(), Fault> {
     let most = max_len.min(MAX_DECODE_BYTES);
     if bytes.len() > most {
         let len = bytes.len();
-        return Err(Fault::corrupt(format!("{what} has {len} bytes, more than {most}")));
+        return Err(Fault::invariant(format!("{what} has {len} bytes, more than {most}")));
     }
     Ok(())
 }

@@ -20,6 +20,10 @@ pub enum Fault {
     /// Bytes on disk are not what was written.
     #[error("corrupt data: {0}")]
     Corrupt(String),
+    /// A value is over a limit, or records contradict each other, although no checksum failed. Every node that applied the
+    /// same log is likely to have the same, so a peer's copy does not help.
+    #[error("broken invariant (a defect in Roost, not a disk error): {0}")]
+    Invariant(String),
     /// Bytes on disk are of a version that this build does not read.
     #[error("{what} has version {found}, this build reads {supported}")]
     Version {
@@ -59,6 +63,11 @@ impl Fault {
     /// A [`Fault::Corrupt`] with its description.
     pub fn corrupt(what: impl Into<String>) -> Self {
         Self::Corrupt(what.into())
+    }
+
+    /// A [`Fault::Invariant`] with its description.
+    pub fn invariant(what: impl Into<String>) -> Self {
+        Self::Invariant(what.into())
     }
 
     /// A [`Fault::Misuse`] with its description.

@@ -70,7 +70,7 @@ impl<'a> Reader<'a> {
     /// Begins with a value of at most `max_len` bytes; `what` names it in errors.
     ///
     /// # Errors
-    /// [`Fault::Version`] for another version, [`Fault::Corrupt`] for no bytes or too many.
+    /// [`Fault::Version`] for another version, [`Fault::Corrupt`] for no bytes, [`Fault::Invariant`] for too many.
     pub fn new(what: &'a str, bytes: &'a Bytes, max_len: usize) -> Result<Self, Fault> {
         check_length(what, bytes, max_len)?;
         Ok(Self { what, whole: bytes, rest: super::body(what, bytes)? })

@@ -216,7 +216,7 @@ impl Reader {
         let puts_only = self.kind == FileKind::Snapshot;
         let mut last_key = self.last_key.as_slice();
         for change in changes {
-            key::check(*change)?;
+            key::check(*change).map_err(|_| self.corrupt("has a key or a value out of bounds"))?;
             let wrong = puts_only && matches!(change, ChangeRef::Delete(_));
             if wrong || change.key() <= last_key {
                 return Err(self.corrupt("is not an ascending list of keys and values"));

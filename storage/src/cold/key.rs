@@ -45,12 +45,14 @@ pub(super) fn check(change: ChangeRef<'_>) -> Result<(), Fault> {
     let key = change.key();
     if key < LOWEST || key >= END || key.len() > MAX_KEY_BYTES {
         let len = key.len();
-        return Err(Fault::corrupt(format!("a key of {len} bytes that the cold tier can't have")));
+        return Err(Fault::invariant(format!(
+            "a key of {len} bytes that the cold tier can't have"
+        )));
     }
     match change {
         ChangeRef::Put(_, value) if value.len() > MAX_VALUE_BYTES => {
             let len = value.len();
-            Err(Fault::corrupt(format!("a value of {len} bytes, more than the cold tier takes")))
+            Err(Fault::invariant(format!("a value of {len} bytes, more than the cold tier takes")))
         }
         _ => Ok(()),
     }

@@ -221,7 +221,7 @@ impl Cold {
         let mut work = self.begin_work()?;
         self.stop_on_fault(|| {
             if meta.len() > MAX_VALUE_BYTES {
-                return Err(Fault::corrupt("a checkpoint's meta is larger than any value"));
+                return Err(Fault::invariant("a checkpoint's meta is larger than any value"));
             }
             if self.engine.writes_sorted_whole() {
                 self.put_whole(meta, changes)?;
@@ -401,7 +401,7 @@ impl Order {
     fn check(&mut self, change: ChangeRef<'_>) -> Result<(), Fault> {
         key::check(change)?;
         if change.key() <= self.last.as_slice() {
-            return Err(Fault::corrupt("a checkpoint's keys do not ascend"));
+            return Err(Fault::invariant("a checkpoint's keys do not ascend"));
         }
         self.last.clear();
         self.last.extend_from_slice(change.key());

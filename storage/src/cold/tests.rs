@@ -184,7 +184,7 @@ fn changes_outside_the_bounds_are_refused_before_the_engine_has_anything() {
         let cold = node.open().unwrap();
         let operations = node.engine.operations();
         let fault = cold.checkpoint_of(b"meta", vec![put("fine", "x"), change]).unwrap_err();
-        assert!(matches!(fault, Fault::Corrupt(_)), "{fault}");
+        assert!(matches!(fault, Fault::Invariant(_)), "{fault}");
         assert_eq!(node.engine.operations(), operations);
         assert_eq!(node.open().unwrap().meta(), None);
     }
@@ -356,7 +356,7 @@ fn an_engine_that_takes_checkpoints_whole_gets_no_journal() {
         sink(put("a", "2").as_ref())
     };
     let fault = cold.checkpoint(b"third", unordered).expect_err("keys that do not ascend");
-    assert!(matches!(fault, Fault::Corrupt(_)), "{fault}");
+    assert!(matches!(fault, Fault::Invariant(_)), "{fault}");
     let again = node.crash(CrashPolicy::LoseUnsynced, 0).open().unwrap();
     assert_eq!(again.meta().unwrap(), b"second");
     assert_eq!(content(&again).len(), before.1.len() + 2);

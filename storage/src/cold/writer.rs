@@ -103,7 +103,7 @@ impl Encoder {
         let (head, payload) = self.ready[start..].split_at_mut(FRAME_HEAD_BYTES);
         if payload.len() > MAX_FRAME_BYTES {
             let len = payload.len();
-            return Err(Fault::corrupt(format!(
+            return Err(Fault::invariant(format!(
                 "a journal or snapshot with a frame of {len} bytes"
             )));
         }

@@ -273,7 +273,7 @@ impl Pack<'_, '_> {
         let mut end = zero[..zero.len() - size_of::<u64>()].to_vec();
         end.extend_from_slice(&next.to_be_bytes());
         let Some((key, bytes)) = self.cold.scan_back(zero, &end, 1)?.pop() else {
-            return Err(Fault::corrupt("a run goes on whose stored part is missing"));
+            return Err(Fault::invariant("a run goes on whose stored part is missing"));
         };
         if bytes.len() >= merge_bytes {
             return Ok(None);

@@ -20,6 +20,8 @@ pub(super) enum Blame {
     Damage,
     /// The engine failed, and does not say at what.
     Engine,
+    /// Records contradict each other or a limit; the files may be intact.
+    Invariant,
     /// Nothing.
     Other,
 }
@@ -57,6 +59,7 @@ impl Health {
         let blame = match fault {
             fault if fault.is_damage() => Blame::Damage,
             Fault::Engine(_) => Blame::Engine,
+            Fault::Invariant(_) => Blame::Invariant,
             _ => Blame::Other,
         };
         self.note(fault.to_string(), blame);

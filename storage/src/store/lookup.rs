@@ -203,7 +203,7 @@ pub(super) trait Lookup {
         // Parts read at different moments must still be one run.
         if !messages.iter().map(|message| message.seq).eq(from..=to) {
             let gap = format!("conversation {id} has a gap between {from} and {to}");
-            return Err(Fault::corrupt(gap));
+            return Err(Fault::invariant(gap));
         }
         // Asked last: a checkpoint may have emptied what it found changed, since the first look.
         for message in self.in_hot(|hot| hot.revised(id, from, to)) {
@@ -260,7 +260,7 @@ pub(super) trait Lookup {
 }
 
 fn gap(user: &UserId, seq: u64) -> Fault {
-    Fault::corrupt(format!("the queue of {user} has a gap at {seq}"))
+    Fault::invariant(format!("the queue of {user} has a gap at {seq}"))
 }
 
 /// The stored messages among which one is, as they are now.
@@ -286,7 +286,7 @@ pub(super) fn overlay(
     for (key, bytes) in cold.scan(&start, &end, messages.len())? {
         let place = usize::try_from(number(&key)? - first).ok();
         let old = place.and_then(|place| messages.get_mut(place));
-        let old = old.ok_or_else(|| Fault::corrupt("a changed message that is not there"))?;
+        let old = old.ok_or_else(|| Fault::invariant("a changed message that is not there"))?;
         *old = records::record("a changed message", &bytes)?;
     }
     Ok(())
@@ -298,7 +298,7 @@ pub(super) fn stored_run(
     conversation: &ConversationId,
     seq: u64,
 ) -> Result<(u64, Vec<Message>), Fault> {
-    let missing = || Fault::corrupt(format!("conversation {conversation} has no message {seq}"));
+    let missing = || Fault::invariant(format!("conversation {conversation} has no message {seq}"));
     let (start, end) = (keys::messages(conversation, 0), keys::messages(conversation, seq + 1));
     let (key, bytes) = cold.scan_back(&start, &end, 1)?.pop().ok_or_else(missing)?;
     let first = number(&key)?;

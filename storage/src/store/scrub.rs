@@ -3,7 +3,8 @@
 
 use super::health::Blame;
 use super::query::View;
-use super::{Store, keys};
+use super::records::State;
+use super::{Store, keys, recount};
 use crate::Fault;
 use crate::cold::Cold;
 
@@ -45,11 +46,17 @@ impl View<'_> {
 
 impl Store {
     /// What is damaged of a store that stopped, if that is why. An engine whose merge failed says no more than that: then
-    /// everything is read.
+    /// everything is read. A broken invariant counts only if the stored records are not those that the newest checkpoint
+    /// wrote.
     pub fn damage(&self) -> Option<String> {
         match self.health.blame()? {
             Blame::Damage => return self.fault().map(str::to_owned),
             Blame::Engine => {}
+            Blame::Invariant => {
+                if let Some(fault) = self.verify_checkpoint().err().filter(Fault::is_damage) {
+                    return Some(fault.to_string());
+                }
+            }
             Blame::Other => return None,
         }
         let mut scrub = Scrub::default();
@@ -59,5 +66,12 @@ impl Store {
             }
         }
         None
+    }
+
+    /// Verifies the cold tier against the digest and the counts of its newest checkpoint.
+    fn verify_checkpoint(&self) -> Result<(), Fault> {
+        let _no_checkpoint = self.maintenance.lock();
+        let Some(meta) = self.cold.meta() else { return Ok(()) };
+        recount::verify(&self.cold, &State::decode(&meta)?)
     }
 }

@@ -241,7 +241,7 @@ impl Tx<'_> {
         if let Some(place) = self.hot.active.conversations.get_index_of(id) {
             return Ok(place);
         }
-        let missing = || Fault::corrupt(format!("conversation {id} has no record"));
+        let missing = || Fault::invariant(format!("conversation {id} has no record"));
         let record = self.conversation(id)?.ok_or_else(missing)?;
         Ok(self.write(|to| to.active.insert_conversation(id.clone(), record)))
     }
@@ -443,7 +443,7 @@ impl Tx<'_> {
         if let Some(found) = at_hand.and_then(|(first, segment)| in_segment(*first, segment)) {
             return Ok(found);
         }
-        let missing = || Fault::corrupt(format!("the dedup window has no number {number}"));
+        let missing = || Fault::invariant(format!("the dedup window has no number {number}"));
         let (start, end) = (keys::dedup_records(0), keys::dedup_records(number + 1));
         let (key, bytes) = self.cold.scan_back(&start, &end, 1)?.pop().ok_or_else(missing)?;
         let first = keys::Parts::of(&key)?.last_number()?;

@@ -170,7 +170,8 @@ fn input_past_the_callers_bound_is_refused() {
     let len = bytes.len();
     assert_eq!(decode::<String>("a text", &bytes, len).unwrap().len(), 100);
     let fault = decode::<String>("a text", &bytes, len - 1).unwrap_err();
-    assert_eq!(fault.to_string(), "corrupt data: a text has 102 bytes, more than 101");
+    assert!(fault.to_string().ends_with("a text has 102 bytes, more than 101"), "{fault}");
+    assert!(!fault.is_damage(), "every node has the same value");
 }
 
 #[test]
@@ -212,7 +213,7 @@ fn a_batch_past_the_bounds_of_an_entry_is_refused_on_both_sides() {
     assert_eq!(decode_batch(&encode_batch(&full).unwrap()).unwrap(), full);
     let many = Batch { at_ms: 1, commands: vec![acknowledge(); MAX_BATCH_COMMANDS + 1] };
     encode_batch(&many).unwrap_err();
-    assert!(matches!(decode_batch(&encode(&many)), Err(Fault::Corrupt(_))));
+    assert!(matches!(decode_batch(&encode(&many)), Err(Fault::Invariant(_))));
 
     let large = Command::Send {
         sender: UserId::new("u").unwrap(),
@@ -225,5 +226,5 @@ fn a_batch_past_the_bounds_of_an_entry_is_refused_on_both_sides() {
     };
     let large = Batch { at_ms: 1, commands: vec![large] };
     assert!(encode_batch(&large).unwrap_err().bytes > MAX_ENTRY_BYTES);
-    assert!(matches!(decode_batch(&encode(&large)), Err(Fault::Corrupt(_))));
+    assert!(matches!(decode_batch(&encode(&large)), Err(Fault::Invariant(_))));
 }

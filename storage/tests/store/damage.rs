@@ -8,8 +8,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use roost_storage::Fault;
-use roost_storage::engine::{self, EngineKind};
+use roost_storage::engine::memory::MemoryEngine;
+use roost_storage::engine::{self, Change, Engine, EngineKind};
 use roost_storage::fs::sim::SimDisk;
+use roost_storage::limits::MAX_DECODE_BYTES;
 use roost_storage::store::{Store, StoreOptions};
 
 use crate::support::{DIR, Node, options, send_to};
@@ -135,4 +137,35 @@ fn a_table_that_counts_billions_of_sections_ends_no_process() {
     let contents = bytes.windows(4).rposition(|mark| mark == b"TOC!").unwrap();
     bytes[contents + 7] ^= 0x80;
     assert_eq!(written.misread(file, Some(&bytes)), None);
+}
+
+#[test]
+fn a_broken_invariant_is_damage_only_if_the_store_lost_records() {
+    for loses_a_record in [false, true] {
+        let engine: Arc<dyn Engine> = Arc::new(MemoryEngine::new());
+        let mut node = Node::with(Arc::clone(&engine), options());
+        node.run(send_to("alice", "bob", "c1", "hi")).unwrap();
+        node.store.checkpoint().unwrap();
+        if loses_a_record {
+            // The first key is the checkpoint's own.
+            let (key, _) = engine.scan(&[], &[0xff; 64], 2).unwrap().pop().unwrap();
+            engine.write(vec![Change::Delete(key)]).unwrap();
+        }
+        node.store.fail(&Fault::invariant("a conversation has no message 1"));
+        assert_eq!(node.store.damage().is_some(), loses_a_record);
+    }
+}
+
+#[test]
+fn a_stored_value_over_its_limit_is_no_damage() {
+    let engine: Arc<dyn Engine> = Arc::new(MemoryEngine::new());
+    let mut node = Node::with(Arc::clone(&engine), options());
+    node.run(send_to("alice", "bob", "c1", "hi")).unwrap();
+    node.store.checkpoint().unwrap();
+    let (key, mut value) = engine.scan(&[], &[0xff; 64], usize::MAX).unwrap().pop().unwrap();
+    value.resize(MAX_DECODE_BYTES + 1, 0);
+    engine.write(vec![Change::Put(key, value)]).unwrap();
+    let fault = node.store.recount().unwrap_err();
+    assert!(matches!(fault, Fault::Invariant(_)), "{fault}");
+    assert_eq!(node.store.damage(), None);
 }

@@ -71,7 +71,7 @@ pub(super) fn check_position(
         return Ok(());
     }
     let LogPosition { term: found_term, index: found } = position;
-    Err(Fault::corrupt(format!(
+    Err(Fault::invariant(format!(
         "entry {found} of term {found_term} can't be applied where {next} of term {term} or later \
          is due"
     )))
