@@ -8,6 +8,8 @@
 //!   lost.toml            after `roost recover`, where the nodes were that are lost
 //!   neighbours.toml      where the other nodes are
 //!   damaged              what is wrong with the store, until it was mended
+//!   repairs.toml         recent self-repairs
+//!   quarantine/          the corrupt files that they replaced
 //!   successor.toml, .key its number and key since it lost a log
 //!   keys/                the cluster's keys, unless they are elsewhere
 //!   shards/0/log/        the Raft log
@@ -17,6 +19,8 @@
 
 mod addresses;
 mod mending;
+mod quarantine;
+mod repairs;
 mod restoring;
 mod stopped;
 mod succeeding;
@@ -49,6 +53,7 @@ use crate::keys::{ClusterKeys, KeyFolder, NodeKeys, TokenKeys};
 use crate::successor::Successor;
 
 pub(crate) use mending::{MetDamage, is_due as is_mending_due};
+pub(crate) use quarantine::release as release_quarantine;
 pub(crate) use restoring::{Saved, check_backup, check_part, restore};
 pub(crate) use stopped::StoppedNode;
 pub(crate) use succeeding::Renumbered;
@@ -70,6 +75,7 @@ pub struct Node {
     cluster: Cluster,
     edge: Edge,
     hub: Arc<Hub>,
+    data: PathBuf,
     disk: Arc<dyn Disk>,
     /// What it does besides, as long as it runs.
     tasks: JoinSet<()>,
@@ -158,7 +164,10 @@ impl Node {
             expire_every: EXPIRE_EVERY,
             measure_room: Some(Arc::new({
                 let limits = DiskLimits::from(config);
-                move |store| limits.usage(store, &shard_folder().join("log"))
+                move |store| {
+                    quarantine::give_way(&limits);
+                    limits.usage(store, &shard_folder().join("log"))
+                }
             })),
             authority: Some(Arc::new(KeyFolder(config.keys_folder()))),
             tls: PeerTls::new(keys.ca.clone(), keys.chain.clone(), keys.key.clone_key())?,
@@ -178,7 +187,9 @@ impl Node {
         }
         let certificate = Certificate { chain: keys.chain, key: keys.key };
         match Edge::start(cluster.clone(), hub.clone(), auth, certificate, edge).await {
-            Ok(edge) => Ok(Self { cluster, edge, hub, disk, tasks, _lock: lock }),
+            Ok(edge) => {
+                Ok(Self { cluster, edge, hub, data: data.to_owned(), disk, tasks, _lock: lock })
+            }
             Err(error) => {
                 // Its tasks would go on as a member, and keep the folder from the next start.
                 cluster.shutdown(GRACE).await;
@@ -212,7 +223,7 @@ impl Node {
             std::future::pending::<()>().await;
         }
         let reason = reason.unwrap_or_default();
-        mending::look(&self.cluster, &self.disk, &reason).await;
+        mending::look(&self.cluster, &self.data, &self.disk, &reason).await;
         reason
     }
 

@@ -126,6 +126,7 @@ impl Serve {
             tracing::error!(
                 "the disk is full: {failure:#}. The node starts again once there is room"
             );
+            node::release_quarantine(&limits, u64::MAX);
             let room = async {
                 sleep(FULL_PAUSE).await;
                 while limits.room().is_full() {

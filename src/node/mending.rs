@@ -1,10 +1,11 @@
 //! A node whose store is damaged, or does not open, takes the state of a neighbour and goes on by itself.
 //!
-//! Before its replica starts, it brings a neighbour's whole state into a file. Only then do its own store's files go, and
-//! that state takes their place. Its log and its vote stay, and with them all that it had promised. From the first sign of
+//! Before its replica starts, it brings a neighbour's whole state into a file. Only then do its own store's files go into
+//! [quarantine](super::quarantine), and that state takes their place. Its log and its vote stay, and with them all that it had promised. From the first sign of
 //! damage on a note in the data folder says so: wherever a crash breaks this off, the next start begins it again.
 //!
-//! Without a whole log it [goes on under a new number](super::succeeding).
+//! Without a whole log it [goes on under a new number](super::succeeding). Neither is tried again once
+//! [earlier repairs](super::repairs) have not helped.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -23,14 +24,19 @@ use roost_storage::store::{Store, check_snapshot_file};
 use roost_storage::{Fault, background};
 use tokio::time::{Instant, sleep};
 
-use super::{SHARD, addresses, open_storage, open_store, replace, shard_folder, succeeding};
+use super::repairs::{Incident, Repairs};
+use super::{
+    SHARD, addresses, open_storage, open_store, quarantine, replace, shard_folder, succeeding,
+};
 use crate::config::NodeConfig;
-use crate::disk::{is_full_disk, remove_folder};
+use crate::disk::{DiskLimits, allocated_bytes, is_full_disk};
 
 /// Says that the store is damaged, and how.
 const NOTE_FILE: &str = "damaged";
 /// Where the other nodes are: a store that does not open can't say it. It is there only once the log has a vote.
 const NEIGHBOURS_FILE: &str = "neighbours.toml";
+/// A neighbour's state on its way.
+const STATE_FILE: &str = "shards/0/neighbour.snap";
 /// What is wrong with a log that has none.
 const LOG_GONE: &str = "the files of the log are gone";
 /// How often it is looked whether the neighbours are still the same.
@@ -46,9 +52,9 @@ const ASK_AGAIN: Duration = Duration::from_secs(1);
 pub(crate) struct MetDamage;
 
 /// Notes it if a node stopped since its store is damaged, and has neighbours.
-pub(super) async fn look(cluster: &Cluster, disk: &Arc<dyn Disk>, reason: &str) {
+pub(super) async fn look(cluster: &Cluster, data: &Path, disk: &Arc<dyn Disk>, reason: &str) {
     if !cluster.peers().is_empty() && !is_full_disk(&anyhow!(reason.to_owned())) {
-        note_any(cluster.store().clone(), disk.clone()).await;
+        note_any(cluster.store().clone(), data.to_owned(), disk.clone()).await;
     }
 }
 
@@ -60,19 +66,29 @@ pub(super) async fn look_at_start(
     failure: anyhow::Error,
 ) -> anyhow::Error {
     let may_mend = !helpers(config, neighbours(&config.data)).is_empty() && !is_full_disk(&failure);
-    if may_mend && note_any(store, disk).await { failure.context(MetDamage) } else { failure }
+    if may_mend && note_any(store, config.data.clone(), disk).await {
+        failure.context(MetDamage)
+    } else {
+        failure
+    }
 }
 
 /// Whether the store stopped at damage, and that is noted now.
-async fn note_any(store: Arc<Store>, disk: Arc<dyn Disk>) -> bool {
-    let looked = host::apart(move || store.damage().map(|damage| note(disk.as_ref(), &damage)));
+async fn note_any(store: Arc<Store>, data: PathBuf, disk: Arc<dyn Disk>) -> bool {
+    let looked = host::apart(move || {
+        store.damage().map(|damage| note(&data, disk.as_ref(), &Incident::now(&damage)))
+    });
     let Ok(Some(noted)) = looked.await else { return false };
     noted.inspect_err(|why| tracing::error!("{why:#}")).is_ok()
 }
 
 /// Notes that the store is damaged.
-fn note(disk: &dyn Disk, damage: &str) -> anyhow::Result<()> {
-    replace(disk, NOTE_FILE, damage).with_context(|| format!("{NOTE_FILE} can't be written"))
+fn note(data: &Path, disk: &dyn Disk, incident: &Incident) -> anyhow::Result<()> {
+    let mut repairs = Repairs::read(data);
+    repairs.pending = Some(incident.clone());
+    repairs.write(disk)?;
+    replace(disk, NOTE_FILE, &incident.fault)
+        .with_context(|| format!("{NOTE_FILE} can't be written"))
 }
 
 /// Whether that is noted.
@@ -80,8 +96,9 @@ pub(crate) fn is_due(data: &Path) -> bool {
     data.join(NOTE_FILE).exists()
 }
 
-/// Takes the note back.
+/// Takes the note back, and drops what a repair had fetched.
 pub(super) fn forget(disk: &dyn Disk) -> anyhow::Result<()> {
+    remove(disk, STATE_FILE)?;
     remove(disk, NOTE_FILE)
 }
 
@@ -141,26 +158,51 @@ pub(super) async fn open(
     let known = neighbours(&config.data);
     let had_log = !known.is_empty();
     let neighbours = helpers(config, known);
-    let noted = fs::read_to_string(config.data.join(NOTE_FILE)).ok();
-    let damage = match noted.filter(|_| !neighbours.is_empty()) {
-        Some(damage) => damage,
-        None => match open_storage(config, disk).await {
-            Err(failure) if is_damage(&failure) && !neighbours.is_empty() => format!("{failure:#}"),
-            Ok((log, _)) if had_log && log.state().vote.is_none() => LOG_GONE.to_owned(),
-            opened => return opened,
-        },
+    let noted =
+        fs::read_to_string(config.data.join(NOTE_FILE)).ok().filter(|_| !neighbours.is_empty());
+    let mut repairs = Repairs::read(&config.data);
+    let incident = match repairs.pending.clone().filter(|it| noted.as_ref() == Some(&it.fault)) {
+        Some(incident) => incident,
+        None => {
+            // Another build's note is only a suspicion. If it misjudged the store, it did so on every node, and they would
+            // all wait for each other's state.
+            let verify_store = noted.as_ref().map(|_| true).or(config.verify_store);
+            match open_storage(&NodeConfig { verify_store, ..config.clone() }, disk).await {
+                Err(failure) if is_damage(&failure) && !neighbours.is_empty() => {
+                    Incident::now(&format!("{failure:#}"))
+                }
+                Ok((log, _)) if had_log && log.state().vote.is_none() => Incident::now(LOG_GONE),
+                opened => {
+                    if let (Ok(_), Some(fault)) = (&opened, noted) {
+                        forget(disk.as_ref())?;
+                        tracing::info!(
+                            "the store was marked as corrupt, but passed verification: {fault}"
+                        );
+                    }
+                    return opened;
+                }
+            }
+        }
     };
     let log = match open_log(disk).await {
         Err(failure) if is_damage(&failure) => {
+            let incident = Incident::now(&format!("{failure:#}"));
+            repairs.admit(&incident, &config.data)?;
             tracing::error!("this node's log is damaged, so it asks for a new number: {failure:#}");
-            return Err(succeeding::renumber(config, options, neighbours).await?.into());
+            let renumbered = succeeding::renumber(config, options, neighbours).await?;
+            repairs.finish(incident);
+            repairs.write(disk.as_ref())?;
+            return Err(renumbered.into());
         }
         opened => opened?,
     };
-    tracing::error!("this node's store is damaged, so it takes a neighbour's: {damage}");
-    note(disk.as_ref(), &damage)?;
-    let why = match take(config, disk, options, (&neighbours, &log)).await {
+    note(&config.data, disk.as_ref(), &incident)?;
+    repairs.admit(&incident, &config.data)?;
+    tracing::error!("this node's store is damaged, so it takes a neighbour's: {}", incident.fault);
+    let why = match take(config, disk, options, (&neighbours, &log), incident.clone()).await {
         Ok(store) => {
+            repairs.finish(incident);
+            repairs.write(disk.as_ref())?;
             forget(disk.as_ref())?;
             tracing::info!("this node has a whole store again");
             return Ok((log, store));
@@ -218,8 +260,11 @@ async fn take(
     disk: &Arc<dyn Disk>,
     options: &ClusterOptions,
     (neighbours, log): (&BTreeMap<u64, String>, &Arc<Log>),
+    incident: Incident,
 ) -> anyhow::Result<Arc<Store>> {
-    let file = shard_folder().join("neighbour.snap");
+    let file = PathBuf::from(STATE_FILE);
+    let own_bytes = allocated_bytes(&config.data.join(shard_folder()).join("engine"));
+    quarantine::release(&config.into(), own_bytes);
     let least = log.state().purged.map_or(0, |purged| purged.index);
     let elected = patiently(|| fetch_state(options, neighbours, least, (disk, &file))).await?;
     let (config, disk, log) = (config.clone(), disk.clone(), log.clone());
@@ -227,19 +272,22 @@ async fn take(
         let state = background::run(|| check_snapshot_file(disk.as_ref(), &file, SHARD))??;
         let applied = state.applied.context("the neighbour has no state yet")?;
         recovery::take_over(config.node_id, &log, applied, elected)?;
-        put(&config, &disk, &file).map(Arc::new)
+        put(&config, &disk, &file, &incident).map(Arc::new)
     });
     taken.await?
 }
 
 /// Makes the store anew, out of a snapshot's file.
-fn put(config: &NodeConfig, disk: &Arc<dyn Disk>, file: &Path) -> anyhow::Result<Store> {
-    let folder = |part: &str| -> PathBuf { config.data.join(shard_folder()).join(part) };
-    let kind = config.engine.or_else(|| engine::whose_files(&folder("engine")));
-    for part in ["engine", "state"] {
-        remove_folder(&folder(part))
-            .with_context(|| format!("{} can't be removed", folder(part).display()))?;
-    }
+fn put(
+    config: &NodeConfig,
+    disk: &Arc<dyn Disk>,
+    file: &Path,
+    incident: &Incident,
+) -> anyhow::Result<Store> {
+    let folder = config.data.join(shard_folder()).join("engine");
+    let kind = config.engine.or_else(|| engine::whose_files(&folder));
+    quarantine::set_aside(&config.data, &["engine", "state"], incident)?;
+    quarantine::release(&DiskLimits::from(config), fs::metadata(config.data.join(file))?.len());
     let store = open_store(config, disk, kind.unwrap_or_default())?;
     let arrived = store.incoming_snapshot_path();
     disk.rename(file, &arrived)?;

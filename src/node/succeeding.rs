@@ -1,7 +1,7 @@
 //! The data folder of a node that lost its log becomes its successor's ([`roost_cluster::name_successor`]).
 //!
 //! Writing [`Successor`] decides it. Before that nothing is changed, and the next start asks again. After it the next start
-//! empties the folder, and gives it the new identity last.
+//! moves log and store into quarantine, and gives it the new identity last.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,7 +11,8 @@ use roost_cluster::{CertificateRequest, ClusterOptions, name_successor, successo
 use roost_storage::fs::Disk;
 
 use super::mending::{self, patiently};
-use super::{IDENTITY_FILE, read_identity, shard_folder, write_identity};
+use super::repairs::{Incident, Repairs};
+use super::{IDENTITY_FILE, quarantine, read_identity, shard_folder, write_identity};
 use crate::config::NodeConfig;
 use crate::disk::remove_folder;
 use crate::keys::successor_public_pem;
@@ -47,6 +48,9 @@ pub(super) fn move_in(disk: &dyn Disk, data: &Path, successor: &Successor) -> an
     if !successor.formerly.contains(&old.node_id) {
         return Ok(());
     }
+    let incident = Repairs::read(data).repaired.pop();
+    let incident = incident.unwrap_or_else(|| Incident::now("the log is corrupt"));
+    quarantine::set_aside(data, &["log", "engine", "state"], &incident)?;
     let shard = shard_folder();
     remove_folder(&data.join(&shard)).context("the damaged log can't be removed")?;
     disk.sync_dir(shard.parent().expect("shards have a folder"))?;

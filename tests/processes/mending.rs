@@ -119,6 +119,71 @@ fn damage_that_is_met_while_the_log_is_replayed_is_mended() {
     cluster.await_equal_states();
 }
 
+/// The folders in a node's quarantine.
+fn quarantined(cluster: &Cluster, node: usize) -> Vec<PathBuf> {
+    let copies = fs::read_dir(cluster.data(node).join("quarantine")).into_iter().flatten();
+    copies.map(|copy| copy.unwrap().path()).collect()
+}
+
+#[test]
+fn a_repair_keeps_the_corrupt_store_and_is_not_repeated_for_the_same_fault() {
+    let mut cluster = Cluster::start(3, &[]);
+    let mut alice = Sender::new(&cluster, "alice");
+    alice.send(&cluster, "bob", "before");
+    let engine = log_of_killed(&mut cluster, 2).with_file_name("engine");
+    fs::write(engine.join("ENGINE"), "evidence").unwrap();
+    cluster.restart(2);
+    cluster.await_ready(2);
+    let [copy] = &quarantined(&cluster, 2)[..] else { panic!("one copy is kept") };
+    assert_eq!(fs::read_to_string(copy.join("engine/ENGINE")).unwrap(), "evidence");
+    assert!(cluster.printed(2).contains(copy.to_str().unwrap()), "it says where");
+
+    cluster.kill(2);
+    fs::write(engine.join("ENGINE"), "again").unwrap();
+    for starts in 1..=2 {
+        cluster.restart(2);
+        let said = cluster.await_end(2);
+        assert!(said.contains("names no engine") && said.contains("repairs.toml"), "{said}");
+        assert_eq!(cluster.printed(2).matches("the same fault came back").count(), starts);
+        assert_eq!(fs::read_to_string(engine.join("ENGINE")).unwrap(), "again");
+    }
+    alice.send(&cluster, "bob", "the others go on");
+
+    fs::remove_file(cluster.data(2).join("repairs.toml")).unwrap();
+    cluster.restart(2);
+    cluster.await_ready(2);
+    assert_eq!(cluster.await_equal_states()["counts"]["messages"], 2);
+    assert_eq!((mendings(&cluster, 2), quarantined(&cluster, 2).len()), (2, 2));
+}
+
+/// An earlier release took a value over a limit for damage, on all nodes at once.
+#[test]
+fn repairs_that_another_build_began_on_every_node_hold_up_none() {
+    let mut cluster = Cluster::start(3, &[]);
+    Sender::new(&cluster, "alice").send(&cluster, "bob", "before");
+    cluster.await_equal_states();
+    for node in 0..3 {
+        await_whole(&cluster, node);
+    }
+    for node in 0..3 {
+        let partial = log_of_killed(&mut cluster, node).with_file_name("neighbour.snap");
+        fs::write(partial, "half of a state").unwrap();
+        fs::write(cluster.data(node).join("damaged"), "corrupt data: a segment is too large")
+            .unwrap();
+    }
+    // One of them had begun to remove its store.
+    lose_the_marker(&cluster.data(2).join("shards/0/engine"));
+    (0..3).for_each(|node| cluster.restart(node));
+    (0..3).for_each(|node| cluster.await_ready(node));
+    assert_eq!(cluster.await_equal_states()["counts"]["messages"], 1);
+    for (node, repairs) in [0, 0, 1].into_iter().enumerate() {
+        assert_eq!(cluster.printed(node).matches("so it takes a neighbour's").count(), repairs);
+        for left in ["damaged", "shards/0/neighbour.snap"] {
+            assert!(!cluster.data(node).join(left).exists(), "{left}");
+        }
+    }
+}
+
 /// Kills a node that has noted whom it belongs to; gives the folder of its log.
 fn log_of_killed(cluster: &mut Cluster, node: usize) -> PathBuf {
     let data = cluster.data(node);
@@ -151,13 +216,16 @@ fn a_node_without_a_whole_log_goes_on_under_a_new_number() {
     let segment = log_of_killed(&mut cluster, 0).join("0000000001.log");
     let mut bytes = fs::read(&segment).unwrap();
     bytes[4096 + 8] ^= 1;
-    fs::write(segment, bytes).unwrap();
+    fs::write(segment, &bytes).unwrap();
     cluster.restart(0);
     await_words(&cluster, 0, "this node goes on as node 4");
     cluster.kill(0);
     alice.send(&cluster, "bob", "in the middle");
     cluster.restart(0);
     await_voters(&cluster, 0, ["2", "3", "4"]);
+    let kept =
+        |copy: &PathBuf| fs::read(copy.join("log/0000000001.log")).is_ok_and(|log| log == bytes);
+    assert!(quarantined(&cluster, 0).iter().any(kept), "the corrupt log is kept");
 
     // Once more, and now a neighbour has to certify it.
     fs::remove_dir_all(log_of_killed(&mut cluster, 0)).unwrap();

@@ -106,6 +106,8 @@ impl Cluster {
         self.may_end(node, true);
         self.hold_down(node).await?;
         let victim = damage.happen(&self.data(node).join("shards/0"), &mut rng)?;
+        // A node stops when a fault returns after a repair. This one is new, which an operator would tell it in this way.
+        fs::remove_file(self.data(node).join("repairs.toml")).ok();
         self.release(node)?;
         self.perhaps_kill(node, &mut rng).await?;
         let is_whole = self.start_until(node, 2 * PATIENCE, move || self.is_whole(node));
