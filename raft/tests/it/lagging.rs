@@ -37,6 +37,8 @@ struct Net {
     /// Snapshots that were begun to be sent.
     transfers: AtomicU32,
     installs: AtomicU32,
+    /// Attempts to send it a snapshot while it was away.
+    missed: AtomicU32,
 }
 
 #[async_trait]
@@ -50,11 +52,13 @@ impl PeerTransport for Net {
     ) -> Result<Bytes, TransportError> {
         let away = || TransportError::Unreachable("away".to_owned());
         let replica = self.replicas.lock().get(&target).cloned().ok_or_else(away)?;
-        if target == LAGGING && self.reachable.available_permits() == 0 {
-            return Err(away());
-        }
         let request = Bytes::from(request.concat());
         let asked = decode_request(&request).unwrap();
+        if target == LAGGING && self.reachable.available_permits() == 0 {
+            let is_snapshot = matches!(asked, Request::SnapshotChunk { .. });
+            self.missed.fetch_add(is_snapshot.into(), Ordering::Relaxed);
+            return Err(away());
+        }
         match &asked {
             Request::SnapshotChunk { offset: 0, bytes, .. } if !bytes.is_empty() => {
                 self.transfers.fetch_add(1, Ordering::Relaxed);
@@ -96,6 +100,7 @@ impl Cluster {
             install: Semaphore::new(0),
             transfers: AtomicU32::new(0),
             installs: AtomicU32::new(0),
+            missed: AtomicU32::new(0),
         });
         let (mut members, mut disks) = (BTreeMap::new(), BTreeMap::new());
         for id in 1..=3 {
@@ -186,11 +191,12 @@ async fn entries_that_come_while_a_snapshot_is_on_its_way_stay_for_who_gets_it()
     cluster.net.reachable.add_permits(1);
     cluster.wait("a snapshot is there", || installs() == 1).await;
     let before = cluster.leader.applied().unwrap();
-    cluster.write(10 * KEEP_ENTRIES).await;
-    let past = before + 5 * KEEP_ENTRIES;
-    cluster.wait("a checkpoint", || cluster.leader.status().checkpoint > Some(past)).await;
-    // Time to purge, twice.
-    tokio::time::sleep(Duration::from_secs(2)).await;
+    // Each pass decides on a purge before it asks for a checkpoint, so the later checkpoints show that some have.
+    for _ in 0..3 {
+        let past = cluster.leader.applied();
+        cluster.write(3 * KEEP_ENTRIES).await;
+        cluster.wait("a checkpoint", || cluster.leader.status().checkpoint > past).await;
+    }
     assert!(cluster.leader.status().purged <= Some(before), "{:?}", cluster.leader.status());
     cluster.net.install.add_permits(1);
     cluster.caught_up().await;
@@ -201,7 +207,7 @@ async fn entries_that_come_while_a_snapshot_is_on_its_way_stay_for_who_gets_it()
 #[tokio::test(flavor = "multi_thread")]
 async fn the_state_is_not_written_for_a_follower_that_is_away() {
     let cluster = Cluster::with_one_far_behind().await;
-    tokio::time::sleep(Duration::from_secs(2)).await;
+    cluster.wait("it is tried again", || cluster.net.missed.load(Ordering::Relaxed) >= 2).await;
     let files = cluster.leaders_disk.list(Path::new(STATE)).unwrap();
     assert!(!files.iter().any(|name| name.starts_with("snapshot-")), "{files:?}");
     cluster.net.install.add_permits(1);
