@@ -299,7 +299,7 @@ impl Settings {
     }
 
     /// Fills in the defaults and checks what belongs together.
-    fn resolve(self) -> Result<NodeConfig, ConfigError> {
+    pub(crate) fn resolve(self) -> Result<NodeConfig, ConfigError> {
         let invalid =
             |name: &'static str| move |why| ConfigError::Invalid(format!("{name}: {why}"));
         let origins: Result<Vec<_>, _> =

@@ -9,16 +9,17 @@ use crate::Cluster;
 
 impl Cluster {
     /// Writes what this node applied behind an entry; gives the last one, or `None` if the log does not reach back to there.
-    /// Blocks on the disk.
+    /// Earlier releases read it only without `names_history`. Blocks on the disk.
     ///
     /// # Errors
     /// What can't be read or written.
     pub fn write_log_part(
         &self,
         after: LogPosition,
+        names_history: bool,
         to: &mut dyn Write,
     ) -> Result<Option<LogPosition>, Fault> {
-        self.inner.route.replica.write_part(after, to)
+        self.inner.route.replica.write_part(after, names_history, to)
     }
 
     /// Notes the first entry that no backup has yet, which the log keeps for a while; `None` where none follows it.

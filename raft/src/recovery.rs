@@ -30,6 +30,7 @@ use roost_storage::{Fault, codec};
 use crate::history::Elected;
 use crate::log_store::{decode_entry, encode_entry};
 use crate::snapshot::membership_of;
+use crate::state_machine::apply;
 use crate::types::{Entry, MemberNode, Membership, NodeId, Proposal, Vote, log_id};
 use crate::wire;
 
@@ -60,22 +61,33 @@ pub struct Survey {
     first: Vec<Command>,
 }
 
-/// What a node has whose state was just taken from a backup: the log is empty, and nobody else belongs to its cluster.
-/// Its log begins with these commands.
+/// Makes a node whose state was just taken from a backup, and whose log is empty, a new cluster of its own. Its log begins
+/// with these commands.
+///
+/// Nothing of the old cluster's members stays. The first entries are applied and checkpointed here, since the checkpoint is
+/// the snapshot that new nodes get: with the old membership they would take this node for one that has left.
 ///
 /// # Errors
-/// There is no state.
+/// There is no state; what can't be written.
 pub fn restored(
     id: NodeId,
     own: MemberNode,
-    store: &Store,
+    (log, store): (&Log, &Store),
     first: Vec<Command>,
-) -> io::Result<Survey> {
+) -> io::Result<()> {
     let last = store.applied_state().applied;
     let last = last.ok_or_else(|| io::Error::other("the backup holds nothing"))?;
     let (others, stamp_ms) = (BTreeMap::new(), store.now_ms());
     let term = last.term;
-    Ok(Survey { last, message_ms: None, others, is_alone: false, id, own, term, stamp_ms, first })
+    let survey =
+        Survey { last, message_ms: None, others, is_alone: false, id, own, term, stamp_ms, first };
+    stand_alone(log, &survey)?;
+    store.forget_retired_nodes();
+    for entry in log.read(last.index + 1, u64::MAX, usize::MAX)? {
+        apply(store, &decode_entry(&entry)?)?;
+    }
+    store.checkpoint()?;
+    Ok(())
 }
 
 /// Looks at the log and the state of a stopped node.

@@ -12,11 +12,12 @@ use crate::state_machine::apply;
 use crate::types::Proposal;
 
 /// Applies a part of the log to a store that nobody else uses, up to a moment in milliseconds since the Unix epoch. What the
-/// store has is passed over.
+/// store has is passed over. Returns whether the part ends before that moment.
 ///
 /// # Errors
 /// What is wrong with the part; that entries are missing before it; those of [`Store::apply`].
-pub fn replay(store: &Store, part: impl Read, until_ms: u64) -> Result<(), Fault> {
+pub fn replay(store: &Store, part: impl Read, until_ms: u64) -> Result<bool, Fault> {
+    let mut is_whole = true;
     let read = read_part(part, |kept| {
         let applied = store.applied_state().applied;
         if applied.is_some_and(|applied| kept.position.index <= applied.index) {
@@ -26,6 +27,7 @@ pub fn replay(store: &Store, part: impl Read, until_ms: u64) -> Result<(), Fault
         if let EntryPayload::Normal(Proposal(batch)) = &entry.payload
             && codec::decode_batch(batch)?.at_ms > until_ms
         {
+            is_whole = false;
             return Ok(false);
         }
         apply(store, &entry)?;
@@ -35,5 +37,5 @@ pub fn replay(store: &Store, part: impl Read, until_ms: u64) -> Result<(), Fault
         }
         Ok(true)
     });
-    read.map(drop)
+    read.map(|_| is_whole)
 }

@@ -15,7 +15,7 @@ use object_store::{ObjectStore, WriteMultipart};
 use roost_cluster::host;
 use tokio::time::sleep;
 
-use super::create;
+use super::{create, made_ms, part_ms};
 
 /// How a bucket's address begins.
 const BUCKET: &str = "s3://";
@@ -105,7 +105,10 @@ impl Place {
     pub(crate) async fn free_name(&self, name: impl Fn() -> String) -> anyhow::Result<String> {
         loop {
             let name = name();
-            if !self.names().await?.contains(&name) {
+            // Of a backup and a part from the same second, the part counts as the later one.
+            let follows =
+                |other: &String| part_ms(other).is_some_and(|at| made_ms(&name) == Some(at));
+            if !self.names().await?.iter().any(|other| *other == name || follows(other)) {
                 return Ok(name);
             }
             sleep(Duration::from_millis(200)).await;

@@ -7,10 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use roost_cluster::host::unix_ms;
-use roost_storage::model::LogPosition;
+use roost_storage::store::Lineage;
 
 use super::api::ApiError;
 use super::output::{number, say};
+use super::restore::verify;
 use super::schedule::Schedule;
 use super::target::Target;
 use crate::backups::{
@@ -40,7 +41,7 @@ pub(crate) struct Backup {
     /// The folder that gets the file, or s3://BUCKET/PREFIX
     #[arg(value_name = "TO", required = true)]
     to: Option<String>,
-    /// Save only what came since the newest file there; all, if there is none, or the log does not reach back to it
+    /// Save only what came since the newest file there; everything if there is none, it belongs to another history, or the log does not reach back to it
     #[arg(long)]
     since_last: bool,
     /// Seal it with the key in the key folder (backup.key), which is made if there is none
@@ -57,9 +58,12 @@ pub(crate) struct Backup {
 
 #[derive(Debug, Subcommand)]
 enum BackupCommand {
-    /// Read a file to its end, and say whether it can be restored
+    /// Check that a backup can be restored, by restoring it into a temporary folder
+    ///
+    /// That folder (TMPDIR) needs about twice the backup's size. A part of the log is checked together with the backup and
+    /// the parts before it.
     Verify {
-        /// What `roost backup` wrote: a file, or s3://BUCKET/PREFIX/NAME
+        /// What `roost backup` wrote: a file, s3://BUCKET/PREFIX/NAME, or a folder as `roost restore` takes it
         file: String,
         /// What it was sealed with [default: backup.key in the key folder]
         #[arg(long, value_name = "FILE", value_parser = path_parser())]
@@ -76,9 +80,8 @@ impl Backup {
         match self.command {
             Some(BackupCommand::Schedule(schedule)) => return schedule.run().await,
             Some(BackupCommand::Verify { file, backup_key, target }) => {
-                let key = backup_key.map_or_else(|| target.folders.backup_key(), Ok);
-                let held = Local::bring(&file, key, &std::env::temp_dir()).await?;
-                let last = held.last()?.map_or(0, |position| position.index);
+                let key = || backup_key.clone().map_or_else(|| target.folders.backup_key(), Ok);
+                let last = verify(&file, key).await?.last.map_or(0, |position| position.index);
                 say!("{file} is whole, and goes up to entry {}", number(last));
                 return Ok(());
             }
@@ -95,7 +98,7 @@ impl Backup {
         let mut file = scratch.file("plain");
         let since = if self.since_last { newest(&self.target, &place, &to).await? } else { None };
         let is_part = match since {
-            Some(since) => save_since(&self.target, since, &file).await?,
+            Some(since) => save_since(&self.target, &since, &file).await?,
             None => false,
         };
         if !is_part {
@@ -124,8 +127,8 @@ impl Backup {
     }
 }
 
-/// The last entry of the newest file there, if there is one.
-async fn newest(target: &Target, place: &Place, to: &str) -> anyhow::Result<Option<LogPosition>> {
+/// The lineage of the newest file there, if there is one that names it.
+async fn newest(target: &Target, place: &Place, to: &str) -> anyhow::Result<Option<Lineage>> {
     let names = place.names().await?;
     let moment = |name: &String| made_ms(name).or_else(|| part_ms(name));
     // Of the same moment, the part of the log is the later one.
@@ -135,11 +138,11 @@ async fn newest(target: &Target, place: &Place, to: &str) -> anyhow::Result<Opti
     };
     let file = format!("{}/{newest}", to.trim_end_matches('/'));
     let key = target.folders.backup_key();
-    Local::bring(&file, key, &std::env::temp_dir()).await?.last()
+    Local::bring(&file, key, &std::env::temp_dir()).await?.lineage()
 }
 
 /// Where this process keeps files on their way: each time elsewhere.
-fn scratch_in(folder: &Path) -> PathBuf {
+pub(super) fn scratch_in(folder: &Path) -> PathBuf {
     static COUNT: AtomicU64 = AtomicU64::new(1);
     let count = COUNT.fetch_add(1, Ordering::Relaxed);
     folder.join(format!("roost-backup-{}-{count}", std::process::id()))
@@ -152,17 +155,23 @@ async fn save(target: &Target, to: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes what came after an entry, and reads that back; `false` if the log does not reach back to there.
-async fn save_since(target: &Target, since: LogPosition, to: &Path) -> anyhow::Result<bool> {
-    let path = format!("/v1/backup?after={}-{}", since.term, since.index);
+/// Writes what came after a file, and reads that back; `false` if the cluster cannot continue that file.
+async fn save_since(target: &Target, since: &Lineage, to: &Path) -> anyhow::Result<bool> {
+    let Some(last) = since.applied else { return Ok(false) };
+    let path = format!("/v1/backup?after={}-{}&history=true", last.term, last.index);
     if let Err(why) = bring(target, &path, to).await {
         return match why.downcast_ref() {
-            Some(ApiError::Refused { code, .. }) if code == "not_found" => Ok(false),
+            // The log does not reach back that far, or the node's release does not name histories.
+            Some(ApiError::Refused { code, .. })
+                if code == "not_found" || code == "bad_request" =>
+            {
+                Ok(false)
+            }
             _ => Err(why),
         };
     }
-    check_part(to)?;
-    Ok(true)
+    let (_, lineage) = check_part(to)?;
+    Ok(lineage.and_then(|lineage| lineage.continues(since)) == Some(true))
 }
 
 async fn bring(target: &Target, path: &str, to: &Path) -> anyhow::Result<()> {
@@ -213,11 +222,11 @@ impl Local {
         Ok(Self { file, is_part: part_ms(&name).is_some(), _scratch: scratch })
     }
 
-    /// Reads it to its end, and says which its last entry is.
-    fn last(&self) -> anyhow::Result<Option<LogPosition>> {
+    /// Reads it to its end, and gives its lineage if it names one.
+    fn lineage(&self) -> anyhow::Result<Option<Lineage>> {
         match self.is_part {
-            true => check_part(&self.file).map(|ends| Some(ends.last)),
-            false => check_backup(&self.file).map(|state| state.applied),
+            true => check_part(&self.file).map(|(_, lineage)| lineage),
+            false => check_backup(&self.file).map(Some),
         }
     }
 }

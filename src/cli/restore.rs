@@ -1,17 +1,17 @@
 //! `roost restore`: a new cluster out of a backup, and of the log that was saved after it.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
 
-use super::backup::Local;
+use super::backup::{Local, scratch_in};
 use super::output::{number, say};
 use super::serve::Serve;
 use crate::backups::{Key, Place, Scratch, made_ms, name_of_keys, open_keys, part_ms};
-use crate::config::path_parser;
-use crate::node::{Saved, restore};
+use crate::config::{NodeConfig, Settings, path_parser};
+use crate::node::{Restored, Saved, restore};
 
 /// Make a new cluster of one node out of a backup
 ///
@@ -53,11 +53,6 @@ impl Restore {
         let near = std::path::absolute(&config.data)?;
         let near = near.parent().context("the data folder has no place")?;
         let chosen = choose(&self.file, self.until).await?;
-        let held = Local::bring(&chosen.backup, Ok(key.clone()), near).await?;
-        let mut log = Vec::new();
-        for part in &chosen.log {
-            log.push(Local::bring(part, Ok(key.clone()), near).await?);
-        }
         let scratch = Scratch::new(near.join(format!("roost-keys-{}", std::process::id())))?;
         let sealed = scratch.file("keys");
         if self.with_keys {
@@ -68,9 +63,9 @@ impl Restore {
             }
             place.get(&name, &sealed).await?;
         }
-        let log = log.iter().map(|part| part.file.as_path()).collect();
         let until_ms = self.until.unwrap_or(u64::MAX);
-        let counts = restore(&config, &Saved { file: &held.file, log, until_ms })?;
+        let Restored { counts, .. } =
+            chosen.restore(&config, || Ok(key.clone()), near, until_ms).await?;
         if self.with_keys {
             open_keys(&sealed, &Key::read(&key)?, &keys)?;
         }
@@ -81,6 +76,32 @@ impl Restore {
         );
         Ok(())
     }
+}
+
+/// Restores a file or a folder into a temporary folder, and removes that again. A part of the log is restored with the backup
+/// before it.
+pub(super) async fn verify(
+    address: &str,
+    key: impl Fn() -> anyhow::Result<PathBuf>,
+) -> anyhow::Result<Restored> {
+    let (_, name) = Place::of_file(address)?;
+    let chosen = match part_ms(&name) {
+        None => choose(address, None).await?,
+        Some(upto_ms) => {
+            let folder = address.strip_suffix(&name).filter(|folder| !folder.is_empty());
+            let chosen = choose(folder.unwrap_or("."), Some(upto_ms)).await;
+            let mut chosen = chosen.with_context(|| {
+                format!("{address} can't be restored without a backup before it")
+            })?;
+            chosen.log.retain(|part| !part.ends_with(&name));
+            chosen.log.push(address.to_owned());
+            chosen
+        }
+    };
+    let near = std::env::temp_dir();
+    let scratch = Scratch::new(scratch_in(&near))?;
+    let config = Settings { data: Some(scratch.file("data")), ..Settings::default() }.resolve()?;
+    chosen.restore(&config, key, &near, u64::MAX).await
 }
 
 /// Reads a moment, in milliseconds since the Unix epoch.
@@ -97,6 +118,25 @@ struct Chosen {
     backup: String,
     /// The oldest part first.
     log: Vec<String>,
+}
+
+impl Chosen {
+    /// Fetches and decrypts the files, below `near` where that takes copies, and makes the data folder of them.
+    async fn restore(
+        &self,
+        config: &NodeConfig,
+        key: impl Fn() -> anyhow::Result<PathBuf>,
+        near: &Path,
+        until_ms: u64,
+    ) -> anyhow::Result<Restored> {
+        let held = Local::bring(&self.backup, key(), near).await?;
+        let mut parts = Vec::new();
+        for part in &self.log {
+            parts.push((part.as_str(), Local::bring(part, key(), near).await?));
+        }
+        let log = parts.iter().map(|(name, part)| (*name, part.file.as_path())).collect();
+        restore(config, &Saved { file: &held.file, log, until_ms })
+    }
 }
 
 /// Finds what there is for a file or a folder, up to a moment.

@@ -14,7 +14,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use roost_cluster::state_part;
 use roost_storage::model::LogPosition;
-use roost_storage::store::{AppliedState, Store};
+use roost_storage::store::{Lineage, Store};
 use tokio::time::Instant;
 
 use self::draft::Draft;
@@ -143,7 +143,7 @@ async fn remove_old(place: &Place, names: &[String], schedule: &Schedule) -> any
 }
 
 /// Writes all that the store has, and reads it back. It leaves half of the time to others.
-fn write(store: &Store, to: &Path) -> anyhow::Result<AppliedState> {
+fn write(store: &Store, to: &Path) -> anyhow::Result<Lineage> {
     let (mut file, mut snapshot) = (create(to)?, None);
     loop {
         let began = Instant::now();

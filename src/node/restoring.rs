@@ -1,21 +1,29 @@
 //! A new cluster of one node, out of a backup.
 //!
-//! Its identity is written last: a folder that a crash left half-made is refused, and is to be emptied.
+//! Its identity is written last: a folder that a crash left half-made is refused, and is to be emptied. A backup is verified by
+//! restoring it into a temporary folder, so the two cannot disagree.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::BufReader;
 use std::path::Path;
+use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
 use roost_cluster::{MemberNode, recovery, replay};
 use roost_storage::command::Command;
+use roost_storage::fs::Disk;
 use roost_storage::fs::real::RealDisk;
-use roost_storage::log::{Log, LogOptions, PartEnds, read_part};
-use roost_storage::store::{AppliedState, Counts, Store, check_snapshot_file};
+use roost_storage::log::{Log, LogOptions, PartEnds, read_part, read_part_history};
+use roost_storage::model::LogPosition;
+use roost_storage::store::{Counts, Lineage, Store};
 
-use super::{IDENTITY_FILE, SHARD, lock, open_disk, open_store, shard_folder, write_identity};
+use super::{
+    BOOT_FILE, IDENTITY_FILE, LOCK_FILE, SHARD, lock, open_disk, open_store, shard_folder,
+    write_identity,
+};
 use crate::backups::Schedule;
 use crate::config::NodeConfig;
+use crate::disk::remove_folder;
 
 /// Why webhooks of a restored cluster are silent: two clusters would tell the same receivers.
 const PAUSED: &str = "the cluster was restored from a backup";
@@ -24,21 +32,25 @@ const PAUSED: &str = "the cluster was restored from a backup";
 ///
 /// # Errors
 /// What is wrong with it.
-pub(crate) fn check_backup(file: &Path) -> anyhow::Result<AppliedState> {
+pub(crate) fn check_backup(file: &Path) -> anyhow::Result<Lineage> {
     let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
     let name = file.file_name().with_context(|| format!("{} is no file", file.display()))?;
     let disk = RealDisk::reading(folder.unwrap_or(Path::new(".")).to_owned());
-    check_snapshot_file(&disk, Path::new(name), SHARD)
+    Lineage::of_snapshot_file(&disk, Path::new(name), SHARD)
         .with_context(|| format!("{} can't be restored", file.display()))
 }
 
-/// Reads a part of the log to its end.
+/// Reads a part of the log to its end; gives the lineage of its last entry too, unless an earlier release wrote it.
 ///
 /// # Errors
 /// What is wrong with it.
-pub(crate) fn check_part(file: &Path) -> anyhow::Result<PartEnds> {
-    let part = BufReader::new(File::open(file)?);
-    read_part(part, |_| Ok(true)).with_context(|| format!("{} can't be restored", file.display()))
+pub(crate) fn check_part(file: &Path) -> anyhow::Result<(PartEnds, Option<Lineage>)> {
+    let read = || -> anyhow::Result<_> {
+        let history = read_part_history(&mut File::open(file)?)?;
+        let ends = read_part(BufReader::new(File::open(file)?), |_| Ok(true))?;
+        Ok((ends, history.as_deref().map(Lineage::decode).transpose()?))
+    };
+    read().with_context(|| format!("{} can't be restored", file.display()))
 }
 
 /// A backup, and what came after it.
@@ -46,52 +58,96 @@ pub(crate) fn check_part(file: &Path) -> anyhow::Result<PartEnds> {
 pub(crate) struct Saved<'a> {
     /// The backup.
     pub(crate) file: &'a Path,
-    /// Parts of the log, the oldest first. What the backup has of them is passed over.
-    pub(crate) log: Vec<&'a Path>,
+    /// Parts of the log with their names, the oldest first. What the backup has of them is passed over.
+    pub(crate) log: Vec<(&'a str, &'a Path)>,
     /// Up to which moment they are taken, in milliseconds since the Unix epoch.
     pub(crate) until_ms: u64,
 }
 
 impl Saved<'_> {
-    /// Reads all of it, and looks whether anything is missing in between.
-    fn check(&self) -> anyhow::Result<()> {
+    /// Reads all of it, and looks whether anything is missing in between. Gives what [`check_part`] says of each part.
+    fn check(&self) -> anyhow::Result<Vec<(PartEnds, Option<Lineage>)>> {
         let mut reached = check_backup(self.file)?.applied.map_or(0, |applied| applied.index);
-        for part in &self.log {
-            let PartEnds { after, last } = check_part(part)?;
+        let mut parts = Vec::new();
+        for (name, part) in &self.log {
+            let (ends @ PartEnds { after, last }, lineage) = check_part(part)?;
             if after.index > reached {
-                let part = part.display();
-                bail!("{part} follows entry {}, and what is there ends at {reached}", after.index);
+                bail!("{name} follows entry {}, and what is there ends at {reached}", after.index);
             }
             reached = reached.max(last.index);
+            parts.push((ends, lineage));
         }
-        Ok(())
+        Ok(parts)
     }
+}
+
+/// What a restore brought back.
+#[derive(Debug)]
+pub(crate) struct Restored {
+    /// The last entry of the old cluster.
+    pub(crate) last: Option<LogPosition>,
+    /// What it holds.
+    pub(crate) counts: Counts,
 }
 
 /// Makes the data folder of the settings, which must not be there or be empty, from a backup. Everything is counted anew.
 ///
 /// # Errors
-/// What is wrong with the backup, before anything is written, or with the folder.
-pub(crate) fn restore(config: &NodeConfig, saved: &Saved<'_>) -> anyhow::Result<Counts> {
-    saved.check()?;
-    let file = saved.file;
+/// What is wrong with the backup or with the folder, which is left as it was.
+pub(crate) fn restore(config: &NodeConfig, saved: &Saved<'_>) -> anyhow::Result<Restored> {
+    let parts = saved.check()?;
     let data = config.data.as_path();
-    if data.join(IDENTITY_FILE).exists() || data.join(shard_folder()).exists() {
-        bail!("{} has data already; a backup is restored into an empty folder", data.display());
-    }
+    let is_new = !data.exists();
+    let check_empty = || match data.join(IDENTITY_FILE).exists()
+        || data.join(shard_folder()).exists()
+    {
+        true => {
+            bail!("{} has data already; a backup is restored into an empty folder", data.display())
+        }
+        false => Ok(()),
+    };
+    check_empty()?;
     let disk = open_disk(data)?;
     let _lock = lock(data)?;
-    let store = open_store(config, &disk, config.engine.unwrap_or_default())?;
+    // Again, now that nobody else can write there: a failure removes the shard.
+    check_empty()?;
+    build(config, &disk, saved, &parts).inspect_err(|_| {
+        // Whatever cannot be removed is refused by the next attempt, with the reason.
+        let _ = remove_folder(&data.join(shard_folder()));
+        let _ = fs::remove_dir(data.join(shard_folder()).with_file_name(""));
+        let _ = [BOOT_FILE, LOCK_FILE].map(|name| fs::remove_file(data.join(name)));
+        let _ = is_new.then(|| fs::remove_dir(data));
+    })
+}
+
+fn build(
+    config: &NodeConfig,
+    disk: &Arc<dyn Disk>,
+    saved: &Saved<'_>,
+    parts: &[(PartEnds, Option<Lineage>)],
+) -> anyhow::Result<Restored> {
+    let unusable = || format!("{} can't be restored", saved.file.display());
+    let store = open_store(config, disk, config.engine.unwrap_or_default())?;
     let copy = store.incoming_snapshot_path();
-    std::fs::copy(file, data.join(&copy)).context("the backup can't be copied")?;
-    store.import_snapshot(&copy)?;
-    for part in &saved.log {
-        replay(&store, BufReader::new(File::open(part)?), saved.until_ms)?;
+    fs::copy(saved.file, config.data.join(&copy))
+        .with_context(|| format!("the backup can't be copied to {}", config.data.display()))?;
+    store.import_snapshot(&copy).with_context(unusable)?;
+    for ((name, file), (ends, lineage)) in saved.log.iter().zip(parts) {
+        if !is_one_history(&store.lineage(), file, *ends, lineage.as_ref())? {
+            bail!(
+                "{name} belongs to another history than the files before it: two clusters saved to this place, such as \
+                 an original and one restored from it. Move the files of one of them elsewhere, or restore a single \
+                 .backup file"
+            );
+        }
+        let replayed = replay(&store, BufReader::new(File::open(file)?), saved.until_ms);
+        if !replayed.with_context(|| format!("{name} can't be restored"))? {
+            break;
+        }
     }
-    store.checkpoint()?;
-    let (held, counted) = (store.digest(), store.recount()?);
-    if held != (counted.0, counted.1) {
-        bail!("{} is not what it says: its digest is another one's", file.display());
+    let (last, digest, counts) = store.recount().with_context(unusable)?;
+    if store.digest() != (last, digest) {
+        bail!("{}: its content does not match its digest", unusable());
     }
 
     let store_id = rand::random();
@@ -101,10 +157,35 @@ pub(crate) fn restore(config: &NodeConfig, saved: &Saved<'_>) -> anyhow::Result<
         store_id,
     };
     let log = Log::open(disk.clone(), &shard_folder().join("log"), LogOptions::default())?;
-    let survey = recovery::restored(config.node_id, own, &store, silence(&store)?)?;
-    recovery::stand_alone(&log, &survey)?;
+    // From its first entry on, this history differs from every other one that continues the backup.
+    let mut first = vec![Command::Life { id: rand::random() }];
+    first.extend(silence(&store)?);
+    recovery::restored(config.node_id, own, (&log, &store), first)?;
     write_identity(disk.as_ref(), config.node_id, store_id)?;
-    Ok(counted.2)
+    Ok(Restored { last, counts })
+}
+
+/// Whether a state and a part of the log that leaves no gap after it can be of one history. Without the part's lineage only
+/// the terms tell.
+fn is_one_history(
+    state: &Lineage,
+    file: &Path,
+    ends: PartEnds,
+    part: Option<&Lineage>,
+) -> anyhow::Result<bool> {
+    let Some(applied) = state.applied else { return Ok(true) };
+    if ends.last.index < applied.index {
+        return Ok(part
+            .and_then(|part| state.continues(part))
+            .unwrap_or(ends.last.term <= applied.term));
+    }
+    let mut there = ends.after;
+    read_part(BufReader::new(File::open(file)?), |entry| {
+        let is_before = entry.position.index <= applied.index;
+        there = if is_before { entry.position } else { there };
+        Ok(is_before)
+    })?;
+    Ok(there == applied && part.and_then(|part| part.continues(state)) != Some(false))
 }
 
 /// Commands that pause all webhooks which are not, and the cluster's own backups.

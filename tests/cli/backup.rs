@@ -5,9 +5,13 @@ use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, SystemTime};
+use std::sync::Arc;
+use std::time::SystemTime;
 
+use roost_storage::engine::memory::MemoryEngine;
+use roost_storage::engine::{Change, Engine as _};
+use roost_storage::fs::real::RealDisk;
+use roost_storage::store::{Store, StoreOptions};
 use tempfile::TempDir;
 
 use crate::node::Node;
@@ -84,12 +88,15 @@ fn a_backup_that_was_cut_or_changed_is_refused_before_anything_is_written() {
     }
 }
 
-/// Now, as `--until` takes it, with a second around it in which nothing else happens.
-fn a_moment_of_calm() -> String {
-    thread::sleep(Duration::from_millis(1_100));
-    let now = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
-    thread::sleep(Duration::from_millis(1_100));
-    now
+/// A moment as `--until` takes it: after all that has happened, before all that follows, and not before the moment that
+/// names this backup, which is rounded up.
+fn a_moment_after(backup: &str) -> String {
+    let now = || humantime::format_rfc3339_millis(SystemTime::now()).to_string();
+    let (second, _) = backup.strip_prefix("roost-").unwrap().split_once('Z').unwrap();
+    eventually("the backup's second has come", || now().replace(':', "").as_str() >= second);
+    let moment = now();
+    eventually("the moment is over", || now() > moment);
+    moment
 }
 
 #[test]
@@ -101,7 +108,7 @@ fn a_new_cluster_begins_at_any_moment_that_was_saved() {
     send(&node, "one");
     assert!(save().contains(".backup ("), "there is nothing that it could follow");
     send(&node, "two");
-    let between = a_moment_of_calm();
+    let between = a_moment_after(&names(backups.path())[0]);
     send(&node, "three");
     assert!(save().contains(".log ("));
     send(&node, "four");
@@ -124,7 +131,84 @@ fn a_new_cluster_begins_at_any_moment_that_was_saved() {
     let new = TempDir::new().unwrap();
     let why = failure(&run(new.path(), &["restore", folder]));
     assert!(why.contains("follows entry"), "{why}");
+    assert!(node.failure(&["backup", "verify", last]).contains("follows entry"));
     assert_eq!(fs::read_dir(new.path()).unwrap().count(), 0, "nothing was written");
+}
+
+/// A new cluster out of a file or a folder.
+fn restore(from: &Path) -> Node {
+    let new = TempDir::new().unwrap();
+    stdout(new.path(), &["restore", from.to_str().unwrap()]);
+    Node::start_in(new)
+}
+
+/// Both `verify` and `restore` refuse it for this reason, and leave nothing behind.
+fn assert_refused(what: &Path, reason: &str) {
+    for command in [&["backup", "verify"][..], &["restore"]] {
+        let folder = TempDir::new().unwrap();
+        let mut roost = roost(folder.path());
+        let why =
+            failure(&roost.args(command).arg(what).env("TMPDIR", folder.path()).output().unwrap());
+        assert!(why.contains(reason), "{command:?}: {why}");
+        assert_eq!(names(folder.path()), [""; 0], "{command:?}");
+    }
+}
+
+#[test]
+fn files_of_two_histories_are_never_spliced() {
+    let save = |node: &Node, to: &TempDir| {
+        node.lines(&["backup", to.path().to_str().unwrap(), "--since-last"]).join("")
+    };
+    let [shared, apart] = [(); 2].map(|()| TempDir::new().unwrap());
+    let original = Node::start();
+    send(&original, "original");
+    save(&original, &shared);
+    let full = only_file(&shared);
+    fs::copy(&full, apart.path().join(full.file_name().unwrap())).unwrap();
+
+    // Both use the same terms and indexes from here on.
+    let (abandoned, current) = (restore(&full), restore(&full));
+    send(&abandoned, "abandoned");
+    assert!(save(&abandoned, &shared).contains(".log ("), "it continues the backup");
+    let foreign = shared.path().join(&names(shared.path())[1]);
+    (0..4).for_each(|n| send(&current, &format!("current {n}")));
+    assert!(save(&current, &shared).contains(".backup ("), "it does not continue that part");
+    send(&current, "later");
+    assert!(save(&current, &shared).contains(".log ("));
+    assert_eq!(read(&restore(shared.path())).len(), 6);
+
+    // As two schedules with one destination leave them, in either order.
+    assert!(save(&current, &apart).contains(".log ("));
+    assert_eq!(read(&restore(apart.path())).len(), 6);
+    let own = apart.path().join(&names(apart.path())[1]);
+    fs::copy(foreign, apart.path().join("roost-2099-01-01T000000Z.log")).unwrap();
+    assert_refused(apart.path(), "another history");
+    fs::rename(own, apart.path().join("roost-2099-01-02T000000Z.log")).unwrap();
+    assert_refused(apart.path(), "another history");
+}
+
+/// Its checksums are right, but it was written from a store that had lost a record.
+#[test]
+fn verify_refuses_what_only_the_recount_finds() {
+    let node = Node::start();
+    send(&node, "hi");
+    let backups = TempDir::new().unwrap();
+    node.lines(&["backup", backups.path().to_str().unwrap()]);
+    let file = only_file(&backups);
+
+    let folder = TempDir::new().unwrap();
+    let (disk, engine) =
+        (RealDisk::open(folder.path().to_owned()).unwrap(), Arc::new(MemoryEngine::new()));
+    let store =
+        Store::open(Arc::new(disk), Path::new("state"), engine.clone(), StoreOptions::default())
+            .unwrap();
+    let incoming = store.incoming_snapshot_path();
+    fs::copy(&file, folder.path().join(&incoming)).unwrap();
+    store.import_snapshot(&incoming).unwrap();
+    let (key, _) = engine.scan(&[], &[0xff; 3], 2).unwrap().pop().unwrap();
+    engine.write(vec![Change::Delete(key)]).unwrap();
+    fs::copy(folder.path().join(store.export_snapshot().unwrap().path), &file).unwrap();
+    assert_refused(&file, "can't be restored");
 }
 
 /// The names in a folder, sorted.
@@ -206,12 +290,21 @@ fn a_cluster_makes_backups_by_itself_and_removes_the_oldest() {
 #[test]
 fn a_place_that_takes_nothing_is_left_alone_for_a_while() {
     let node = Node::start();
-    node.lines(&["backup", "schedule", "to=/proc/nowhere", "every=1h"]);
+    let backups = TempDir::new().unwrap();
+    let [blocked, other] = ["blocked", "other"].map(|name| backups.path().join(name));
+    let schedule = |to: &Path| {
+        node.lines(&["backup", "schedule", &format!("to={}", to.display()), "every=1h"])
+    };
     let shown = || node.lines(&["backup", "schedule"]).join("\n");
+    fs::write(&blocked, "no folder").unwrap();
+    schedule(&blocked);
     eventually("it fails", || shown().contains("last: failed"));
-    let before = shown();
-    thread::sleep(Duration::from_millis(2_500));
-    assert_eq!(shown(), before);
+    // Another attempt would succeed now, and each write of a setting makes the node look whether one is due.
+    fs::remove_file(&blocked).unwrap();
+    schedule(&blocked);
+    schedule(&other);
+    eventually("a new schedule is tried at once", || shown().contains("last: roost-"));
+    assert!(other.exists() && !blocked.exists());
 }
 
 /// What its tools are told of a bucket.

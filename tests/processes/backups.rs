@@ -1,9 +1,10 @@
-//! Folders of one backup among those of another one, as a hurried restore leaves them.
+//! Folders of one backup among those of another one, as a hurried restore leaves them; and a restored cluster that grows.
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
-use crate::harness::{Cluster, Sender};
+use crate::harness::{Cluster, Sender, eventually, roost, said};
 
 fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
@@ -52,4 +53,48 @@ fn a_node_from_another_backup_than_its_neighbours_stops_and_they_go_on() {
     let is_told = said.to_lowercase().contains("remove this node");
     assert!(is_told || said.contains("assertion failed"), "{said}");
     carol.send(&cluster, "bob", "the others go on");
+}
+
+#[test]
+fn a_restored_cluster_grows_whichever_nodes_the_old_one_had_removed() {
+    let mut cluster = Cluster::start(3, &[]);
+    let succeeds = |command: &mut Command| {
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{}", said(&output));
+    };
+    let at = |cluster: &Cluster, node: usize, words: &str| {
+        let mut command = roost();
+        command.args(words.split(' ')).arg("--keys").arg(cluster.keys());
+        command.args(["--addr", &cluster.address(node).to_string()]);
+        command
+    };
+    Sender::new(&cluster, "alice").send(&cluster, "bob", "before");
+    eventually("numbers are retired", || (cluster.status(1)?["rules"].as_u64()? > 1).then_some(()));
+    for words in ["node lead 2", "node remove 1", "node remove 3"] {
+        succeeds(&mut at(&cluster, 1, words));
+    }
+    let saved = cluster.folder().join("saved");
+    succeeds(at(&cluster, 1, "backup").arg(&saved));
+    for node in 0..3 {
+        cluster.kill(node);
+        fs::remove_dir_all(cluster.data(node)).unwrap();
+    }
+
+    let mut restore = roost();
+    restore.arg("restore").arg(&saved).arg("--data").arg(cluster.data(0));
+    succeeds(restore.args(["--peer-listen", &cluster.peer_address(0).to_string()]));
+    cluster.restart(0);
+    cluster.await_ready(0);
+    for node in 1..3 {
+        cluster.restart(node);
+        eventually("it answers", || cluster.status(node));
+        succeeds(&mut at(
+            &cluster,
+            0,
+            &format!("node add {} {}", node + 1, cluster.peer_address(node)),
+        ));
+    }
+    Sender::new(&cluster, "carol").send(&cluster, "bob", "after");
+    assert_eq!(cluster.await_equal_states()["counts"]["messages"], 2);
+    assert!(!cluster.printed(0).rsplit("is ready").next().unwrap().contains("does not belong"));
 }

@@ -9,16 +9,20 @@ use super::Replica;
 
 impl Replica {
     /// Writes what this node applied behind an entry, as [`Log::write_part`](roost_storage::log::Log::write_part) does.
-    /// Blocks on the disk.
+    /// With `names_history` the part carries the store's lineage. Blocks on the disk.
     ///
     /// # Errors
     /// What can't be read or written.
     pub fn write_part(
         &self,
         after: LogPosition,
+        names_history: bool,
         to: &mut dyn Write,
     ) -> Result<Option<LogPosition>, Fault> {
-        self.log.write_part(after, self.applied().unwrap_or(0), to)
+        let lineage = self.store.lineage();
+        let upto = lineage.applied.map_or(0, |applied| applied.index);
+        let history = names_history.then(|| lineage.encode_from(after.index));
+        self.log.write_part(after, upto, history.as_deref(), to)
     }
 
     /// Notes the first entry that no backup has yet, which the log keeps for a while; `None` where none follows it.

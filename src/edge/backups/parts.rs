@@ -81,7 +81,7 @@ async fn save_at(
     let own = Arc::clone(context);
     let written = Draft::write(context, schedule, move |to| {
         let mut file = create(to)?;
-        let last = own.cluster.write_log_part(since, &mut file)?;
+        let last = own.cluster.write_log_part(since, true, &mut file)?;
         file.flush()?;
         file.sync_all()?;
         Ok(last)

@@ -30,13 +30,16 @@ use crate::edge::{Context, settings};
 pub(super) struct Wanted {
     /// Only what came after this entry: `TERM-INDEX`.
     after: Option<String>,
+    /// Whether that part of the log names its history, in a format that earlier releases do not read.
+    #[serde(default)]
+    history: bool,
 }
 
 /// `GET /v1/backup`: all that was acknowledged before, at one moment. The node writes it down first, so that nothing waits
 /// for whoever reads. A file that breaks off is no backup, and says so to who checks it.
 pub(super) async fn show(
     State(context): State<Arc<Context>>,
-    Params(Wanted { after }): Params<Wanted>,
+    Params(Wanted { after, history }): Params<Wanted>,
 ) -> Result<Response, ApiError> {
     context.refreshed(false).await?;
     if let Some(after) = after {
@@ -44,7 +47,7 @@ pub(super) async fn show(
             Some(LogPosition { term: term.parse().ok()?, index: index.parse().ok()? })
         });
         let entry = entry.ok_or_else(|| bad_request(format!("no entry is called {after:?}")))?;
-        return part(context, entry).await;
+        return part(context, entry, history).await;
     }
     let store = Arc::clone(context.cluster.store());
     let parts = try_unfold(None::<OutgoingSnapshot>, move |snapshot| {
@@ -59,10 +62,14 @@ pub(super) async fn show(
 }
 
 /// The log behind an entry, as it is read.
-async fn part(context: Arc<Context>, after: LogPosition) -> Result<Response, ApiError> {
+async fn part(
+    context: Arc<Context>,
+    after: LogPosition,
+    history: bool,
+) -> Result<Response, ApiError> {
     let (sender, mut parts) = mpsc::channel(2);
     let written = tokio::spawn(host::background(move || {
-        context.cluster.write_log_part(after, &mut Sender(sender))
+        context.cluster.write_log_part(after, history, &mut Sender(sender))
     }));
     // Where the log does not reach back that far, nothing is written.
     let Some(first) = parts.recv().await else {

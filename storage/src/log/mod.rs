@@ -44,7 +44,7 @@ use parking_lot::Mutex;
 
 use self::format::Record;
 use self::index::{Found, Index, Location};
-pub use self::part::{PartEnds, read_part};
+pub use self::part::{PartEnds, read_part, read_part_history};
 use self::queue::{Call, Queue};
 use self::recovery::{OpenSegment, Recovered};
 use self::segment::{Blank, Segments};

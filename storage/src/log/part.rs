@@ -1,7 +1,8 @@
 //! A part of the log in a file of its own: what came after a backup.
 //!
 //! ```text
-//! file  "ROOSTPRT" | version u8 | committed: what the part follows | entry | … | committed: its last entry
+//! file  "ROOSTPRT" | version u8 | history | committed: what the part follows | entry | … | committed: its last entry
+//! history, since version 2   length u32 | crc32c u32 | bytes that say which history the entries belong to
 //! ```
 //!
 //! The records are those of a [segment](super::format), each with its checksum. A file without the last one was cut.
@@ -11,17 +12,21 @@ use std::io::{ErrorKind, Read, Write};
 use super::format::{MAX_RECORD_BYTES, RECORD_HEADER_BYTES, Record};
 use super::{Log, LogEntry};
 use crate::Fault;
+use crate::limits::MAX_DECODE_BYTES;
 use crate::model::LogPosition;
 
 const MAGIC: [u8; 8] = *b"ROOSTPRT";
-/// The format that this build writes and reads.
-const VERSION: u8 = 1;
+/// The newest format.
+const VERSION: u8 = 2;
+/// The format without a history.
+const FIRST_VERSION: u8 = 1;
 /// Payload that is read from the log at a time.
 const READ_BYTES: usize = 1024 * 1024;
 
 impl Log {
     /// Writes the entries behind `after`, up to and with the one at `upto`; gives the position of the last one, which is
-    /// `after` if there are none. `None` if the log begins later, or has another entry at `after`.
+    /// `after` if there are none. `None` if the log begins later, or has another entry at `after`. Without a `history`, the
+    /// part has the first format.
     ///
     /// # Errors
     /// What can't be read or written.
@@ -29,6 +34,7 @@ impl Log {
         &self,
         after: LogPosition,
         upto: u64,
+        history: Option<&[u8]>,
         to: &mut dyn Write,
     ) -> Result<Option<LogPosition>, Fault> {
         let purged = self.state().purged;
@@ -42,7 +48,14 @@ impl Log {
         if !follows {
             return Ok(None);
         }
-        let mut bytes = [&MAGIC[..], &[VERSION]].concat();
+        let mut bytes = match history {
+            None => [&MAGIC[..], &[FIRST_VERSION]].concat(),
+            Some(history) => {
+                let length = (history.len() as u32).to_be_bytes();
+                let checksum = crc32c::crc32c(history).to_be_bytes();
+                [&MAGIC[..], &[VERSION], &length, &checksum, history].concat()
+            }
+        };
         Record::Committed(Some(after)).encode(&mut bytes);
         let mut last = after;
         while last.index < upto {
@@ -90,16 +103,7 @@ pub fn read_part(
     mut from: impl Read,
     mut each: impl FnMut(LogEntry) -> Result<bool, Fault>,
 ) -> Result<PartEnds, Fault> {
-    let mut start = [0; MAGIC.len() + 1];
-    read(&mut from, &mut start)?;
-    match start.strip_prefix(&MAGIC) {
-        Some([VERSION]) => {}
-        Some([version]) => {
-            let what = format!("it has version {version}, and this build reads {VERSION}");
-            return Err(Fault::corrupt(what));
-        }
-        _ => return Err(Fault::corrupt("it is no part of a log")),
-    }
+    read_part_history(&mut from)?;
     let Record::Committed(Some(after)) = record(&mut from)? else {
         return Err(Fault::corrupt("it does not say what it follows"));
     };
@@ -116,6 +120,37 @@ pub fn read_part(
             _ => return Err(Fault::corrupt(format!("behind entry {} is another one", last.index))),
         }
     }
+}
+
+/// Reads the beginning of a part, and gives its history; `None` for the first format.
+///
+/// # Errors
+/// [`Fault::Corrupt`] if it is no such file, was cut or changed.
+pub fn read_part_history(from: &mut impl Read) -> Result<Option<Vec<u8>>, Fault> {
+    let mut start = [0; MAGIC.len() + 1];
+    read(from, &mut start)?;
+    match start.strip_prefix(&MAGIC) {
+        Some([FIRST_VERSION]) => return Ok(None),
+        Some([VERSION]) => {}
+        Some([version]) => {
+            let what = format!("it has version {version}, and this build reads {VERSION}");
+            return Err(Fault::corrupt(what));
+        }
+        _ => return Err(Fault::corrupt("it is no part of a log")),
+    }
+    let (mut length, mut checksum) = ([0; 4], [0; 4]);
+    read(from, &mut length)?;
+    read(from, &mut checksum)?;
+    let length = u32::from_be_bytes(length) as usize;
+    if length > MAX_DECODE_BYTES {
+        return Err(Fault::corrupt("it was changed: its history is too long"));
+    }
+    let mut history = vec![0; length];
+    read(from, &mut history)?;
+    if crc32c::crc32c(&history) != u32::from_be_bytes(checksum) {
+        return Err(Fault::corrupt("it was changed"));
+    }
+    Ok(Some(history))
 }
 
 fn record(from: &mut impl Read) -> Result<Record, Fault> {

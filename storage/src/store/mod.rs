@@ -61,6 +61,7 @@ mod inspect;
 mod scrub;
 mod maintenance;
 mod standing;
+mod lineage;
 mod health;
 
 use std::path::Path;
@@ -75,6 +76,7 @@ pub use self::expiry::ExpirySearch;
 use self::health::{HalfDone, Health};
 use self::hot::Hot;
 pub use self::inspect::{Inspection, Share};
+pub use self::lineage::Lineage;
 pub use self::maintenance::{OutgoingSnapshot, check_snapshot_file};
 pub use self::query::View;
 pub use self::query::activity::Activity;

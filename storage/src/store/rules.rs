@@ -146,6 +146,16 @@ impl State {
         mark.at <= end
     }
 
+    /// Each life's id and first index, the oldest first.
+    pub(super) fn lives(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.rules.annals.lives.iter().map(|life| (life.id, life.first))
+    }
+
+    /// Frees the numbers of nodes that left.
+    pub(super) fn forget_retired(&mut self) {
+        Arc::make_mut(&mut self.rules.annals).retired.clear();
+    }
+
     /// The numbers of nodes that left, ascending.
     pub(super) fn retired(&self) -> &[u64] {
         &self.rules.annals.retired

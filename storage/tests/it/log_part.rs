@@ -2,7 +2,7 @@
 
 use roost_storage::Fault;
 use roost_storage::fs::sim::SimDisk;
-use roost_storage::log::{Log, LogEntry, PartEnds, read_part};
+use roost_storage::log::{Log, LogEntry, PartEnds, read_part, read_part_history};
 
 use crate::log_support::{Op, at, entry, open, run};
 
@@ -30,7 +30,7 @@ fn read(part: &[u8]) -> Result<(Vec<LogEntry>, PartEnds), Fault> {
 fn a_part_has_what_came_after_an_entry_up_to_another_one() {
     let log = log();
     let mut part = Vec::new();
-    assert_eq!(log.write_part(at(1, 2), 6, &mut part).unwrap(), Some(at(2, 6)));
+    assert_eq!(log.write_part(at(1, 2), 6, None, &mut part).unwrap(), Some(at(2, 6)));
     let (entries, ends) = read(&part).unwrap();
     assert_eq!(ends, PartEnds { after: at(1, 2), last: at(2, 6) });
     assert_eq!(entries, log.read(3, 7, usize::MAX).unwrap());
@@ -38,17 +38,33 @@ fn a_part_has_what_came_after_an_entry_up_to_another_one() {
     assert_eq!(hex, GOLDEN.trim());
 
     let mut nothing = Vec::new();
-    assert_eq!(log.write_part(at(2, 6), 6, &mut nothing).unwrap(), Some(at(2, 6)));
+    assert_eq!(log.write_part(at(2, 6), 6, None, &mut nothing).unwrap(), Some(at(2, 6)));
     assert!(read(&nothing).unwrap().0.is_empty());
     for elsewhere in [at(1, 1), at(1, 4), at(2, 9)] {
-        assert_eq!(log.write_part(elsewhere, 7, &mut Vec::new()).unwrap(), None, "{elsewhere:?}");
+        assert_eq!(
+            log.write_part(elsewhere, 7, None, &mut Vec::new()).unwrap(),
+            None,
+            "{elsewhere:?}"
+        );
     }
+}
+
+#[test]
+fn the_second_version_puts_the_history_before_the_same_records() {
+    let (mut first, mut second) = (Vec::new(), Vec::new());
+    log().write_part(at(1, 2), 6, None, &mut first).unwrap();
+    log().write_part(at(1, 2), 6, Some(b"123456789"), &mut second).unwrap();
+    let golden = b"ROOSTPRT\x02\0\0\0\x09\xe3\x06\x92\x83123456789";
+    assert_eq!(second, [golden, &first[9..]].concat());
+    assert_eq!(read(&second).unwrap(), read(&first).unwrap());
+    assert_eq!(read_part_history(&mut &second[..]).unwrap().unwrap(), b"123456789");
+    assert_eq!(read_part_history(&mut &first[..]).unwrap(), None);
 }
 
 #[test]
 fn a_part_that_was_cut_or_changed_is_refused() {
     let mut part = Vec::new();
-    log().write_part(at(1, 2), 7, &mut part).unwrap();
+    log().write_part(at(1, 2), 7, Some(b"history"), &mut part).unwrap();
     for end in 0..part.len() {
         assert!(matches!(read(&part[..end]), Err(Fault::Corrupt(_))), "cut at {end}");
     }
