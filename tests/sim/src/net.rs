@@ -366,6 +366,10 @@ impl State {
     fn lose(&mut self, envelope: Envelope) {
         let noticed = self.now_ms + IDLE_MS + self.random.within(0, 500);
         let stream = envelope.what.stream();
+        // It may be held for ever, so its caller must not wait for it either.
+        if stream.is_none() && self.random.percent(30) {
+            self.held.push(envelope.clone());
+        }
         match envelope.what {
             What::Open { conn, .. }
             | What::FromClient { conn, .. }
@@ -377,7 +381,6 @@ impl State {
                     self.put(noticed, Envelope { from: CLIENTS, to: CLIENTS, what });
                 }
             }
-            _ if self.random.percent(30) => self.held.push(envelope),
             What::Request { call, .. } => {
                 let what = What::Reply { call, bytes: None };
                 self.put(noticed, Envelope { from: envelope.from, to: envelope.from, what });

@@ -140,12 +140,20 @@ impl World {
         members.map(|node| node.id).collect()
     }
 
-    /// Whether every node that was removed and runs knows that, and serves no more.
+    /// Whether every node that was removed and runs knows that, and serves no more. One that knows the address of no
+    /// member that is left has nobody to hear it from.
     pub(crate) fn removed_nodes_know(&self) -> bool {
         let mut removed = self.nodes.iter().filter(|node| node.part == Part::Left);
         removed.all(|node| {
             let running = node.running.as_ref();
-            running.is_none_or(|running| running.cluster.removed().is_some())
+            running.is_none_or(|running| {
+                let mut known: Vec<Place> = running.cluster.status().nodes.into_keys().collect();
+                if !known.contains(&node.id) {
+                    known.extend(1..=self.plan.nodes);
+                }
+                let is_alone = !self.able_nodes().iter().any(|id| known.contains(id));
+                running.cluster.removed().is_some() || is_alone
+            })
         })
     }
 }

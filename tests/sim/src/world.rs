@@ -318,11 +318,12 @@ impl World {
             node.start_at = Some(self.now_ms + OPERATOR_MS);
             return;
         }
-        if node.failed_for_ms(self.now_ms) > STOP_MS {
+        // One that stopped since it was removed serves nothing, whatever becomes of its disk.
+        if !node.is_removed() && node.failed_for_ms(self.now_ms) > STOP_MS {
             let what = format!("node {} went on after its disk failed", node.id);
             self.trace.violate("fail-stop", what);
         }
-        if node.is_stopping() && node.failed_ms.is_none() {
+        if node.is_stopping() && (node.failed_ms.is_none() || node.is_removed()) {
             return self.see_to_stop(at);
         }
         let fault = node.running.as_ref().and_then(|running| running.cluster.fault());
