@@ -37,6 +37,7 @@ mod forward;
 mod linger;
 mod member;
 mod mending;
+mod newcomer;
 mod news;
 mod nodes;
 mod presence;

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use crate::forward::{Route, Senders};
 use crate::mending::{Lent, StatePart};
+use crate::newcomer::Past;
 use crate::presence::{MAX_USERS_PER_CALL, TELL_TIMEOUT, others};
 use crate::succession::{self, Authority};
 use crate::transport::{Answers, Own, check_store};
@@ -58,6 +59,7 @@ impl Answers for Member {
             | Call::Standing { shard }
             | Call::State { shard, .. }
             | Call::Traced { shard, .. }
+            | Call::Past { shard }
             | Call::Succeed { shard, .. }
                 if shard != self.route.shard =>
             {
@@ -93,6 +95,7 @@ impl Answers for Member {
                 let granted = succession::grant(&self.route, self.authority.clone(), from, wish);
                 Box::pin(granted).await.map_or_else(Answer::Refused, Answer::Granted)
             }
+            Call::Past { .. } => Answer::Past(Past::of(&self.route)),
             Call::Traced { requests, .. } => {
                 traces::told(&self.route, &requests);
                 Answer::Heard

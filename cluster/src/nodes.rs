@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use crate::Cluster;
 use crate::forward::Route;
+use crate::newcomer::was_joining;
 use crate::wire::{Answer, Call, millis};
 
 /// The rules by which the log keeps the numbers of nodes that left.
@@ -314,7 +315,7 @@ pub(crate) async fn newest_number(
 }
 
 /// Asks a node who it is. One that had a vote and forgot it must not get another, so numbers are not used again,
-/// and a folder that belongs to a cluster stays out of this one.
+/// and a folder that belongs to a cluster stays out of this one, unless it [was joining it](crate::newcomer).
 async fn meet(
     route: &Route,
     node: NodeId,
@@ -338,7 +339,9 @@ async fn meet(
         Some(member) if member.store_id != hello.store_id => {
             refused(format!("node {node} runs on another data folder than the one that joined"))
         }
-        None if hello.initialized => refused(format!("node {node} belongs to a cluster already")),
+        None if hello.initialized && !was_joining(route, node, deadline).await => {
+            refused(format!("node {node} belongs to a cluster already"))
+        }
         _ => Ok(MemberNode { peer_addr, client_addr: hello.client_addr, store_id: hello.store_id }),
     }
 }

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use roost_raft::{NodeId, host};
 use roost_storage::planted::{self, Bug};
@@ -99,13 +100,18 @@ pub(crate) async fn watch(node: Weak<Inner>) {
     }
 }
 
-/// Greets the members that are known here: one who knows that this node left says so. A node whose log ends
-/// with its own removal asks nobody for a vote, and would never hear it.
+/// Greets the members that are known here, and the configured peers: one who knows that this node left says so. A node
+/// whose log is empty, or ends with its own removal, asks nobody for a vote, and would never hear it.
 async fn ask(route: &Route) {
-    for (peer, member) in others(route) {
-        // Who does not answer is asked again.
-        let _ = route.transport.greet(peer, Some(&member), Instant::now() + PATIENCE).await;
-    }
+    let mut peers: BTreeMap<_, _> = route.transport.configured().map(|peer| (peer, None)).collect();
+    peers.extend(others(route).map(|(peer, member)| (peer, Some(member))));
+    peers.remove(&route.node_id);
+    let deadline = Instant::now() + PATIENCE;
+    // Who does not answer is asked again.
+    join_all(
+        peers.iter().map(|(peer, member)| route.transport.greet(*peer, member.as_ref(), deadline)),
+    )
+    .await;
 }
 
 async fn stop(route: &Route, reason: &str) {

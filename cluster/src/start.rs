@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -214,9 +214,7 @@ impl Cluster {
         observer: Arc<dyn Observer>,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async move {
-            let initialized =
-                Arc::new(AtomicBool::new(log.state().last.is_some() || log.state().vote.is_some()));
-            let own = own(&options, initialized.clone());
+            let own = own(&options, &log);
             let mut addresses = options.peers.clone();
             addresses.insert(options.node_id, options.peer_addr.clone());
             let transport = Transport::new(link.clone(), own.clone(), addresses);
@@ -273,7 +271,7 @@ impl Cluster {
             host::spawn(scrub::run(node()));
             host::spawn(removal::watch(node()));
             host::spawn(news::leaders(node()));
-            host::spawn(form(options, replica, transport, own, initialized));
+            host::spawn(form(options, replica, transport, own));
             Ok(Self { inner })
         })
     }
@@ -285,7 +283,12 @@ fn life(options: &NodeOptions) -> u64 {
     options.incarnation.wrapping_add(options.node_id.wrapping_mul(ODD))
 }
 
-fn own(options: &NodeOptions, initialized: Arc<AtomicBool>) -> Own {
+fn own(options: &NodeOptions, log: &Arc<Log>) -> Own {
+    // Connections may outlive the node, and must not keep its log open.
+    let log = Arc::downgrade(log);
+    let has_state = move || {
+        log.upgrade().map(|log| log.state()).is_none_or(|it| it.last.is_some() || it.vote.is_some())
+    };
     let hello = Hello {
         node_id: options.node_id,
         store_id: options.store_id,
@@ -293,12 +296,7 @@ fn own(options: &NodeOptions, initialized: Arc<AtomicBool>) -> Own {
         client_addr: options.client_addr.clone(),
         initialized: false,
     };
-    Own {
-        hello: Arc::new(move || Hello {
-            initialized: initialized.load(Ordering::Acquire),
-            ..hello.clone()
-        }),
-    }
+    Own { hello: Arc::new(move || Hello { initialized: has_state(), ..hello.clone() }) }
 }
 
 async fn watch_stop(replica: Replica, observer: Arc<dyn Observer>, fault: Arc<OnceLock<String>>) {
@@ -310,13 +308,7 @@ async fn watch_stop(replica: Replica, observer: Arc<dyn Observer>, fault: Arc<On
 
 /// Forms the cluster if this node is the one to do it, else watches for Raft state to appear. What it waits for is
 /// said once.
-async fn form(
-    options: NodeOptions,
-    replica: Replica,
-    transport: Transport,
-    own: Own,
-    initialized: Arc<AtomicBool>,
-) {
+async fn form(options: NodeOptions, replica: Replica, transport: Transport, own: Own) {
     let first = options.peers.keys().next().copied().unwrap_or(options.node_id);
     let mut said = BTreeSet::new();
     let mut wait = |reason: String| {
@@ -348,7 +340,6 @@ async fn form(
             tokio::time::sleep(GREET_EVERY).await;
         }
     }
-    initialized.store(true, Ordering::Release);
 }
 
 /// Greets the others, who say so if this node has lost its data: without any, it asks them nothing else.

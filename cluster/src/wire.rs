@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::agreement::Standing;
 use crate::mending::StatePart;
+use crate::newcomer::Past;
 use crate::succession::{Granted, Wish};
 use crate::{ClaimTime, NodeChange, NodeChangeError, NodeChanged, OnlineUser, ReadPoint, Traced};
 
@@ -75,6 +76,8 @@ pub(crate) enum Call {
     Succeed { shard: ShardId, wish: Wish },
     /// These requests of the calling node are traced: report what you did for them.
     Traced { shard: ShardId, requests: Vec<Traced> },
+    /// The called node is to be added, and has Raft state: where is that from?
+    Past { shard: ShardId },
 }
 
 /// Why a leader's work was not done.
@@ -119,6 +122,8 @@ pub(crate) enum Answer {
     State(Result<StatePart, String>),
     /// To [`Call::Succeed`].
     Granted(Granted),
+    /// To [`Call::Past`].
+    Past(Past),
 }
 
 /// Which kind of call [`Call::Raft`] is, as `serde` counts them.
@@ -160,6 +165,7 @@ mod tests {
 
     use roost_storage::command::{Rejection, Reply};
     use roost_storage::model::DeviceKind;
+    use roost_storage::store::Lineage;
 
     use super::*;
     use crate::room::Room;
@@ -244,6 +250,7 @@ mod tests {
                 Call::Traced { shard, requests: vec![traced] },
                 "010d000111111111111111111111111111111111222222222222222207",
             ),
+            (Call::Past { shard }, "010e00"),
         ];
         for (call, _) in &calls {
             let bytes = codec::encode(call);
@@ -316,6 +323,14 @@ mod tests {
             (Answer::Granted(Granted::Authority), "010c00"),
             (Answer::Granted(Granted::Number(4)), "010c0104"),
             (Answer::Granted(Granted::Certificate("c".to_owned())), "010c020163"),
+            (
+                Answer::Past(Past {
+                    has_belonged: true,
+                    members: vec![(2, 9)],
+                    lineage: Lineage::default(),
+                }),
+                "010d01010209000000",
+            ),
         ];
         pinned(answers.map(|(answer, golden)| (hex(&answer), golden)));
     }

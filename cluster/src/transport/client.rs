@@ -104,6 +104,11 @@ impl Transport {
         *self.inner.members.lock() = addresses.gather();
     }
 
+    /// The nodes that this node's configuration names.
+    pub(crate) fn configured(&self) -> impl Iterator<Item = NodeId> {
+        self.inner.configured.keys().copied()
+    }
+
     /// What is known of this node's own removal, and of peers that were removed.
     pub(crate) fn removal(&self) -> &Removal {
         &self.inner.removal

@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use roost_cluster::{
-    ClaimTime, Cluster, ClusterOptions, DiskUsage, NodeId, Observer, OnlineUser, PeerTls,
+    ClaimTime, Cluster, ClusterOptions, DiskUsage, Link, NodeId, Observer, OnlineUser, PeerTls,
 };
 use roost_storage::command::{Attempt, Command, Effect, Target};
 use roost_storage::engine::Engine as _;
@@ -105,6 +105,16 @@ impl Town {
     }
 
     pub(crate) async fn start(&self, id: NodeId, place: &Place) -> (Cluster, Arc<Seen>) {
+        self.start_on(id, place, None).await
+    }
+
+    /// The same on this link, if there is one, in the place of TCP.
+    pub(crate) async fn start_on(
+        &self,
+        id: NodeId,
+        place: &Place,
+        link: Option<Arc<dyn Link>>,
+    ) -> (Cluster, Arc<Seen>) {
         let seen = Arc::new(Seen::default());
         let disk = Arc::new(place.disk.clone());
         let log = Log::open(disk.clone(), Path::new("log"), LogOptions::default()).unwrap();
@@ -132,10 +142,14 @@ impl Town {
             })),
             tls: self.tls(id),
         };
-        let cluster = Cluster::start(options, Arc::new(log), Arc::new(store), disk, seen.clone())
-            .await
-            .unwrap();
-        (cluster, seen)
+        let (log, store) = (Arc::new(log), Arc::new(store));
+        let cluster = match link {
+            Some(link) => {
+                Cluster::start_on(link, (&options).into(), log, store, disk, seen.clone())
+            }
+            None => Cluster::start(options, log, store, disk, seen.clone()),
+        };
+        (cluster.await.unwrap(), seen)
     }
 
     /// Starts nodes 1, 2 and 3.

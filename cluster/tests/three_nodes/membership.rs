@@ -1,0 +1,160 @@
+//! Joins and removals that are interrupted at the worst moment, on a network that a test can cut.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use roost_cluster::{
+    Cluster, Link, LinkConnection, NodeChange, NodeChangeError, NodeChanged, NodeId, PeerServer,
+    TransportError,
+};
+
+use crate::common::{Place, Town, send, soon, until};
+
+/// Nodes that call each other directly.
+#[derive(Default)]
+struct Net {
+    servers: Mutex<BTreeMap<NodeId, PeerServer>>,
+    /// Pairs that do not hear each other, the lower number first.
+    cut: Mutex<BTreeSet<(NodeId, NodeId)>>,
+    /// Pairs that are cut as soon as anybody connects to this node.
+    trap: Mutex<Option<(NodeId, Vec<(NodeId, NodeId)>)>>,
+}
+
+struct End(Arc<Net>, NodeId);
+
+struct Connection {
+    net: Arc<Net>,
+    ends: (NodeId, NodeId),
+    /// The peer's process at the time, and whether it was greeted; `None` once closed.
+    peer: Mutex<Option<(PeerServer, bool)>>,
+}
+
+#[async_trait]
+impl Link for End {
+    async fn connect(&self, target: NodeId, _: &str) -> Result<Arc<dyn LinkConnection>, String> {
+        let server = self.0.servers.lock().get(&target).cloned().ok_or("down")?;
+        if let Some((_, pairs)) = self.0.trap.lock().take_if(|(node, _)| *node == target) {
+            self.0.cut.lock().extend(pairs);
+        }
+        let peer = Mutex::new(Some((server, false)));
+        Ok(Arc::new(Connection { net: self.0.clone(), ends: (self.1, target), peer }))
+    }
+
+    async fn serve(&self, server: PeerServer) {
+        self.0.servers.lock().insert(self.1, server);
+    }
+
+    async fn close(&self) {
+        self.0.servers.lock().remove(&self.1);
+    }
+}
+
+#[async_trait]
+impl LinkConnection for Connection {
+    async fn exchange(&self, request: Vec<Bytes>) -> Result<Bytes, TransportError> {
+        let ((from, to), request) = (self.ends, Bytes::from(request.concat()));
+        let is_open = !self.net.cut.lock().contains(&(from.min(to), from.max(to)))
+            && self.net.servers.lock().contains_key(&to);
+        let peer = self
+            .peer
+            .lock()
+            .as_mut()
+            .map(|(server, greeted)| (server.clone(), std::mem::replace(greeted, true)));
+        let answer = match peer.filter(|_| is_open) {
+            None => Err("cut".to_owned()),
+            Some((server, false)) => server.greet(from, &request).await.map(|(answer, _)| answer),
+            Some((server, true)) => server.answer(from, &request).await,
+        };
+        answer.map(Bytes::from).map_err(TransportError::Lost)
+    }
+
+    fn is_closed(&self) -> bool {
+        self.peer.lock().is_none()
+    }
+
+    fn close(&self) {
+        self.peer.lock().take();
+    }
+}
+
+/// Starts a node on an empty disk.
+async fn start(town: &Town, net: &Arc<Net>, id: NodeId, store_id: u64) -> Cluster {
+    let link = Arc::new(End(net.clone(), id));
+    let (node, _) = town.start_on(id, &Place::new(store_id), Some(link)).await;
+    until("it listens", || net.servers.lock().contains_key(&id)).await;
+    node
+}
+
+/// Three nodes that have stored a message.
+async fn three(town: &Town, net: &Arc<Net>) -> [Cluster; 3] {
+    let nodes =
+        [start(town, net, 1, 1).await, start(town, net, 2, 2).await, start(town, net, 3, 3).await];
+    nodes[0].submit(send("alice", "bob", "m"), soon()).await.unwrap();
+    nodes
+}
+
+/// Repeats a change as an operator does, until it is done or refused.
+async fn change(at: &Cluster, change: NodeChange) -> Result<(), String> {
+    let deadline = soon();
+    loop {
+        match at.change_nodes(change.clone(), deadline).await {
+            Ok(NodeChanged::Done) => return Ok(()),
+            Err(NodeChangeError::Refused(why)) => return Err(why),
+            other => assert!(tokio::time::Instant::now() < deadline, "{change:?}: {other:?}"),
+        }
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_join_whose_leader_was_lost_before_it_committed_completes_at_the_next_one() {
+    let (mut town, net) = (Town::new(3), Arc::new(Net::default()));
+    let [one, two, _three] = three(&town, &net).await;
+    change(&one, NodeChange::Lead { node: 1 }).await.unwrap();
+    town.peers.insert(4, "127.0.0.1:4".to_owned());
+    let four = start(&town, &net, 4, 4).await;
+    let add = NodeChange::Add { node: 4, peer_addr: town.peers[&4].clone() };
+
+    *net.trap.lock() = Some((4, vec![(1, 2), (1, 3)]));
+    let has_entries = until("it is a learner", || four.status().nodes.contains_key(&4));
+    tokio::select! {
+        ended = one.change_nodes(add.clone(), soon()) => panic!("without a majority: {ended:?}"),
+        () = has_entries => {}
+    }
+    one.shutdown(Duration::ZERO).await;
+    until("another node leads", || two.status().leader.is_some_and(|leader| leader != 1)).await;
+    assert!(!two.status().nodes.contains_key(&4));
+
+    change(&two, add).await.unwrap();
+    four.submit(send("alice", "bob", "with its vote"), soon()).await.unwrap();
+    assert_eq!(four.store().counts().messages, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_of_another_cluster_is_not_added() {
+    let (town, net) = (Town::new(3), Arc::new(Net::default()));
+    let [one, _two, _three] = three(&town, &net).await;
+    let mut other = Town::new(0);
+    other.peers.insert(4, "127.0.0.1:4".to_owned());
+    let alone = start(&other, &net, 4, 4).await;
+    alone.submit(send("carol", "dave", "m"), soon()).await.unwrap();
+    let add = NodeChange::Add { node: 4, peer_addr: other.peers[&4].clone() };
+    assert!(change(&one, add).await.unwrap_err().contains("belongs to a cluster already"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_node_without_a_log_hears_it_from_any_configured_peer() {
+    let (town, net) = (Town::new(3), Arc::new(Net::default()));
+    let [one, two, three] = three(&town, &net).await;
+    change(&three, NodeChange::Lead { node: 3 }).await.unwrap();
+    one.shutdown(Duration::ZERO).await;
+    change(&three, NodeChange::Remove { node: 1 }).await.unwrap();
+    // The first node would form a cluster, and the first peer that it asks is down.
+    two.shutdown(Duration::ZERO).await;
+    let wiped = start(&town, &net, 1, 99).await;
+    until("it knows that it was removed", || wiped.removed().is_some()).await;
+}
