@@ -255,7 +255,7 @@ impl Transport {
         let peer = self.peer(target);
         let _making = peer.short.making.lock().await;
         let deadline = deadline.min(Instant::now() + CONNECT_TIMEOUT);
-        let live = timeout_at(deadline, self.connect(target, None, address))
+        let live = timeout_at(deadline, self.connect(target, None, address, false))
             .await
             .map_err(|_| "it does not answer".to_owned())??;
         *peer.short.live.lock() = Some(live.clone());
@@ -279,7 +279,7 @@ impl Transport {
         }
         let turn = peer.missed.load(Ordering::Relaxed);
         let address = self.address(target, node).ok_or("its address is not known")?;
-        let connecting = self.connect(target, node, &address);
+        let connecting = self.connect(target, node, &address, true);
         let live = timeout_at(Instant::now() + CONNECT_TIMEOUT, connecting)
             .await
             .unwrap_or_else(|_| Err(format!("{address} does not answer")))
@@ -292,15 +292,20 @@ impl Transport {
         Ok(live)
     }
 
+    /// Only a peer that `is_known` to be of this cluster is believed if it says that this node has left.
     async fn connect(
         &self,
         target: NodeId,
         node: Option<&MemberNode>,
         address: &str,
+        is_known: bool,
     ) -> Result<Arc<Live>, String> {
         let connection = self.inner.link.connect(target, address).await?;
         let greeted = match greet(&*connection, &(self.inner.own.hello)()).await {
             Ok(Answer::Hello(hello)) => Ok(hello),
+            Ok(Answer::Removed(_)) if !is_known => {
+                Err("it belongs to a cluster already, in which this node is no member".to_owned())
+            }
             Ok(Answer::Removed(reason)) => {
                 self.inner.removal.told(target, &reason);
                 Err(reason)

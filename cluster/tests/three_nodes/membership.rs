@@ -131,19 +131,26 @@ async fn a_join_whose_leader_was_lost_before_it_committed_completes_at_the_next_
 
     change(&two, add).await.unwrap();
     four.submit(send("alice", "bob", "with its vote"), soon()).await.unwrap();
+    four.read_barrier(soon()).await.unwrap();
     assert_eq!(four.store().counts().messages, 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_of_another_cluster_is_not_added() {
+async fn a_node_of_another_cluster_is_not_added_and_stops_nobody() {
     let (town, net) = (Town::new(3), Arc::new(Net::default()));
-    let [one, _two, _three] = three(&town, &net).await;
+    let nodes = three(&town, &net).await;
     let mut other = Town::new(0);
     other.peers.insert(4, "127.0.0.1:4".to_owned());
     let alone = start(&other, &net, 4, 4).await;
     alone.submit(send("carol", "dave", "m"), soon()).await.unwrap();
     let add = NodeChange::Add { node: 4, peer_addr: other.peers[&4].clone() };
-    assert!(change(&one, add).await.unwrap_err().contains("belongs to a cluster already"));
+    let refused = change(&nodes[0], add).await.unwrap_err();
+    assert!(refused.contains("belongs to a cluster already"), "{refused}");
+    // It takes every node with a lower number for one that has left.
+    for (node, name) in nodes.iter().zip(["a", "b", "c"]) {
+        node.submit(send("alice", "bob", name), soon()).await.unwrap();
+        assert_eq!(node.removed(), None);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
