@@ -56,6 +56,8 @@ mod run;
 mod shrink;
 mod many;
 mod planted;
+#[cfg(test)]
+mod scenarios;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
