@@ -40,7 +40,7 @@ pub struct LetGo {
     /// The newest message that is gone. Its place may still be there.
     pub to: u64,
     /// Up to which message the conversation's lifetime may stand in each, as it was before the fifth rules, and how
-    /// many milliseconds that was. Noted when it changes.
+    /// many milliseconds that was. Noted when it changes; since the sixth rules also when a sender asks for the same one.
     pub former: Option<(u64, u64)>,
 }
 

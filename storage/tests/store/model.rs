@@ -31,9 +31,7 @@ use self::messages::Said;
 use self::notes::Notes;
 use self::retries::{Remembered, Request};
 use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply, Revision, Wanted};
-use roost_storage::limits::{
-    MAX_EXPIRED_PER_COMMAND, MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES, MAX_TTL_MS, TRIM_STEP,
-};
+use roost_storage::limits::{MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES, MAX_TTL_MS, TRIM_STEP};
 use roost_storage::model::{
     Card, ClientId, ConversationChange, ConversationId, ConversationKind, DeviceId, DeviceKind,
     Extras, MemberChange, Message, Relation, Retention, Role, ShardId, Terms, UserId, Wishes,
@@ -69,6 +67,8 @@ struct User {
 struct Conversation {
     kind: ConversationKind,
     retention: Retention,
+    /// Up to which message an earlier retention may stand in each, and how long that was.
+    former: Option<(u64, u64)>,
     members: BTreeMap<UserId, (Role, u64)>,
     messages: Vec<Message>,
     deleted: bool,
@@ -103,6 +103,7 @@ impl Conversation {
         Self {
             kind,
             retention,
+            former: None,
             members,
             messages: Vec::new(),
             deleted: false,
@@ -323,14 +324,8 @@ impl Model {
             Command::DeleteConversation { conversation } => self.delete_conversation(&conversation),
             Command::RegisterDevice { user, device, kind } => self.register(&user, &device, kind),
             Command::Acknowledge { user, device, seq } => self.acknowledge(&user, &device, seq),
-            // Nobody sees it: what it takes away was not shown any more.
             Command::Expire { conversation, first, last } => {
-                let known = self.conversations.get(&conversation);
-                let known = known.ok_or_else(|| Rejection::NotFound("conversation".to_owned()))?;
-                let tail = known.messages.len() as u64;
-                let there = (1..=last).contains(&first) && last <= tail;
-                let fits = there && last - first < MAX_EXPIRED_PER_COMMAND;
-                if fits { Ok(Reply::Deleted) } else { Err(bad()) }
+                self.expire(&conversation, first, last)
             }
             Command::RemoveDevice { user, device } => self.remove_device(&user, &device),
             Command::Revise { user, conversation, seq, client_id, attempt, revision } => {

@@ -226,3 +226,25 @@ fn after_nine_tenths_went_the_disk_holds_at_most_twice_what_is_left() {
     println!("{stored} bytes, of which {left} are left");
     assert!(stored <= 2 * left, "{stored} bytes for {left}");
 }
+
+#[test]
+fn a_senders_lifetime_outlasts_an_equal_one_of_its_conversation() {
+    let a_day = Retention::Ttl { ttl_ms: DAY };
+    for at_first in [a_day, Retention::Forever] {
+        let mut made = group("alice", &["bob"], "g");
+        let Command::CreateConversation { retention, .. } = &mut made else { unreachable!() };
+        *retention = at_first;
+        let mut sent = send("alice", "g-0-1", "c", "for a day");
+        let Command::Send { ttl_ms, .. } = &mut sent else { unreachable!() };
+        *ttl_ms = Some(DAY);
+        let mut node = new_node();
+        let commands =
+            vec![made, sent, retain("g-0-1", a_day), retain("g-0-1", Retention::Forever)];
+        assert!(node.apply_at(1_000, commands).outcomes.iter().all(Result::is_ok));
+        let shown = |now_ms| {
+            let page = node.store.history(&conversation("g-0-1"), HistoryRange::Newest, 9, now_ms);
+            page.unwrap().messages.len()
+        };
+        assert_eq!((shown(DAY), shown(DAY + 1_000)), (1, 0), "{at_first:?}");
+    }
+}

@@ -47,6 +47,8 @@ pub(super) fn retain(
     let first = tx.first_after(conversation, record.gone_to() + 1, record.tail, past_ms)?;
     let LetGo { places, to, former } = record.let_go;
     let former = former.or(record.retention.ttl_ms().map(|ttl_ms| (record.tail, ttl_ms)));
+    // If it kept all so far, every lifetime in its messages is a sender's, whatever it keeps later.
+    let former = former.or(tx.ledger.state.since(6).then_some((0, 0)));
     record.let_go = LetGo { places, to: to.max(first - 1), former };
     record.retention = retention;
     tx.load_members(place)?;

@@ -80,6 +80,10 @@ pub(super) fn send(
         false => content.expires_at_ms(retention, at_ms),
     };
     let seq = tx.hot.active.conversations[place.conversation].record.tail + 1;
+    // A sender's lifetime that equals the conversation's must not be taken for that one, and end with it.
+    let same_ms = content
+        .ttl_ms
+        .filter(|ttl_ms| Some(*ttl_ms) == retention.ttl_ms() && tx.ledger.state.since(6));
     let Content { body, content_type, extras, .. } = content;
     let more = (extras != Extras::default())
         .then(|| Box::new(More { extras, edited_at_ms: None, reactions: Vec::new() }));
@@ -108,6 +112,11 @@ pub(super) fn send(
     Ok(tx.write(|to| {
         if let Some(ends_ms) = ends_ms {
             to.set_ending(place.conversation, seq, ends_ms);
+        }
+        if let Some(ttl_ms) = same_ms {
+            to.change_conversation(place.conversation, |record| {
+                record.let_go.former.get_or_insert((seq - 1, ttl_ms));
+            });
         }
         to.send(place.conversation, message);
         to.read(place, seq);

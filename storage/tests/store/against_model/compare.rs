@@ -212,7 +212,10 @@ fn list(store: &Store, model: &Model, who: &UserId, now_ms: u64) {
         }
     }
     for (due, found) in due.iter_mut().zip(&listed) {
-        if (due.unread..=due.unread + model.unnoted(&due.id)).contains(&found.unread) {
+        let (revived, unnoted) = (model.revived(&due.id), model.unnoted(&due.id));
+        if (due.unread.saturating_sub(revived)..=due.unread + revived + unnoted)
+            .contains(&found.unread)
+        {
             due.unread = found.unread;
         }
     }

@@ -176,7 +176,9 @@ impl<'a> Plan<'a> {
             let has_ended = !self.rig.jobs.is_searching(job);
             while self.rig.jobs.has_found(job) {
                 self.interfere();
-                let count = self.rng.pick(&[1, 8, 100, 100]);
+                // Few entries where there is much to compare after each.
+                let is_large = self.rig.node().store.counts().users > 100;
+                let count = if is_large { 100 } else { self.rng.pick(&[1, 8, 100, 100]) };
                 self.take(Step::Propose(job, count));
             }
             if has_ended {

@@ -326,9 +326,9 @@ impl Model {
     ) -> bool {
         let shown_ms = self.shown_ms();
         let conversation = self.conversations.get_mut(id).unwrap();
+        let lifetimes = conversation.lifetimes();
         let message = &mut conversation.messages[place];
-        let was_shown =
-            place >= conversation.gone && shown(&seen(message, conversation.retention), shown_ms);
+        let was_shown = place >= conversation.gone && shown(&seen(message, lifetimes), shown_ms);
         let is_removed = message.sender == *user && !keeps;
         if is_removed {
             let Message { body, content_type, expires_at_ms, more, .. } = message;

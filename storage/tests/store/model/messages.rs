@@ -76,7 +76,7 @@ impl Model {
             drop(self.delete_conversation(&id));
             self.make(&id, ConversationKind::Direct, Retention::Forever, &members, None);
         }
-        let now_ms = self.now_ms;
+        let (now_ms, is_sixth) = (self.now_ms, self.due.is_known);
         let (is_noted, lets_go) = (self.clocks.done().is_ok(), self.lets_go);
         let role = self.live(&id)?.members.get(&sender).ok_or(Rejection::NotAMember)?.0;
         self.check_muted(&sender, &id)?;
@@ -91,7 +91,10 @@ impl Model {
         *read = seq;
         // Before the fifth rules it was forgotten whose wish the shorter lifetime was.
         let kept_ms = conversation.retention.ttl_ms().unwrap_or(u64::MAX);
-        let lifetime_ms = ttl_ms.filter(|ttl_ms| lets_go || *ttl_ms < kept_ms).unwrap_or(u64::MAX);
+        let lifetime_ms = ttl_ms.unwrap_or(u64::MAX).min(if lets_go { u64::MAX } else { kept_ms });
+        if is_sixth && ttl_ms == Some(kept_ms) {
+            conversation.former.get_or_insert((seq - 1, kept_ms));
+        }
         let more = More { extras, ..More::default() };
         conversation.messages.push(Message {
             seq,
@@ -140,13 +143,13 @@ impl Model {
             self.check_muted(&user, id)?;
         }
         let conversation = self.live(id)?;
+        let lifetimes = conversation.lifetimes();
         let (role, _) = &conversation.members[&user];
         let message = (1..)
             .zip(&mut conversation.messages)
             .find(|(known, _)| *known == seq && seq as usize > conversation.gone);
-        let retention = conversation.retention;
         let (_, message) = message
-            .filter(|(_, message)| shown(&seen(message, retention), shown_ms))
+            .filter(|(_, message)| shown(&seen(message, lifetimes), shown_ms))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
         match revision {
             Revision::Edit { .. } if message.sender != user => return Err(forbidden()),
@@ -199,11 +202,11 @@ impl Model {
         }
         self.check_muted(user, id)?;
         let conversation = self.live(id)?;
+        let lifetimes = conversation.lifetimes();
         let place = (seq as usize).wrapping_sub(1);
         let there = conversation.messages.get_mut(place).filter(|_| place >= conversation.gone);
-        let retention = conversation.retention;
         let message = there
-            .filter(|message| shown(&seen(message, retention), shown_ms))
+            .filter(|message| shown(&seen(message, lifetimes), shown_ms))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
         let known = message.more.iter().flat_map(|more| &more.reactions);
         let which = match known.clone().position(|known| known.text == text) {

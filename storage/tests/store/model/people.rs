@@ -182,11 +182,11 @@ impl Model {
         if !lets(conversation, role, |terms| terms.change) {
             return Err(forbidden());
         }
-        let retention = conversation.retention;
+        let lifetimes = conversation.lifetimes();
         let is_there = |seq: u64| {
             let place = (seq as usize).wrapping_sub(1);
             let message = conversation.messages.get(place).filter(|_| place >= conversation.gone);
-            message.is_some_and(|message| shown(&seen(message, retention), shown_ms))
+            message.is_some_and(|message| shown(&seen(message, lifetimes), shown_ms))
         };
         if on && !is_there(seq) {
             return Err(Rejection::NotFound("message".to_owned()));

@@ -59,7 +59,7 @@ impl Model {
             | Reference::Revision(id, place)
             | Reference::Reaction(id, place, ..) => {
                 let conversation = &self.conversations[&id];
-                let mut message = seen(&conversation.messages[place], conversation.retention);
+                let mut message = seen(&conversation.messages[place], conversation.lifetimes());
                 let changed = conversation.changes.get(&place);
                 // Who joined later learns nothing of what was said before, where newcomers don't see that.
                 let is_new = matches!(reference, Reference::Message(..));
@@ -112,7 +112,7 @@ impl Model {
         let live = self.conversations.get(id).filter(|conversation| !conversation.deleted);
         let messages = live.into_iter().flat_map(|known| {
             let there = known.messages.iter().skip(known.gone);
-            there.map(|message| seen(message, known.retention))
+            there.map(|message| seen(message, known.lifetimes()))
         });
         messages.filter(|message| shown(message, now_ms)).collect()
     }

@@ -1,16 +1,37 @@
 //! How long the model's conversations keep messages, and what they let go of.
 
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
-use roost_storage::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, MAX_TTL_MS, RELEASED_PER_COMMAND};
+use roost_storage::limits::{
+    EXPIRED_KEPT_MS, MAX_EXPIRED_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES, MAX_TTL_MS,
+    RELEASED_PER_COMMAND,
+};
 use roost_storage::model::{ConversationId, ConversationKind, Message, Retention};
 
-use super::{Model, Reference, bad, forbidden, no_conversation, not_yet, too_large};
+use super::{Conversation, Model, Reference, bad, forbidden, no_conversation, not_yet, too_large};
+
+/// A conversation's retention, and up to which message an earlier one may stand in each.
+pub(super) type Lifetimes = (Retention, Option<(u64, u64)>);
+
+/// Whether a message's own end is taken for that of its conversation's earlier retention. Before the fifth rules it was
+/// written into each message, and the fifth cannot tell it from a sender's.
+fn is_former(message: &Message, former: Option<(u64, u64)>) -> bool {
+    former.is_some_and(|(to, ttl_ms)| {
+        message.seq <= to && message.expires_at_ms == Some(message.at_ms + ttl_ms)
+    })
+}
 
 /// A message with the end that its conversation gives it.
-pub(super) fn seen(message: &Message, retention: Retention) -> Message {
+pub(super) fn seen(message: &Message, (retention, former): Lifetimes) -> Message {
     let kept = retention.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
-    let ends = [message.expires_at_ms, kept].into_iter().flatten().min();
-    Message { expires_at_ms: ends, ..message.clone() }
+    let own =
+        message.expires_at_ms.filter(|_| !is_former(message, former) || !message.has_content());
+    Message { expires_at_ms: [own, kept].into_iter().flatten().min(), ..message.clone() }
+}
+
+impl Conversation {
+    pub(super) fn lifetimes(&self) -> Lifetimes {
+        (self.retention, self.former)
+    }
 }
 
 impl Model {
@@ -38,7 +59,7 @@ impl Model {
         if waits && self.live(id)?.members.len() > MAX_MEMBERS_TOLD_OF_CHANGES {
             return Err(too_large());
         }
-        let shown_ms = self.shown_ms();
+        let (shown_ms, is_sixth) = (self.shown_ms(), self.due.is_known);
         let old = self.live(id)?.retention;
         if old == retention {
             return Ok(Reply::Done);
@@ -51,8 +72,33 @@ impl Model {
             conversation.gone += over;
         }
         conversation.retention = retention;
+        let former = old.ttl_ms().map(|ttl_ms| (conversation.messages.len() as u64, ttl_ms));
+        conversation.former = conversation.former.or(former).or(is_sixth.then_some((0, 0)));
         self.tell_members(id, &Reference::Changed(id.clone()));
         Ok(Reply::Done)
+    }
+
+    /// Nobody sees it: what it takes away was not shown any more. But it is not shown again under a longer retention.
+    pub(super) fn expire(&mut self, id: &ConversationId, first: u64, last: u64) -> Outcome {
+        let (now_ms, lets_go) = (self.settled_ms(), self.lets_go);
+        let known = self.conversations.get_mut(id).ok_or_else(no_conversation)?;
+        let there = (1..=last).contains(&first) && last <= known.messages.len() as u64;
+        if !there || last - first >= MAX_EXPIRED_PER_COMMAND {
+            return Err(bad());
+        }
+        for message in &mut known.messages[first as usize - 1..last as usize] {
+            let is_over = |ends_ms| ends_ms + EXPIRED_KEPT_MS <= now_ms;
+            if !lets_go && message.expires_at_ms.is_some_and(is_over) {
+                *message = message.emptied();
+            }
+        }
+        Ok(Reply::Deleted)
+    }
+
+    /// Messages of a conversation that may be counted wrongly as unread, since their end was taken for an earlier retention's.
+    pub(crate) fn revived(&self, id: &ConversationId) -> u64 {
+        let known = &self.conversations[id];
+        known.messages.iter().filter(|message| is_former(message, known.former)).count() as u64
     }
 
     pub(super) fn release(&mut self, id: &ConversationId, to: u64) -> Outcome {
