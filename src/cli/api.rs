@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use reqwest::header::{ETAG, HeaderMap, HeaderValue, IF_MATCH};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -31,7 +32,7 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 pub(crate) async fn is_good(address: &str, path: &str, access: &Access) -> Result<(), String> {
     let api = Api::new(&[address.to_owned()], access).map_err(|error| error.to_string())?;
     match api.attempt(0, Method::GET, path, None, Instant::now() + LOOK).await {
-        Attempt::Answered(_) => Ok(()),
+        Attempt::Answered(..) => Ok(()),
         Attempt::Later { reason, .. } => Err(reason),
         Attempt::Refused(error) => Err(format!("{address}: {error}")),
     }
@@ -48,6 +49,9 @@ pub(crate) enum ApiError {
         /// What the node said.
         message: String,
     },
+    /// The setting has changed since it was read.
+    #[error("the setting has changed since it was read")]
+    Changed,
     /// No node answered in time; the last reason.
     #[error("no node answers: {0}")]
     NoAnswer(String),
@@ -70,11 +74,13 @@ pub(crate) struct Answer {
     pub(crate) attempts: u32,
     /// The JSON.
     pub(crate) body: Bytes,
+    /// Its `ETag`.
+    pub(crate) tag: Option<HeaderValue>,
 }
 
 /// What one attempt gave.
 enum Attempt {
-    Answered(Bytes),
+    Answered(Bytes, Option<HeaderValue>),
     Later { reason: String, after: Option<Duration>, down: bool },
     Refused(ApiError),
 }
@@ -105,6 +111,8 @@ pub(crate) struct Api {
     secured: bool,
     /// Whether any node ever answered.
     met: Arc<AtomicBool>,
+    /// Sent with each call.
+    headers: HeaderMap,
 }
 
 impl Api {
@@ -123,7 +131,13 @@ impl Api {
             token: access.token.clone(),
             secured: access.authority.is_some(),
             met: Arc::default(),
+            headers: HeaderMap::new(),
         })
+    }
+
+    /// The same nodes, for a change that holds only if the setting still has this `ETag`. Older nodes give none.
+    pub(crate) fn if_match(&self, tag: Option<HeaderValue>) -> Self {
+        Self { headers: tag.map(|tag| (IF_MATCH, tag)).into_iter().collect(), ..self.clone() }
     }
 
     /// The nodes' addresses.
@@ -149,9 +163,9 @@ impl Api {
             attempts += 1;
             let (reason, after) =
                 match self.attempt(node, method.clone(), path, json.clone(), deadline).await {
-                    Attempt::Answered(body) => {
+                    Attempt::Answered(body, tag) => {
                         self.met.store(true, Ordering::Relaxed);
-                        return Ok(Answer { node, attempts, body });
+                        return Ok(Answer { node, attempts, body, tag });
                     }
                     Attempt::Refused(error) => return Err(error),
                     Attempt::Later { reason, after, down } => {
@@ -231,7 +245,7 @@ impl Api {
                     match refusal(address, status, &answer.bytes().await.unwrap_or_default()) {
                         Attempt::Refused(why) => return Err(why.into()),
                         Attempt::Later { reason: why, .. } => reason = ApiError::NoAnswer(why),
-                        Attempt::Answered(_) => {}
+                        Attempt::Answered(..) => {}
                     }
                     continue;
                 }
@@ -283,6 +297,7 @@ impl Api {
         let address = &self.addresses[node];
         let request = |url: &str| {
             let request = self.http.request(method.clone(), format!("{url}{path}"));
+            let request = request.headers(self.headers.clone());
             match &json {
                 Some(json) => request.header("content-type", "application/json").body(json.clone()),
                 None => request,
@@ -290,12 +305,14 @@ impl Api {
         };
         let exchange = async {
             let response = self.send(address, request).await?;
-            Ok::<_, reqwest::Error>((response.status(), response.bytes().await?))
+            let tag = response.headers().get(ETAG).cloned();
+            Ok::<_, reqwest::Error>((response.status(), tag, response.bytes().await?))
         };
         let until = deadline.min(Instant::now() + ATTEMPT);
         match timeout_at(until, exchange).await {
-            Ok(Ok((status, body))) if status.is_success() => Attempt::Answered(body),
-            Ok(Ok((status, body))) => refusal(address, status, &body),
+            Ok(Ok((status, tag, body))) if status.is_success() => Attempt::Answered(body, tag),
+            Ok(Ok((StatusCode::PRECONDITION_FAILED, ..))) => Attempt::Refused(ApiError::Changed),
+            Ok(Ok((status, _, body))) => refusal(address, status, &body),
             Ok(Err(error)) => {
                 let reason = format!("{address}: {}", root_cause(&error));
                 Attempt::Later { reason, after: None, down: error.is_connect() }

@@ -106,7 +106,7 @@ fn cause(error: &(dyn std::error::Error + 'static)) -> Option<Cause> {
         return Some(match error {
             ApiError::Refused { code, .. } => Cause::of(ErrorCode::from_text(code)),
             ApiError::NoAnswer(_) => Cause::Unreachable,
-            ApiError::Unexpected { .. } => Cause::Other,
+            ApiError::Unexpected { .. } | ApiError::Changed => Cause::Other,
         });
     }
     error.is::<ConfigError>().then_some(Cause::Settings)

@@ -30,6 +30,7 @@ mod open;
 mod webhook;
 mod filter;
 mod policy;
+mod setting;
 mod queue;
 mod disk;
 mod user;

@@ -6,6 +6,7 @@ use reqwest::Method;
 use serde_json::{Map, Value};
 
 use super::output::{pretty_json, say};
+use super::setting;
 use super::target::Target;
 use super::webhook::ask;
 
@@ -35,18 +36,19 @@ impl Policy {
     /// Shows the policies, after the changes if there are any.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
-        let read = |answer: &[u8]| {
-            serde_json::from_slice::<Map<String, Value>>(answer).context("the node's answer")
+        let changed = |mut policies: Map<String, Value>| {
+            for change in &self.changes {
+                let (name, value) = parse(change, &policies)?;
+                policies.insert(name, value);
+            }
+            Ok(Value::Object(policies))
         };
-        let mut policies = read(&ask(&api, Method::GET, PATH, None).await?)?;
-        for change in &self.changes {
-            let (name, value) = parse(change, &policies)?;
-            policies.insert(name, value);
-        }
-        if !self.changes.is_empty() {
-            let wanted = Some(Value::Object(policies));
-            policies = read(&ask(&api, Method::PUT, PATH, wanted).await?)?;
-        }
+        let answer = match self.changes.is_empty() {
+            true => ask(&api, Method::GET, PATH, None).await?,
+            false => setting::change(&api, (PATH, PATH), changed).await?,
+        };
+        let policies: Map<String, Value> =
+            serde_json::from_slice(&answer).context("the node's answer")?;
         if self.json {
             return pretty_json(&Value::Object(policies));
         }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::duration;
 use super::output::say;
+use super::setting;
 use super::target::Target;
 use super::webhook::ask;
 
@@ -84,7 +85,11 @@ impl Queue {
             ask(&api, Method::DELETE, &set, None).await?;
             kept = read(&ask(&api, Method::GET, &shown, None).await?)?;
         } else if !self.changes.is_empty() {
-            kept = read(&ask(&api, Method::PUT, &set, Some(serde_json::to_value(kept)?)).await?)?;
+            let changed = |mut kept: Kept| {
+                self.changes.iter().try_for_each(|change| kept.change(change))?;
+                Ok(serde_json::to_value(kept)?)
+            };
+            kept = read(&setting::change(&api, (&shown, &set), changed).await?)?;
         }
         let shown = |bound: Option<String>| bound.unwrap_or_else(|| "none".to_owned());
         say!("items={}", shown(kept.items.map(|items| items.to_string())));

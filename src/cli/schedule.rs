@@ -7,6 +7,7 @@ use serde::Deserialize;
 
 use super::output::{say, time};
 use super::queue::time as length;
+use super::setting;
 use super::target::Target;
 use super::webhook::ask;
 use crate::backups::{Outcome, Schedule as Kept};
@@ -45,17 +46,18 @@ impl Schedule {
     /// Shows the schedule, after the changes if there are any.
     pub(super) async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
-        let read =
-            |answer: &[u8]| serde_json::from_slice::<Shown>(answer).context("the node's answer");
-        let mut shown = read(&ask(&api, Method::GET, PATH, None).await?)?;
-        if !self.changes.is_empty() {
+        let changed = |mut kept: Kept| {
             for wish in &self.changes {
-                change(&mut shown.kept, wish)?;
+                change(&mut kept, wish)?;
             }
-            let wanted = Some(serde_json::to_value(&shown.kept)?);
-            shown = read(&ask(&api, Method::PUT, PATH, wanted).await?)?;
-        }
-        let Shown { kept, last, last_log } = shown;
+            Ok(serde_json::to_value(kept)?)
+        };
+        let answer = match self.changes.is_empty() {
+            true => ask(&api, Method::GET, PATH, None).await?,
+            false => setting::change(&api, (PATH, PATH), changed).await?,
+        };
+        let Shown { kept, last, last_log } =
+            serde_json::from_slice(&answer).context("the node's answer")?;
         say!("to={}", kept.to.as_deref().unwrap_or("none"));
         say!("every={}", length(kept.every_ms));
         say!("log={}", kept.log_ms.map_or_else(|| "none".to_owned(), length));

@@ -20,18 +20,20 @@ use instant_acme::{
 };
 use rcgen::{CertificateParams, CustomExtension, DistinguishedName, KeyPair};
 use reqwest::Client;
+use roost_protocol::ErrorBody;
 use roost_storage::model::SettingId;
 use roost_storage::note::About;
-use roost_storage::store::NEWEST_RULES;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use super::Context;
 use super::events::call::public_client;
 use super::listeners::tls::Certificates;
-use super::settings::{keep, next_look, read};
+use super::settings::change::change;
+use super::settings::{next_look, read};
 
 /// Between two looks where nothing said that a setting changed.
 const LOOK_EVERY: Duration = Duration::from_secs(3);
@@ -88,7 +90,7 @@ async fn renew(context: &Context) {
         noted.mark_unchanged();
         let leads = context.cluster.status().leader == Some(context.cluster.node_id());
         // Older rules of the log know no settings.
-        let can_keep = context.cluster.store().rules() >= NEWEST_RULES;
+        let can_keep = context.cluster.store().rules() >= 4;
         if leads && can_keep && Instant::now() >= next {
             let found = read::<Issued>(context, about(CERTIFICATE)).await;
             if found.is_ok_and(|issued| issued.is_none_or(|issued| is_due(&issued, context))) {
@@ -190,8 +192,15 @@ async fn order(context: &Context, domains: &[String]) -> Result<(), Failure> {
         let challenge = authorization.challenge(ChallengeType::TlsAlpn01);
         let mut challenge = challenge.ok_or("the authority does not ask over TLS (tls-alpn-01)")?;
         let digest = STANDARD.encode(challenge.key_authorization().digest());
-        proofs.0.insert(challenge.identifier().to_string(), digest);
-        set(context, about(PROOFS), Some(&proofs)).await?;
+        let name = challenge.identifier().to_string();
+        // A node that led before may still be busy with its own order.
+        set(context, PROOFS, |all: &mut Option<Proofs>| {
+            let all = &mut all.get_or_insert_default().0;
+            all.retain(|name, _| domains.contains(name));
+            all.insert(name.clone(), digest.clone());
+        })
+        .await?;
+        proofs.0.insert(name, digest);
         sleep(SPREAD).await;
         challenge.set_ready().await?;
     }
@@ -212,8 +221,19 @@ async fn order(context: &Context, domains: &[String]) -> Result<(), Failure> {
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain.as_bytes()).collect();
     let chain = chain?.iter().map(|der| STANDARD.encode(der)).collect();
     let issued = Issued { chain, key: STANDARD.encode(key.serialize_der()) };
-    set(context, about(CERTIFICATE), Some(&issued)).await?;
-    set::<Proofs>(context, about(PROOFS), None).await
+    set(context, CERTIFICATE, |known: &mut Option<Issued>| {
+        if known.as_ref().is_none_or(|known| is_due(known, context)) {
+            *known = Some(issued.clone());
+        }
+    })
+    .await?;
+    set(context, PROOFS, |all: &mut Option<Proofs>| {
+        all.take_if(|all| {
+            all.0.retain(|name, digest| proofs.0.get(name) != Some(digest));
+            all.0.is_empty()
+        });
+    })
+    .await
 }
 
 /// The cluster's account at the authority of the settings; made if there is none.
@@ -230,16 +250,27 @@ async fn account(context: &Context) -> Result<Account, Failure> {
         NewAccount { contact: &[], terms_of_service_agreed: true, only_return_existing: false };
     let (account, credentials) = builder.create(&new, directory.clone(), None).await?;
     let kept = Kept { directory: directory.clone(), credentials };
-    set(context, about(ACCOUNT), Some(&kept)).await?;
+    let kept = serde_json::to_value(kept)?;
+    // An account that another node has stored meanwhile stays; this one serves for one order.
+    set(context, ACCOUNT, |known: &mut Option<serde_json::Value>| {
+        if known.as_ref().is_none_or(|known| known["directory"] != kept["directory"]) {
+            *known = Some(kept.clone());
+        }
+    })
+    .await?;
     Ok(account)
 }
 
-async fn set<T: Serialize>(
+async fn set<T: Serialize + DeserializeOwned>(
     context: &Context,
-    about: About,
-    value: Option<&T>,
+    name: &str,
+    edit: impl Fn(&mut Option<T>),
 ) -> Result<(), Failure> {
-    keep(context, about, value).await.map_err(|why| why.message.into())
+    let changed = change(context, about(name), |value| {
+        edit(value);
+        Ok::<_, ErrorBody>(())
+    });
+    changed.await.map_err(|why| why.message.into())
 }
 
 /// The HTTP client that everything here uses.

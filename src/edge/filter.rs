@@ -5,10 +5,10 @@
 //! repetition is not asked about, since it changes nothing. Who gives no answer holds nobody up for long: after some
 //! failures in a row the rule for that case holds at once, with a call now and then to see whether it is back.
 
-use std::sync::Arc;
+use std::sync::OnceLock;
 use std::time::Duration;
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Revision, Target, Wanted};
 use roost_storage::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES};
@@ -23,6 +23,7 @@ use super::Context;
 use super::convert::{body_field, message_body};
 use super::errors::error;
 use super::events::call::{Call, Caller, Outcome};
+use super::settings::active::Active;
 
 /// Failures in a row after which nobody waits for the filter any more.
 const FAILURES: u32 = 5;
@@ -96,17 +97,17 @@ impl Standing {
     }
 }
 
-/// The filter as this node knows it.
+/// This node's calls of the filter.
 pub(crate) struct Filter {
-    set: RwLock<Option<Arc<(Settings, Caller)>>>,
+    caller: OnceLock<Caller>,
     standing: Mutex<Standing>,
     calls: Semaphore,
 }
 
 impl Default for Filter {
     fn default() -> Self {
-        let (set, standing) = Default::default();
-        Self { set, standing, calls: Semaphore::new(MAX_CALLS) }
+        let (caller, standing) = Default::default();
+        Self { caller, standing, calls: Semaphore::new(MAX_CALLS) }
     }
 }
 
@@ -133,24 +134,22 @@ struct Change {
 }
 
 impl Filter {
-    pub(crate) fn set(&self, settings: Option<Settings>, caller: &Caller) {
-        let known = self.set.read().as_ref().map(|set| set.0.clone());
-        if known != settings {
-            *self.standing.lock() = Standing::default();
-            *self.set.write() = settings.map(|settings| Arc::new((settings, caller.clone())));
-        }
+    /// Says once how the filter is called.
+    pub(crate) fn call_with(&self, caller: Caller) {
+        self.caller.get_or_init(|| caller);
+    }
+
+    /// Forgets how calls went: the filter has changed.
+    pub(crate) fn reset(&self) {
+        *self.standing.lock() = Standing::default();
     }
 
     pub(crate) fn standing(&self) -> Standing {
         self.standing.lock().clone()
     }
 
-    async fn hear(
-        &self,
-        settings: &Settings,
-        caller: &Caller,
-        question: &Value,
-    ) -> Result<Verdict, String> {
+    async fn hear(&self, settings: &Settings, question: &Value) -> Result<Verdict, String> {
+        let caller = self.caller.get().ok_or("this node makes no calls")?;
         let Ok(_place) = self.calls.try_acquire() else {
             return Err("too many questions wait for it".to_owned());
         };
@@ -161,34 +160,36 @@ impl Filter {
     }
 }
 
-/// Whether the filter has a word in a command of this origin.
-pub(crate) fn concerns(context: &Context, command: &Command, by: By) -> bool {
-    let is_content = matches!(
+/// Whether a command is of a kind that a filter sees.
+pub(crate) fn is_content(command: &Command) -> bool {
+    matches!(
         command,
         Command::Send { .. }
             | Command::Post { .. }
             | Command::Revise { revision: Revision::Edit { .. }, .. }
-    );
-    let set = || {
-        let set = context.filter.set.read();
-        set.as_ref().is_some_and(|set| by == By::User || set.0.back_ends)
-    };
-    is_content && set()
+    )
 }
 
-/// Asks what is to become of a command that the filter [`concerns`].
+/// The filter, if it has a word in a command of this origin.
+pub(crate) fn concerned<'a>(active: &'a Active, command: &Command, by: By) -> Option<&'a Settings> {
+    active.filter.as_ref().filter(|set| is_content(command) && (by == By::User || set.back_ends))
+}
+
+/// Asks a filter that is [`concerned`] what is to become of a command.
 ///
 /// # Errors
 /// What the sender is told of a refusal.
-pub(crate) async fn ask(context: &Context, command: Command) -> Result<Command, ErrorBody> {
-    let Some(set) = context.filter.set.read().clone() else { return Ok(command) };
+pub(crate) async fn ask(
+    context: &Context,
+    settings: &Settings,
+    command: Command,
+) -> Result<Command, ErrorBody> {
     let Some((user, question)) = question(&command) else { return Ok(command) };
     if is_repetition(context, &command, &user).await? {
         return Ok(command);
     }
-    let (settings, caller) = &*set;
     let began = Instant::now();
-    let verdict = context.filter.hear(settings, caller, &question).await;
+    let verdict = context.filter.hear(settings, &question).await;
     let (outcome, result) = match (verdict, settings.otherwise) {
         (Ok(Verdict::Pass), _) => ("passed", Ok(command)),
         (Ok(Verdict::Change(change)), _) => ("changed", Ok(changed(command, user, change))),

@@ -10,6 +10,7 @@
 //! | [`listeners`] | takes connections: QUIC, WebSocket, the simulation's |
 //! | [`session`] | what one connection asked, and what it is sent next |
 //! | [`commands`] | from requests to the log, and back |
+//! | [`back_end`] | the filter and the budget for commands that come over HTTP |
 //! | [`reads`] | answers what needs no log: pages, fresh enough and cut to a frame |
 //! | [`signals`] | who is connected, and waking them |
 //! | [`bounds`] | how much clients may take of the node |
@@ -27,6 +28,7 @@ mod options;
 mod errors;
 mod convert;
 mod commands;
+mod back_end;
 mod bounds;
 mod signals;
 mod reads;
@@ -98,7 +100,10 @@ pub(crate) struct Context {
     links: Links,
     webhooks: Standings,
     filter: Filter,
-    policies: policies::Standing,
+    settings: settings::active::Cache,
+    /// Held during a change of a setting.
+    changing_settings: tokio::sync::Mutex<()>,
+    paces: policies::Paces,
     check: Check,
     began: Instant,
     /// True once the node stops.
@@ -123,7 +128,9 @@ impl Context {
             links: Links::default(),
             webhooks: Standings::default(),
             filter: Filter::default(),
-            policies: policies::Standing::default(),
+            settings: settings::active::Cache::default(),
+            changing_settings: tokio::sync::Mutex::default(),
+            paces: policies::Paces::default(),
             check: Check::default(),
             began: Instant::now(),
             metrics: Metrics::new(options.data.clone()),
@@ -231,9 +238,10 @@ impl Edge {
         let traces = options.otlp.as_ref().map(|otlp| Traces::start(otlp, &cluster));
         let traces = traces.transpose().map_err(EdgeError::Traces)?;
         let context = Context::new(cluster, hub, auth, options, traces);
-        // A key that was retired before this start counts for nobody.
-        signers::take_up(&context).await;
-        host::spawn(settings::follow(Arc::clone(&context), caller.clone()));
+        context.filter.call_with(caller.clone());
+        // A key that was retired before this start counts for nobody. If this fails, each request tries again.
+        let _ = settings::active::load(&context);
+        host::spawn(settings::follow(Arc::clone(&context)));
         host::spawn(providers::follow(Arc::clone(&context)));
         host::spawn(acme::follow(Arc::clone(&context), certificates));
         host::spawn(backups::follow(Arc::clone(&context)));

@@ -4,10 +4,9 @@
 //! never judged by it.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::Fault;
 use roost_storage::command::{Actor, Command, Target, Wanted};
@@ -68,6 +67,11 @@ impl Policies {
         About::Setting(SettingId::new("policies").expect("a short name"))
     }
 
+    /// Their rate limits.
+    pub(crate) fn rates(&self) -> Rates {
+        Rates { user: self.user_rate, connection: self.connection_rate }
+    }
+
     /// What is wrong with them.
     pub(crate) fn check(&self) -> Result<(), String> {
         for (name, whom) in [("groups", self.groups), ("profiles", self.profiles)] {
@@ -82,62 +86,62 @@ impl Policies {
     }
 }
 
-/// The policies as this node knows them, and the pace of its users.
+/// How many changes a minute a user and a connection may make.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Rates {
+    user: Option<u32>,
+    connection: Option<u32>,
+}
+
+/// The pace of this node's users.
 #[derive(Debug, Default)]
-pub(crate) struct Standing {
-    set: RwLock<Arc<Policies>>,
+pub(crate) struct Paces {
     users: Mutex<HashMap<UserId, Pace>>,
 }
 
-/// How soon somebody may go on.
+/// How soon somebody may go on, and at which rate that was counted.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Pace(Option<Instant>);
+pub(crate) struct Pace(Option<(Instant, u32)>);
 
 impl Pace {
-    /// Takes one request in; else how long until there is room for it.
+    /// Takes one request in; else how long until there is room for it. Another rate counts from nothing.
     pub(super) fn take(&mut self, rate: u32, now: Instant) -> Result<(), Duration> {
         let each = Duration::from_secs(60) / rate;
         let latest = now + each * (rate / BURST).max(MIN_BURST);
-        let next = self.0.map_or(now, |next| next.max(now)) + each;
+        let counted = self.0.filter(|(_, counted_at)| *counted_at == rate);
+        let next = counted.map_or(now, |(next, _)| next.max(now)) + each;
         if next > latest {
             return Err(next - latest);
         }
-        self.0 = Some(next);
+        self.0 = Some((next, rate));
         Ok(())
     }
 
     fn is_idle(&self, now: Instant) -> bool {
-        self.0.is_none_or(|next| next <= now)
+        self.0.is_none_or(|(next, _)| next <= now)
     }
 }
 
-impl Standing {
-    pub(crate) fn set(&self, policies: Option<Policies>) {
-        *self.set.write() = Arc::new(policies.unwrap_or_default());
-    }
-
+impl Paces {
     /// Takes in a request that changes something, of a connection with this pace.
     ///
     /// # Errors
     /// `rate_limited`, with when to come back.
-    pub(crate) fn pace(
+    pub(crate) fn take(
         &self,
+        rates: Rates,
         user: &UserId,
-        connection: &mut Pace,
+        connection: &Mutex<Pace>,
         now: Instant,
     ) -> Result<(), ErrorBody> {
-        let (user_rate, connection_rate) = {
-            let set = self.set.read();
-            (set.user_rate, set.connection_rate)
-        };
         let wait = |left: Duration| {
             let message = "more requests than this cluster takes of one user";
             error(ErrorCode::RateLimited, message).after_ms(left.as_millis() as u64 + 1)
         };
-        if let Some(rate) = connection_rate {
-            connection.take(rate, now).map_err(wait)?;
+        if let Some(rate) = rates.connection {
+            connection.lock().take(rate, now).map_err(wait)?;
         }
-        let Some(rate) = user_rate else { return Ok(()) };
+        let Some(rate) = rates.user else { return Ok(()) };
         let mut users = self.users.lock();
         if users.len() >= FEW_USERS && users.len() == users.capacity() {
             users.retain(|_, pace| !pace.is_idle(now));
@@ -181,9 +185,8 @@ fn deed(command: &Command) -> Option<Deed<'_>> {
 }
 
 /// Whether the policies have a word in a user's command.
-pub(crate) fn concern(context: &Context, command: &Command) -> bool {
+pub(crate) fn concern(set: &Policies, command: &Command) -> bool {
     let Some(Deed { kind, .. }) = deed(command) else { return false };
-    let set = context.policies.set.read();
     match kind {
         DeedKind::WriteTo => set.direct != Whom::Anyone,
         DeedKind::MakeGroup => (set.groups, set.add) != (Whom::Anyone, Whom::Anyone),
@@ -196,9 +199,12 @@ pub(crate) fn concern(context: &Context, command: &Command) -> bool {
 ///
 /// # Errors
 /// `forbidden`, with what it may not do.
-pub(crate) async fn judge(context: &Context, command: &Command) -> Result<(), ErrorBody> {
+pub(crate) async fn judge(
+    context: &Context,
+    set: &Policies,
+    command: &Command,
+) -> Result<(), ErrorBody> {
     let Some(Deed { user, others, kind }) = deed(command) else { return Ok(()) };
-    let set = Arc::clone(&context.policies.set.read());
     let refused = |message: &str| Err(error(ErrorCode::Forbidden, message));
     let (whom, what) = match kind {
         DeedKind::MakeGroup if set.groups != Whom::Anyone => {
@@ -253,10 +259,11 @@ fn allowed(
 /// Those of others whom a user may see come and go.
 pub(crate) async fn visible(
     context: &Context,
+    set: &Policies,
     user: &UserId,
     others: Vec<UserId>,
 ) -> Result<Vec<UserId>, ErrorBody> {
-    let (whom, user) = (context.policies.set.read().presence, user.clone());
+    let (whom, user) = (set.presence, user.clone());
     let seen = context.reads.view(move |view| {
         let barred = view.barred_by(&user)?;
         let others: Vec<_> = others.into_iter().filter(|other| !barred.contains(other)).collect();
@@ -282,14 +289,20 @@ mod tests {
     }
 
     #[test]
+    fn a_higher_rate_holds_at_once() {
+        let (mut pace, now) = (Pace::default(), Instant::now());
+        while pace.take(1, now).is_ok() {}
+        assert_eq!(pace.take(600, now), Ok(()));
+    }
+
+    #[test]
     fn who_is_slow_is_forgotten() {
-        let standing = Standing::default();
-        standing.set(Some(Policies { user_rate: Some(60), ..Policies::default() }));
+        let (standing, rates) = (Paces::default(), Rates { user: Some(60), connection: None });
         let mut now = Instant::now();
         for n in 0..100_000 {
             now += Duration::from_millis(10);
             let user = UserId::new(format!("u{n}")).unwrap();
-            standing.pace(&user, &mut Pace::default(), now).unwrap();
+            standing.take(rates, &user, &Mutex::default(), now).unwrap();
         }
         assert!(standing.users.lock().len() <= 4 * FEW_USERS);
     }

@@ -18,6 +18,7 @@ mod pieces;
 use std::io;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use quick_cache::sync::Cache;
 use roost_cluster::Cluster;
 use roost_cluster::host;
@@ -28,6 +29,7 @@ use roost_protocol::{CompactString, ConversationOrder, ErrorBody, ErrorCode, OkB
 use roost_storage::Fault;
 use roost_storage::limits::MAX_DEVICES_PER_USER;
 use roost_storage::model::{ConversationId, DeviceId, DeviceRecord, UserId};
+use roost_storage::note::About;
 use roost_storage::planted::{self, Bug};
 use roost_storage::store::{HistoryRange, QueueBounds, Store, View};
 use tokio::sync::Semaphore;
@@ -266,6 +268,11 @@ impl Reads {
             }
         };
         Ok(Some(error(ErrorCode::Unauthorized, message)))
+    }
+
+    /// The note about something.
+    pub(crate) fn note(&self, about: &About) -> Result<Option<Bytes>, ErrorBody> {
+        self.look(|view| view.note(about))
     }
 
     /// Whether a registered device was removed since. Of a user with as many devices as there may be it can't be

@@ -1,40 +1,35 @@
 //! What administrators set for all nodes at once: the cluster keeps it as notes, and each node follows them.
 
+pub(crate) mod active;
+pub(crate) mod change;
+
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use roost_protocol::ErrorBody;
-use roost_storage::command::Command;
 use roost_storage::note::About;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::Context;
 use super::commands::note;
-use super::events::call::Caller;
-use super::events::submit;
-use super::filter::Settings;
-use super::policies::Policies;
-use super::signers;
+use super::errors::submit_error;
+use super::{Context, signers};
 
 /// Between two looks at the settings where nothing said that they changed.
 const LOOK: Duration = Duration::from_secs(10);
+/// The same while this node's token keys are not published.
+const LOOK_SOON: Duration = Duration::from_millis(500);
 
 /// Follows the settings, as long as the node runs.
-pub(crate) async fn follow(context: Arc<Context>, caller: Caller) {
+pub(crate) async fn follow(context: Arc<Context>) {
     let mut noted = context.hub.settings_changed();
     loop {
         noted.mark_unchanged();
-        if let Ok(settings) = read(&context, Settings::about()).await {
-            context.filter.set(settings, &caller);
-        }
-        if let Ok(policies) = read::<Policies>(&context, Policies::about()).await {
-            context.policies.set(policies);
-        }
-        signers::follow(&context).await;
-        if next_look(&context, &mut noted, LOOK).await.is_none() {
+        let is_done = active::load(&context).is_ok() && signers::follow(&context).await;
+        if next_look(&context, &mut noted, if is_done { LOOK } else { LOOK_SOON }).await.is_none() {
             return;
         }
     }
@@ -62,17 +57,29 @@ pub(crate) async fn read<T: DeserializeOwned>(
     about: About,
 ) -> Result<Option<T>, ErrorBody> {
     let note = context.reads.view(move |view| view.note(&about)).await?;
-    Ok(note.and_then(|note| serde_json::from_slice(&note).ok()))
+    Ok(decode(note.as_ref()))
 }
 
-/// Changes a setting for all nodes, or removes it.
+/// The same, read in place.
+pub(super) fn stored<T: DeserializeOwned>(
+    context: &Context,
+    about: &About,
+) -> Result<Option<T>, ErrorBody> {
+    Ok(decode(context.reads.note(about)?.as_ref()))
+}
+
+pub(super) fn decode<T: DeserializeOwned>(note: Option<&Bytes>) -> Option<T> {
+    serde_json::from_slice(note?).ok()
+}
+
+/// Overwrites a setting for all nodes, or removes it. A value that depends on the old one needs [`change`].
 pub(crate) async fn keep<T: Serialize>(
     context: &Context,
     about: About,
     value: Option<&T>,
 ) -> Result<(), ErrorBody> {
-    let command: Command = note(about, value)?;
-    submit(context, command).await
+    let done = context.propose(note(about, value)?, context.deadline()).await;
+    done.map(drop).map_err(|why| submit_error(&why))
 }
 
 #[cfg(test)]

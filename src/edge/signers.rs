@@ -1,93 +1,173 @@
 //! Whose tokens the cluster's nodes accept of each other. Each signs with a key of its own, and publishes the other half of
-//! that, and of the key in its key folder, as a setting of the cluster. A key is retired for good.
+//! that, and of the key in its key folder, as a setting of the cluster. A key stays valid until it is retired, also after
+//! its node has left; it is retired for good.
 
 use std::collections::BTreeMap;
 
 use roost_cluster::{NodeId, host};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::Gather as _;
+use roost_storage::limits::MAX_NOTE_BYTES;
 use roost_storage::model::SettingId;
 use roost_storage::note::About;
-use serde::{Deserialize, Serialize};
 
 use super::Context;
-use super::errors::error;
+use super::errors::{bad_request, error};
 use super::events::refresh;
-use super::settings::{keep, read};
+use super::settings::change::{Write, encode, swap, update};
+use super::settings::{decode, stored};
 use crate::keys;
 
-/// Keys from which on those of nodes that left are forgotten: a setting holds some forty.
-const MANY: usize = 24;
+/// Settings that hold keys, some forty each. The next one begins when one is full.
+const PAGES: usize = 16;
+/// Bytes that a new key leaves free in a setting, for the numbers of further nodes that hold its keys.
+const SPARE_BYTES: usize = 512;
 
-/// Public keys by their names, each as the `x` of its JWK with the node that published it, `x@3`; empty for one that is
+/// Public keys by their names, each as the `x` of its JWK with the nodes that hold it, `x@3@4`; empty for one that is
 /// retired.
-#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(transparent)]
-pub(super) struct Signers(pub(super) BTreeMap<String, String>);
+type Page = BTreeMap<String, String>;
 
-impl Signers {
-    /// The keys alone.
-    fn keys(&self) -> BTreeMap<String, String> {
-        let key = |value: &String| value.split('@').next().unwrap_or_default().to_owned();
-        self.0.iter().map(|(kid, value)| (kid.clone(), key(value))).gather()
+/// All keys, setting by setting.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+pub(super) struct Signers(Vec<Page>);
+
+/// What is known of a key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Key {
+    /// The `x` of its JWK; empty once it is retired.
+    x: String,
+    /// The nodes that hold its private half, or did; none once it is retired.
+    pub(super) nodes: Vec<NodeId>,
+}
+
+impl Key {
+    fn of(value: &str) -> Self {
+        let mut parts = value.split('@');
+        let x = parts.next().unwrap_or_default().to_owned();
+        Self { x, nodes: parts.filter_map(|node| node.parse().ok()).collect() }
     }
 
-    /// Forgets keys of nodes that belong to the cluster no more, if there are many keys. Who has a token that one of
-    /// them signed needs a new one.
-    fn forget_gone(&mut self, is_member: impl Fn(NodeId) -> bool) {
-        let gone = |value: &String| {
-            let by = value.split_once('@').and_then(|(_, node)| node.parse().ok());
-            by.is_some_and(|node| !is_member(node))
+    pub(super) fn is_retired(&self) -> bool {
+        self.x.is_empty()
+    }
+}
+
+impl Signers {
+    /// The keys by their names. A key that two nodes published at once in two settings is retired if one says so.
+    pub(super) fn keys(&self) -> BTreeMap<String, Key> {
+        let mut keys = BTreeMap::new();
+        for (kid, value) in self.0.iter().flatten() {
+            if value.is_empty() || !keys.contains_key(kid) {
+                keys.insert(kid.clone(), Key::of(value));
+            }
+        }
+        keys
+    }
+
+    fn entry(&mut self, kid: &str) -> Option<&mut String> {
+        self.0.iter_mut().find_map(|page| page.get_mut(kid))
+    }
+
+    /// Records that a node holds a key, unless that is retired.
+    fn publish(&mut self, kid: &str, x: &str, node: NodeId) -> Result<(), ErrorBody> {
+        if let Some(value) = self.entry(kid) {
+            if !value.is_empty() && !Key::of(value).nodes.contains(&node) {
+                *value = format!("{value}@{node}");
+            }
+            return Ok(());
+        }
+        let value = format!("{x}@{node}");
+        let bytes = |kid: &str, value: &str| kid.len() + value.len() + r#""":"","#.len();
+        let fits = |page: &Page| {
+            let used: usize = page.iter().map(|(kid, value)| bytes(kid, value)).sum();
+            used + bytes(kid, &value) + SPARE_BYTES <= MAX_NOTE_BYTES
         };
-        if self.0.len() > MANY {
-            self.0.retain(|_, value| !gone(value));
+        let place = self.0.iter().position(fits).unwrap_or(self.0.len());
+        if place == PAGES {
+            let message = "the cluster has too many token keys: retire those of removed nodes";
+            return Err(error(ErrorCode::TooLarge, message));
+        }
+        self.0.resize_with(self.0.len().max(place + 1), Page::new);
+        self.0[place].insert(kid.to_owned(), value);
+        Ok(())
+    }
+
+    fn retire(&mut self, kid: &str) -> Result<(), ErrorBody> {
+        let is_last = self.keys().iter().all(|(other, key)| other == kid || key.is_retired());
+        match self.entry(kid) {
+            None => Err(error(ErrorCode::NotFound, "no node of this cluster has such a key")),
+            Some(_) if is_last => Err(bad_request("this is the only key that signs tokens")),
+            Some(value) => {
+                value.clear();
+                Ok(())
+            }
         }
     }
 }
 
-fn about() -> About {
-    About::Setting(SettingId::new("signers").expect("a short name"))
+fn about(page: usize) -> About {
+    let name = if page == 0 { "signers".to_owned() } else { format!("signers-{}", page + 1) };
+    About::Setting(SettingId::new(name).expect("a short name"))
 }
 
-/// Takes up what this node knows of all keys.
-pub(super) async fn take_up(context: &Context) -> Option<Signers> {
-    let known = read::<Signers>(context, about()).await.ok()?.unwrap_or_default();
-    context.auth.follow_nodes(&known.keys());
-    Some(known)
+/// All keys, as this node has them.
+fn known(context: &Context) -> Result<Signers, ErrorBody> {
+    let pages = (0..PAGES).map_while(|page| stored(context, &about(page)).transpose());
+    pages.collect::<Result<_, _>>().map(Signers)
 }
 
-/// Takes up the others' keys, and publishes this node's own where they are missing.
-pub(super) async fn follow(context: &Context) {
-    let Some(known) = take_up(context).await else { return };
+/// The write that makes a change of one key.
+fn plan(
+    context: &Context,
+    change: impl FnOnce(&mut Signers) -> Result<(), ErrorBody>,
+) -> Result<(Write, ()), ErrorBody> {
+    let notes = (0..PAGES).map_while(|page| context.reads.note(&about(page)).transpose());
+    let notes: Vec<_> = notes.collect::<Result<_, _>>()?;
+    let old = Signers(notes.iter().map(|note| decode(Some(note)).unwrap_or_default()).collect());
+    let mut new = old.clone();
+    change(&mut new)?;
+    let mut pages = new.0.iter().enumerate();
+    let Some((place, page)) = pages.find(|(place, page)| old.0.get(*place) != Some(page)) else {
+        return Ok((None, ()));
+    };
+    Ok((swap(&about(place), notes.get(place).cloned(), Some(encode(page)?)), ()))
+}
+
+/// Accepts the tokens of the keys that this node knows of.
+pub(super) fn take_up(context: &Context) -> Result<(), ErrorBody> {
+    let keys = known(context)?.keys().into_iter().map(|(kid, key)| (kid, key.x));
+    context.auth.follow_nodes(&keys.gather());
+    Ok(())
+}
+
+/// Publishes this node's keys where they are missing; whether none is missing any more.
+pub(super) async fn follow(context: &Context) -> bool {
+    let Ok(known) = known(context) else { return false };
     note_retired(context, &known).await;
-    if published(context, known.clone()) == known {
-        return;
-    }
-    // What another node writes at the same time may be lost: it looks again, as this one does.
-    let Ok(()) = refresh(context).await else { return };
-    let Ok(found) = read::<Signers>(context, about()).await else { return };
-    let mut all = published(context, found.unwrap_or_default());
-    let members = context.cluster.status().nodes;
-    all.forget_gone(|node| members.contains_key(&node));
-    // Older rules know no settings; the next look tries again.
-    if let Err(why) = keep(context, about(), Some(&all)).await {
-        tracing::debug!(why = why.message, "this node's token keys can't be published yet");
-    }
-}
-
-/// These, and this node's.
-fn published(context: &Context, mut known: Signers) -> Signers {
+    let node = context.cluster.node_id();
     for key in context.auth.signers() {
-        let value = || format!("{}@{}", key.public_x(), context.cluster.node_id());
-        known.0.entry(key.kid().to_owned()).or_insert_with(value);
+        let publish = |all: &mut Signers| all.publish(key.kid(), key.public_x(), node);
+        let mut wanted = known.clone();
+        if publish(&mut wanted).is_ok() && wanted == known {
+            continue;
+        }
+        // Older rules know no settings; the next look tries again.
+        if let Err(why) = update(context, || plan(context, publish)).await {
+            if why.code == ErrorCode::TooLarge {
+                tracing::error!(why = why.message, "this node's token key cannot be published");
+                continue;
+            }
+            tracing::debug!(why = why.message, "this node's token keys can't be published yet");
+            return false;
+        }
     }
-    known
+    true
 }
 
 /// Tells who signs tokens on this machine that the key folder's key is retired.
 async fn note_retired(context: &Context, known: &Signers) {
     let shared = context.auth.signers().next().map(|key| key.kid().to_owned());
-    let retired = shared.filter(|kid| known.0.get(kid).is_some_and(String::is_empty));
+    let retired = shared.filter(|kid| known.keys().get(kid).is_some_and(Key::is_retired));
     let (Some(kid), Some(data)) = (retired, context.options.data.clone()) else { return };
     let noted = host::apart(move || {
         if keys::is_retired(&data, &kid) { Ok(()) } else { keys::note_retired(&data, &kid) }
@@ -100,25 +180,12 @@ async fn note_retired(context: &Context, known: &Signers) {
 /// All keys.
 pub(super) async fn all(context: &Context) -> Result<Signers, ErrorBody> {
     refresh(context).await?;
-    Ok(read::<Signers>(context, about()).await?.unwrap_or_default())
+    known(context)
 }
 
 /// Has all nodes refuse the tokens of a key, from now on and for good.
 pub(super) async fn retire(context: &Context, kid: &str) -> Result<(), ErrorBody> {
-    let mut all = all(context).await?;
-    let others = all.0.iter().filter(|(other, x)| *other != kid && !x.is_empty()).count();
-    match all.0.get_mut(kid) {
-        None => {
-            return Err(error(ErrorCode::NotFound, "no node of this cluster has such a key"));
-        }
-        Some(_) if others == 0 => {
-            return Err(error(ErrorCode::BadRequest, "this is the only key that signs tokens"));
-        }
-        Some(x) => x.clear(),
-    }
-    keep(context, about(), Some(&all)).await?;
-    take_up(context).await;
-    Ok(())
+    update(context, || plan(context, |all| all.retire(kid))).await
 }
 
 #[cfg(test)]
@@ -126,19 +193,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_of_nodes_that_left_make_room_for_others() {
-        let all = |keys: usize| {
-            let mut all: BTreeMap<_, _> =
-                (0..keys).map(|n| (format!("k{n}"), format!("x@{n}"))).collect();
-            all.insert("retired".to_owned(), String::new());
-            Signers(all)
-        };
-        let left = |mut all: Signers| {
-            all.forget_gone(|node| node >= 20);
-            all.0.len()
-        };
-        assert_eq!(left(all(10)), 11, "there is room");
-        assert_eq!(left(all(30)), 11, "10 members' and the retired one");
-        assert_eq!(all(1).keys()["k0"], "x");
+    fn no_key_is_forgotten_however_many_nodes_came_and_went() {
+        let (mut all, x) = (Signers::default(), "x".repeat(43));
+        let kid = |node: u64| format!("{node:043}");
+        let published =
+            (1..).take_while(|node| all.publish(&kid(*node), &x, *node).is_ok()).count();
+        assert!(published > 500, "{published}");
+        assert_eq!(all.keys().len(), published);
+        assert!(all.0.iter().all(|page| encode(page).unwrap().len() <= MAX_NOTE_BYTES));
+        // Retired keys make room, and stay retired.
+        (1..=4).for_each(|node| all.retire(&kid(node)).unwrap());
+        all.publish(&kid(9_999), &x, 9_999).unwrap();
+        all.publish(&kid(1), &x, 1).unwrap();
+        assert!(all.keys()[&kid(1)].is_retired());
+    }
+
+    #[test]
+    fn a_key_names_each_of_its_holders_once() {
+        let mut all = Signers::default();
+        for node in [1, 2, 1] {
+            all.publish("shared", "x", node).unwrap();
+        }
+        assert_eq!(all.keys()["shared"], Key { x: "x".to_owned(), nodes: vec![1, 2] });
+        assert_eq!(all.retire("shared").unwrap_err().code, ErrorCode::BadRequest);
+        assert_eq!(all.retire("other").unwrap_err().code, ErrorCode::NotFound);
     }
 }

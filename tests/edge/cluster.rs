@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::sync::mpsc;
 
 use futures_util::future::join_all;
+use roost::edge::EdgeOptions;
 use roost::keys::ClusterKeys;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
@@ -15,11 +17,17 @@ pub(crate) struct Cluster {
     nodes: Vec<(TestNode, Option<Runtime>)>,
     peers: BTreeMap<u64, String>,
     keys: TempDir,
+    change: fn(&mut EdgeOptions),
 }
 
 impl Cluster {
     /// Starts nodes and waits until all can serve.
     pub(crate) async fn start(count: u64) -> Self {
+        Self::start_with(count, |_| {}).await
+    }
+
+    /// The same, with edges of other bounds and times.
+    pub(crate) async fn start_with(count: u64, change: fn(&mut EdgeOptions)) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mut addresses = Vec::new();
         for id in 1..=count {
@@ -27,7 +35,7 @@ impl Cluster {
         }
         let peers: BTreeMap<u64, String> =
             addresses.iter().map(|(id, address)| (*id, address.to_string())).collect();
-        let mut cluster = Self { nodes: Vec::new(), peers, keys: folder };
+        let mut cluster = Self { nodes: Vec::new(), peers, keys: folder, change };
         for (id, address) in addresses {
             cluster.start_node(id, address).await;
         }
@@ -40,7 +48,7 @@ impl Cluster {
         let keys = ClusterKeys::open_or_create(self.keys.path()).unwrap();
         let keys = keys.issue_node(id, &["127.0.0.1".to_owned()]).unwrap();
         let (data, peers) = (tempfile::tempdir().unwrap(), self.peers.clone());
-        let node = runtime.spawn(TestNode::start_on(data, keys, address, peers, |_| {}));
+        let node = runtime.spawn(TestNode::start_on(data, keys, address, peers, self.change));
         self.nodes.push((node.await.unwrap(), Some(runtime)));
     }
 
@@ -55,6 +63,29 @@ impl Cluster {
     /// A node; the first is 0.
     pub(crate) fn node(&self, place: usize) -> &TestNode {
         &self.nodes[place].0
+    }
+
+    /// Stops all threads of a node's runtime until the result is dropped.
+    pub(crate) async fn pause(&self, place: usize) -> Vec<mpsc::Sender<()>> {
+        let runtime = self.nodes[place].1.as_ref().unwrap();
+        let mut held = Vec::new();
+        for _ in 0..runtime.metrics().num_workers() {
+            let (hold, release) = mpsc::channel();
+            let (stopped, is_stopped) = tokio::sync::oneshot::channel();
+            runtime.spawn(async move {
+                stopped.send(()).unwrap();
+                release.recv().unwrap_err();
+            });
+            is_stopped.await.unwrap();
+            held.push(hold);
+        }
+        held
+    }
+
+    /// The place of a node that does not lead.
+    pub(crate) fn follower(&self) -> usize {
+        let follows = |(node, _): &(TestNode, _)| node.node.cluster().status().role == "follower";
+        self.nodes.iter().position(follows).unwrap()
     }
 
     /// Ends all that a node does, without a word to anybody.

@@ -1,12 +1,15 @@
 //! Holds every HTTP call of these tests against `openapi.json`: what that lacks, or has in another way, fails.
 
+use std::sync::LazyLock;
+
 use serde_json::Value;
 
 const OPENAPI: &str = include_str!("../../src/edge/http/openapi.json");
 
 /// Checks a call of a route that there is. What was asked counts only where it was granted: tests ask nonsense too.
 pub(crate) fn check(method: &str, path: &str, asked: Option<&Value>, status: u16, answer: &Value) {
-    let api: Value = serde_json::from_str(OPENAPI).unwrap();
+    static API: LazyLock<Value> = LazyLock::new(|| serde_json::from_str(OPENAPI).unwrap());
+    let api = &*API;
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
     let paths = api["paths"].as_object().unwrap();
     let Some((template, operations)) = paths.iter().find(|(template, _)| fits(template, path))
@@ -16,12 +19,12 @@ pub(crate) fn check(method: &str, path: &str, asked: Option<&Value>, status: u16
     let Some(operation) = operations.get(method.to_lowercase()) else { return };
     let call = format!("{method} {template}");
     let response = operation["responses"].get(status.to_string());
-    let response = resolved(&api, response.unwrap_or_else(|| panic!("{call} answers {status}")));
+    let response = resolved(api, response.unwrap_or_else(|| panic!("{call} answers {status}")));
     if let Some(schema) = response.pointer("/content/application~1json/schema") {
         let mut own = answer.clone();
         // Any answer may have them, as the API's own description says.
         own.as_object_mut().map(|fields| fields.remove("warnings"));
-        assert_eq!(lacks(&api, schema, &own), None, "{call}, {status}: {answer}");
+        assert_eq!(lacks(api, schema, &own), None, "{call}, {status}: {answer}");
     }
     if status >= 300 || answer.get("warnings").is_some() {
         return;
@@ -29,7 +32,7 @@ pub(crate) fn check(method: &str, path: &str, asked: Option<&Value>, status: u16
     if let Some(asked) = asked {
         let schema = operation.pointer("/requestBody/content/application~1json/schema");
         let schema = schema.unwrap_or_else(|| panic!("{call} takes a body"));
-        assert_eq!(lacks(&api, schema, asked), None, "{call}: {asked}");
+        assert_eq!(lacks(api, schema, asked), None, "{call}: {asked}");
     }
     for name in query.split('&').filter_map(|pair| pair.split('=').next()).filter(|n| !n.is_empty())
     {

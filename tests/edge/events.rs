@@ -18,7 +18,7 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use crate::cluster::Cluster;
-use crate::support::{JsonClient, PATIENCE, TestNode, code};
+use crate::support::{JsonClient, PATIENCE, TestNode, code, eventually};
 
 /// Waits until the node knows a feed: newer rules of the log come into force by themselves.
 async fn begin(node: &TestNode) -> String {
@@ -39,6 +39,15 @@ async fn events(node: &TestNode, query: &str) -> (Vec<Value>, String) {
     let (status, page) = node.http("GET", &path, Some(&node.back_end()), None).await;
     assert_eq!(status, 200, "{page}");
     (page["events"].as_array().unwrap().clone(), page["next"].as_str().unwrap().to_owned())
+}
+
+/// Waits until no webhook has anything left to be called with.
+pub(crate) async fn until_taken(node: &TestNode) {
+    eventually("the webhooks have taken everything", async || {
+        let (_, listed) = node.http("GET", "/v1/webhooks", Some(&node.admin()), None).await;
+        listed["webhooks"].as_array().is_some_and(|all| all.iter().all(|hook| hook["lag"] == 0))
+    })
+    .await;
 }
 
 fn kinds(events: &[Value]) -> Vec<&str> {
@@ -78,10 +87,12 @@ async fn a_back_end_hears_of_everything_and_waits_for_more() {
     let elsewhere = format!("after={place}&conversation=g-0-9");
     assert_eq!(events(&node, &elsewhere).await.0, Vec::<Value>::new());
 
-    let query = format!("after={next}&wait=30s");
+    let query = format!("after={next}&wait=30s&kinds=message");
     let waiting = events(&node, &query);
     let speaking = async {
-        sleep(Duration::from_millis(200)).await;
+        // What it did not ask for does not end its wait.
+        let recall = json!({ "conversation": sent["conversation"], "seq": 1, "client_id": "r" });
+        assert!(alice.ask(4, "recall", recall).await["ok"].is_object());
         say(&mut alice, 2).await
     };
     let ((found, _), _) = tokio::join!(waiting, speaking);
@@ -386,7 +397,7 @@ async fn a_bot_answers_each_message_once_and_never_itself() {
         assert!(Instant::now() < deadline, "{:?}", answers().await);
         sleep(Duration::from_millis(100)).await;
     }
-    // Time for what must not come.
-    sleep(Duration::from_secs(1)).await;
+    // Its own replies are in its queue too: all that could make it answer again has been dealt with.
+    until_taken(cluster.node(2)).await;
     assert_eq!(answers().await, expected);
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
@@ -12,9 +11,8 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use standardwebhooks::Webhook;
 use tokio::net::TcpListener;
-use tokio::time::{Instant, sleep};
 
-use crate::support::{JsonClient, PATIENCE, TestNode, code};
+use crate::support::{JsonClient, TestNode, code, eventually};
 
 /// A filter that knows three words, and what it was asked.
 #[derive(Default)]
@@ -34,9 +32,13 @@ async fn judge(
     let body = asked["body"].as_str().unwrap_or_default();
     let (status, answer) = match body.split(' ').next().unwrap() {
         "slow" => {
-            sleep(Duration::from_millis(300)).await;
+            // Answered only after a later message was asked about.
+            while !judge.asked.lock().iter().any(|asked| asked["body"] == "last") {
+                tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+            }
             (200, json!({}))
         }
+        "hang" => std::future::pending().await,
         "damn" => (200, json!({ "body": "****" })),
         "spam" => (200, json!({ "refuse": "no advertisements, please" })),
         "blocked" => {
@@ -56,23 +58,12 @@ async fn listen(judge: &Arc<Judge>) -> String {
     url
 }
 
-/// Sets the filter, once the rules of a young cluster know one.
 async fn set(node: &TestNode, judge: &Judge, wanted: Value) {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        let (status, made) =
-            node.http("PUT", "/v1/filter", Some(&node.admin()), Some(wanted.clone())).await;
-        if let Some(secret) = made["secret"].as_str() {
-            *judge.verify.lock() = Some(Webhook::new(secret).unwrap());
-        }
-        if status < 300 {
-            break;
-        }
-        assert!(Instant::now() < deadline, "{made}");
-        sleep(Duration::from_millis(50)).await;
+    if let Some(secret) =
+        node.administer("PUT", "/v1/filter", Some(wanted)).await["secret"].as_str()
+    {
+        *judge.verify.lock() = Some(Webhook::new(secret).unwrap());
     }
-    // The node hears of it with the command itself, a moment later.
-    sleep(Duration::from_millis(100)).await;
 }
 
 async fn say(client: &mut JsonClient, id: u64, body: &str) -> Value {
@@ -121,7 +112,6 @@ async fn a_message_passes_is_changed_or_refused_before_it_is_stored() {
     set(&node, &judge, json!({ "url": url, "back_ends": true })).await;
     assert_eq!(node.http("POST", &path, Some(&node.back_end()), message("2")).await.0, 403);
     assert_eq!(node.http("DELETE", "/v1/filter", Some(&node.admin()), None).await.0, 200);
-    sleep(Duration::from_millis(100)).await;
     assert!(say(&mut alice, 16, "spam").await["ok"].is_object());
     assert_eq!(node.http("GET", "/v1/filter", Some(&node.admin()), None).await.0, 404);
     node.node.shutdown().await;
@@ -132,9 +122,9 @@ async fn what_a_user_says_keeps_its_order_whatever_the_filter_takes_its_time_for
     let node = TestNode::start().await;
     let judge = Arc::new(Judge::default());
     let url = listen(&judge).await;
-    set(&node, &judge, json!({ "url": url })).await;
+    set(&node, &judge, json!({ "url": url, "timeout_ms": 5_000 })).await;
     let mut alice = node.client("alice", "phone").await;
-    for (id, body) in (20..).zip(["slow", "hi", "slow", "spam", "ho"]) {
+    for (id, body) in (20..).zip(["slow", "hi", "slow", "spam", "last"]) {
         let message = json!({ "to": "bob", "client_id": format!("c{id}"), "body": body });
         let request = json!({ "id": id, "send": message }).to_string();
         alice.send(tokio_tungstenite::tungstenite::Message::text(request)).await;
@@ -160,19 +150,22 @@ async fn a_filter_that_is_down_holds_nobody_up_and_its_rule_holds() {
     let refused = say(&mut alice, 10, "down").await;
     assert_eq!((code(&refused), &refused["error"]["retry"]), ("not_available", &json!(true)));
 
-    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}/", silent.local_addr().unwrap());
     set(&node, &judge, json!({ "url": url, "timeout_ms": 200 })).await;
-    let began = Instant::now();
-    for id in 11..31 {
-        assert!(say(&mut alice, id, "hi").await["ok"].is_object());
-    }
-    assert!(began.elapsed() < Duration::from_secs(4), "all waited for it");
-    let (_, shown) = node.http("GET", "/v1/filter", Some(&node.admin()), None).await;
-    assert_eq!(shown["resting"], true);
+    let (mut id, mut shown) = (10, Value::Null);
+    eventually("a message passes unasked while the filter rests", async || {
+        id += 1;
+        assert!(say(&mut alice, id, "hang").await["ok"].is_object());
+        shown = node.administer("GET", "/v1/filter", None).await;
+        let was_asked =
+            judge.asked.lock().iter().any(|asked| asked["client_id"] == format!("c{id}"));
+        shown["resting"] == true && !was_asked
+    })
+    .await;
     assert!(shown["last_error"].as_str().unwrap().contains("200 ms"), "{shown}");
-    assert!(node.metric("roost_filtered_total{outcome=\"silent\"}").await >= 20.0);
-    for wrong in [json!({ "url": "ftp://a" }), json!({ "url": url, "timeout_ms": 0 })] {
+    assert!(node.metric("roost_filtered_total{outcome=\"silent\"}").await > (id - 10) as f64);
+    for wrong in
+        [json!({ "url": url.replace("http", "ftp") }), json!({ "url": url, "timeout_ms": 0 })]
+    {
         let refused = node.http("PUT", "/v1/filter", Some(&node.admin()), Some(wrong)).await;
         assert_eq!((refused.0, code(&refused.1)), (400, "bad_request"));
     }

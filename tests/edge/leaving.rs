@@ -1,13 +1,10 @@
 //! Clients that leave, or say more, while `connect` is being looked at.
 
-use std::time::Duration;
-
 use serde_json::json;
-use tokio::time::{Instant, sleep};
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::cluster::Cluster;
-use crate::support::TestNode;
+use crate::support::{NEVER, TestNode, eventually};
 
 fn connect(token: &str) -> Message {
     let device = json!({ "id": "phone", "kind": "app" });
@@ -17,21 +14,20 @@ fn connect(token: &str) -> Message {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_leaves_while_connect_waits_is_gone_at_once() {
-    let mut cluster = Cluster::start(2).await;
+    let mut cluster = Cluster::start_with(2, |edge| {
+        (edge.request_timeout, edge.barrier_timeout, edge.connect_timeout) = (NEVER, NEVER, NEVER);
+    })
+    .await;
     cluster.kill(1);
-    // Without a majority, this takes as long as a request may: ten seconds.
+    // Without a majority, this takes as long as a request may.
     let node = cluster.node(0);
     let mut client = node.websocket().await;
     client.send(connect(&node.token("alice"))).await;
     client.send(Message::text(r#"{"id": 2, "ping": {}}"#)).await;
     let sessions = async || node.metric("roost_sessions{transport=\"websocket\"}").await;
     assert!(sessions().await > 0.0);
-    let began = Instant::now();
     drop(client);
-    while sessions().await > 0.0 {
-        assert!(began.elapsed() < Duration::from_secs(5), "it is still being let in");
-        sleep(Duration::from_millis(20)).await;
-    }
+    eventually("the session ends", async || sessions().await < 1.0).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -11,7 +11,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
-use crate::support::{PATIENCE, TestNode, code};
+use crate::support::{NEVER, PATIENCE, TestNode, code};
 
 /// More questions than the system keeps answers to.
 const MANY_REQUESTS: usize = 2_000;
@@ -58,13 +58,11 @@ impl RawClient {
         String::from_utf8(head).unwrap()
     }
 
-    /// Waits for the end; how long that took.
-    async fn end(&mut self) -> Duration {
-        let began = Instant::now();
+    /// Waits for the end.
+    async fn end(&mut self) {
         let mut rest = Vec::new();
         // An end is one, whether in order or not.
         let _ = timeout(PATIENCE, self.0.read_to_end(&mut rest)).await.expect("the end in time");
-        began.elapsed()
     }
 }
 
@@ -101,13 +99,14 @@ async fn a_request_comes_in_time_or_the_connection_ends() {
     let node = TestNode::start_with(|edge| {
         edge.connect_timeout = Duration::from_millis(300);
         edge.request_timeout = Duration::from_millis(300);
+        (edge.http_idle_timeout, edge.write_timeout) = (NEVER, NEVER);
     })
     .await;
     // Proxies connect ahead of their requests.
     let mut early = RawClient::connect(&node).await;
     let mut slow = RawClient::connect(&node).await;
     slow.say("GET /healthz HTTP/1.1\r\nHo").await;
-    assert!(slow.end().await < Duration::from_secs(5));
+    slow.end().await;
     early.say(HEALTH).await;
     assert!(early.head().await.starts_with("HTTP/1.1 200"));
 
@@ -116,7 +115,7 @@ async fn a_request_comes_in_time_or_the_connection_ends() {
     half.say(&format!("{head}Authorization: Bearer {}\r\n", node.admin())).await;
     half.say("Content-Length: 100\r\n\r\n{").await;
     assert!(half.head().await.starts_with("HTTP/1.1 504"));
-    assert!(half.end().await < Duration::from_secs(5));
+    half.end().await;
     node.node.shutdown().await;
 }
 
@@ -125,6 +124,7 @@ async fn an_idle_connection_stays_until_another_client_needs_its_place() {
     let node = TestNode::start_with(|edge| {
         edge.max_http_connections = 1;
         edge.connect_timeout = Duration::from_millis(200);
+        (edge.http_idle_timeout, edge.write_timeout) = (NEVER, NEVER);
     })
     .await;
     // Whoever asked last whether the node is ready may not have left the only place yet.
@@ -145,24 +145,28 @@ async fn an_idle_connection_stays_until_another_client_needs_its_place() {
         let head = idle.head().await;
         assert!(head.starts_with("HTTP/1.1 200") && !head.contains("close"), "{head}");
         idle.0.read_exact(&mut body).await.unwrap();
-        // Longer than a request's head may take.
-        assert!(timeout(Duration::from_millis(400), idle.0.read_u8()).await.is_err());
+        // Once this one is closed, the idle one has been silent for longer than a request's head may take.
+        let mut slow = RawClient::connect(&node).await;
+        slow.say("GET /healthz HTTP/1.1\r\nHo").await;
+        slow.end().await;
     }
     assert_eq!(node.http("GET", "/openapi.json", None, None).await.0, 200);
-    assert!(idle.end().await < Duration::from_secs(5));
+    idle.end().await;
     node.node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_stands_at_the_door_and_says_nothing_makes_room() {
-    let node = TestNode::start_with(|edge| edge.max_arrivals = 2).await;
+    let node = TestNode::start_with(|edge| {
+        edge.max_arrivals = 2;
+        (edge.connect_timeout, edge.http_idle_timeout) = (NEVER, NEVER);
+    })
+    .await;
     let mut silent = Vec::new();
     for _ in 0..4 {
         silent.push(RawClient::connect(&node).await);
     }
-    let began = Instant::now();
     assert_eq!(node.http("GET", "/healthz", None, None).await.0, 200);
-    assert!(began.elapsed() < Duration::from_secs(6), "{:?}", began.elapsed());
     node.node.shutdown().await;
 }
 

@@ -3,20 +3,12 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-use crate::support::{JsonClient, PATIENCE, TestNode, code};
+use crate::support::{JsonClient, TestNode, code};
 
-/// Sets the policies, once the rules of a young cluster know any.
 async fn set(node: &TestNode, wanted: Value) {
-    let deadline = Instant::now() + PATIENCE;
-    while node.http("PUT", "/v1/policies", Some(&node.admin()), Some(wanted.clone())).await.0 != 200
-    {
-        assert!(Instant::now() < deadline);
-        sleep(Duration::from_millis(50)).await;
-    }
-    // The node hears of it with the command itself, a moment later.
-    sleep(Duration::from_millis(100)).await;
+    node.administer("PUT", "/v1/policies", Some(wanted)).await;
 }
 
 async fn write(client: &mut JsonClient, id: u64, to: &str) -> Value {

@@ -1,10 +1,10 @@
 //! A node whose client port is another one's.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
+use roost::edge::EdgeOptions;
+use roost::node::Node;
 use tokio::net::TcpListener;
-use tokio::time::sleep;
 
 use crate::support::{TestNode, free_address};
 
@@ -13,12 +13,13 @@ async fn a_start_that_fails_at_the_port_leaves_the_folder_to_the_next() {
     let (data, keys) = TestNode::start().await.stop().await;
     let other = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = other.local_addr().unwrap();
-    tokio::spawn(async move {
-        sleep(Duration::from_secs(1)).await;
-        drop(other);
-    });
     let peer_listen = free_address().await;
-    // It tries again until the port is free.
+    let mut config = TestNode::config(data.path(), &keys, peer_listen, BTreeMap::new()).await;
+    config.listen = address;
+    let failed = Node::start_with(&config, keys.clone(), EdgeOptions::from(&config)).await;
+    let why = format!("{:#}", failed.err().expect("the port is taken"));
+    assert!(why.contains(&address.to_string()), "{why}");
+    drop(other);
     let node = TestNode::start_on(data, keys, peer_listen, BTreeMap::new(), |edge| {
         edge.listen = address;
     })

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
-use crate::support::{JsonClient, PATIENCE, TestNode, code};
+use crate::support::{JsonClient, NEVER, TestNode, code};
 
 /// Makes a group of these and the client's own user.
 async fn group(client: &mut JsonClient, members: &[&str]) -> Value {
@@ -181,15 +181,14 @@ async fn typing_and_presence_reach_clients_of_other_nodes() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_users_of_a_node_that_dies_go_offline_and_nobody_waits_long_for_it() {
-    let mut cluster = Cluster::start(3).await;
+    // An answer that waited for the dead node until the request's deadline would never come.
+    let mut cluster = Cluster::start_with(3, |edge| edge.request_timeout = NEVER).await;
     let mut alice = cluster.node(0).client("alice", "phone").await;
     let _bob = cluster.node(1).client("bob", "phone").await;
     let _carol = cluster.node(2).client("carol", "phone").await;
     assert_eq!(devices(&mut alice, "bob").await.len(), 1);
     cluster.kill(1);
-    let began = Instant::now();
     assert_eq!(devices(&mut alice, "carol").await.len(), 1);
-    assert!(began.elapsed() < PATIENCE / 4, "an answer after {:?}", began.elapsed());
     assert_eq!(alice.push_of("presence").await, news("bob", "phone", false));
     assert!(devices(&mut alice, "bob").await.is_empty());
     let _back = cluster.node(2).client("bob", "phone").await;

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};
 
+use crate::events::until_taken;
 use crate::support::{JsonClient, PATIENCE, TestNode, code};
 
 type Heard = Arc<Mutex<Vec<Value>>>;
@@ -98,8 +99,8 @@ async fn devices_that_are_away_are_notified_and_no_others() {
     assert_eq!(shown["devices"][0].get("push"), None);
     assert_eq!(shown["devices"][1]["push"]["token"], "bob-tablet");
     let message = json!({ "conversation": group, "client_id": "2", "body": "now?" });
-    alice.ask(6, "send", message).await;
-    sleep(Duration::from_secs(7)).await;
+    assert!(alice.ask(6, "send", message).await["ok"].is_object());
+    until_taken(&node).await;
     assert_eq!(heard.lock().len(), 2, "{:?}", heard.lock());
     node.node.shutdown().await;
 }

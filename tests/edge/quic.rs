@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::support::{PATIENCE, TestNode};
 use bytes::{Bytes, BytesMut};
+use futures_util::FutureExt as _;
 use quinn::{Connection, ConnectionError, RecvStream, SendStream};
 use roost_protocol::frame::FrameDecoder;
 use roost_protocol::limits::MAX_FRAME_BYTES;
@@ -195,9 +196,8 @@ async fn a_stopping_node_and_a_replaced_device_say_so() {
 async fn a_connection_has_one_stream() {
     let node = TestNode::start().await;
     let client = Client::connected(&node, "alice").await;
-    let second = timeout(Duration::from_millis(200), client.connection.open_bi()).await;
-    assert!(second.is_err(), "a second stream was granted");
-    let aside = timeout(Duration::from_millis(200), client.connection.open_uni()).await;
-    assert!(aside.is_err(), "a one-way stream was granted");
+    // The handshake has said how many streams there may be: one that is granted opens at once.
+    assert!(client.connection.open_bi().now_or_never().is_none(), "a second stream was granted");
+    assert!(client.connection.open_uni().now_or_never().is_none(), "a one-way stream was granted");
     node.node.shutdown().await;
 }

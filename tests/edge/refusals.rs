@@ -1,6 +1,7 @@
 //! Who may not do something is refused at every operation of both interfaces: one table says how, and an operation
 //! that it lacks does not compile.
 
+use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use roost_protocol::OperationKind as Kind;
 use serde_json::{Value, json};
 
@@ -155,8 +156,16 @@ async fn requested(node: &TestNode, user: &str, kind: Kind, fields: Value) -> Va
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_is_done_for_a_token_that_has_ended() {
     let node = TestNode::start().await;
-    let ended = node.short_token("alice", 0);
-    tokio::time::sleep(std::time::Duration::from_secs(11)).await;
+    let token = |exp: u64| {
+        let key = EncodingKey::from_ed_pem(node.keys.token.private_pem.as_bytes()).unwrap();
+        let header =
+            Header { kid: Some(node.keys.token.kid.clone()), ..Header::new(Algorithm::EdDSA) };
+        jsonwebtoken::encode(&header, &json!({ "sub": "alice", "exp": exp }), &key).unwrap()
+    };
+    let now_s = jsonwebtoken::get_current_timestamp();
+    let connected = node.websocket().await.connect(&token(now_s + 600), "phone", json!({})).await;
+    assert!(connected["ok"].is_object(), "only its end tells the other one from it: {connected}");
+    let ended = token(now_s - 11);
     for kind in operations() {
         let mut client: JsonClient = node.websocket().await;
         let refused = match kind {

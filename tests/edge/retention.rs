@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
 use crate::messages::ask;
-use crate::support::{JsonClient, PATIENCE, TestNode, bodies, code};
+use crate::support::{JsonClient, PATIENCE, TestNode, bodies, code, eventually};
 
 /// What a member is still shown of a conversation.
 async fn shown(client: &mut JsonClient, id: u64, conversation: &Value) -> Vec<String> {
@@ -34,7 +34,17 @@ async fn what_all_devices_have_is_gone() {
         assert!(client.ask(id, "ack", json!({ "seq": 2 })).await["ok"].is_object());
     }
     assert_eq!(bodies(&tablet.items(2).await[1..]), ["for a moment"]);
-    sleep(Duration::from_millis(500)).await;
+    // Two other messages are released one after the other, so a whole search has run in between.
+    let mut carol = cluster.node(0).client("carol", "phone").await;
+    let wanted =
+        json!({ "kind": "group", "members": [], "client_id": "g", "retention": "until_delivered" });
+    let other = carol.ask(2, "create_conversation", wanted).await["ok"]["conversation"].take();
+    for seq in [2, 3] {
+        let message = json!({ "conversation": other, "client_id": seq.to_string(), "body": "x" });
+        assert!(carol.ask(3, "send", message).await["ok"].is_object());
+        assert!(carol.ask(4, "ack", json!({ "seq": seq })).await["ok"].is_object());
+        eventually("it is released", async || shown(&mut carol, 5, &other).await.is_empty()).await;
+    }
     assert_eq!(
         shown(&mut alice, 101, &group).await,
         ["for a moment"],
@@ -68,9 +78,8 @@ async fn another_lifetime_is_said_over_both_interfaces() {
     assert!(ask(&mut bob, 100, "set_retention", kept(60_000)).await["ok"].is_object());
     assert_eq!(bob.items(1).await[0]["kind"], "conversation");
     assert_eq!(shown(&mut alice, 11, &direct).await, ["hi"]);
-    sleep(Duration::from_millis(5)).await;
     assert!(alice.ask(12, "set_retention", kept(1)).await["ok"].is_object());
-    assert_eq!(shown(&mut alice, 13, &direct).await, [""; 0]);
+    eventually("it is gone", async || shown(&mut alice, 13, &direct).await.is_empty()).await;
     assert_eq!(code(&alice.ask(14, "set_retention", kept(0)).await), "bad_request");
 
     let path = format!("/v1/conversations/{}", direct.as_str().unwrap());

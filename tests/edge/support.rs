@@ -29,6 +29,9 @@ use crate::described;
 /// How long anything may take.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
+/// A timeout that no test reaches, and that so cannot be the cause of what it sees.
+pub(crate) const NEVER: Duration = Duration::from_secs(3_600);
+
 /// A node of its own cluster.
 pub(crate) struct TestNode {
     pub(crate) node: Node,
@@ -61,9 +64,36 @@ impl TestNode {
         peers: BTreeMap<u64, String>,
         change: impl FnOnce(&mut EdgeOptions),
     ) -> Self {
-        let mut config = NodeConfig {
+        let mut config = Self::config(data.path(), &keys, peer_listen, peers).await;
+        let mut edge = EdgeOptions::from(&config);
+        change(&mut edge);
+        let is_given = edge.listen != config.listen;
+        // A port that was just left may be another test's for a moment.
+        let deadline = Instant::now() + PATIENCE;
+        let node = loop {
+            match Node::start_with(&config, keys.clone(), edge.clone()).await {
+                Ok(node) => break node,
+                Err(why) => assert!(Instant::now() < deadline, "the node does not start: {why}"),
+            }
+            sleep(Duration::from_millis(50)).await;
+            if !is_given {
+                config.listen = free_address().await;
+                edge.listen = config.listen;
+            }
+        };
+        Self { node, keys, data }
+    }
+
+    /// A node's configuration, with a free port for clients.
+    pub(crate) async fn config(
+        data: &Path,
+        keys: &NodeKeys,
+        peer_listen: SocketAddr,
+        peers: BTreeMap<u64, String>,
+    ) -> NodeConfig {
+        NodeConfig {
             otlp: None,
-            data: data.path().to_owned(),
+            data: data.to_owned(),
             node_id: keys.node_id,
             listen: free_address().await,
             peer_listen,
@@ -91,24 +121,7 @@ impl TestNode {
             webhook_authorities: Vec::new(),
             log: "warn".to_owned(),
             log_format: LogFormat::Text,
-        };
-        let mut edge = EdgeOptions::from(&config);
-        change(&mut edge);
-        let is_given = edge.listen != config.listen;
-        // A port that was just left may be another test's for a moment.
-        let deadline = Instant::now() + PATIENCE;
-        let node = loop {
-            match Node::start_with(&config, keys.clone(), edge.clone()).await {
-                Ok(node) => break node,
-                Err(why) => assert!(Instant::now() < deadline, "the node does not start: {why}"),
-            }
-            sleep(Duration::from_millis(50)).await;
-            if !is_given {
-                config.listen = free_address().await;
-                edge.listen = config.listen;
-            }
-        };
-        Self { node, keys, data }
+        }
     }
 
     /// Waits until the node can serve.
@@ -191,7 +204,9 @@ impl TestNode {
     ) -> (u16, Value) {
         let url = format!("http://{}{path}", self.address());
         let verb = reqwest::Method::from_bytes(method.as_bytes()).unwrap();
-        let mut request = reqwest::Client::new().request(verb, url).timeout(PATIENCE);
+        // Reading the system's certificates takes longer than the request.
+        let client = reqwest::Client::builder().tls_built_in_root_certs(false).build().unwrap();
+        let mut request = client.request(verb, url).timeout(PATIENCE);
         if let Some(token) = token {
             request = request.bearer_auth(token);
         }
@@ -204,6 +219,13 @@ impl TestNode {
         let answer = serde_json::from_str(&text).unwrap_or(Value::String(text));
         described::check(method, path, body.as_ref(), status, &answer);
         (status, answer)
+    }
+
+    /// An administrator's HTTP request that must succeed; its body.
+    pub(crate) async fn administer(&self, method: &str, path: &str, body: Option<Value>) -> Value {
+        let (status, answer) = self.http(method, path, Some(&self.admin()), body).await;
+        assert!(status < 300, "{method} {path}: {status} {answer}");
+        answer
     }
 
     /// A WebSocket handshake with these headers.
@@ -258,6 +280,15 @@ impl TestNode {
     }
 }
 
+/// Waits for a condition.
+pub(crate) async fn eventually(what: &str, mut condition: impl AsyncFnMut() -> bool) {
+    let deadline = Instant::now() + 2 * PATIENCE;
+    while !condition().await {
+        assert!(Instant::now() < deadline, "in vain: {what}");
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
 /// An address that nobody listens on.
 pub(crate) async fn free_address() -> SocketAddr {
     TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap().local_addr().unwrap()
@@ -293,10 +324,15 @@ impl JsonClient {
         }
     }
 
-    /// Sends a request, and gives its answer.
-    pub(crate) async fn ask(&mut self, id: u64, operation: &str, fields: Value) -> Value {
+    /// Sends a request without waiting for its answer.
+    pub(crate) async fn request(&mut self, id: u64, operation: &str, fields: Value) {
         let request = json!({ "id": id, operation: fields });
         self.send(Message::text(request.to_string())).await;
+    }
+
+    /// Sends a request, and gives its answer.
+    pub(crate) async fn ask(&mut self, id: u64, operation: &str, fields: Value) -> Value {
+        self.request(id, operation, fields).await;
         self.answer(id).await
     }
 

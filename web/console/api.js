@@ -13,6 +13,10 @@ const PATIENCE = 6_000
 const PATIENCE_TO_CHANGE = 12_000
 /** What an error says where nodes don't agree, or have no time to. */
 const UNDECIDED = ['not_available', 'no_answer', 'deadline_exceeded']
+/** How often a change of a setting is tried while others change it too. */
+const MERGE_ATTEMPTS = 10
+
+/** The `ETag` of the last answer, which the next request sends as `If-Match`. @typedef {{ value?: string | null }} Tag */
 
 export class ApiError extends Error {
   /** @param {string} code @param {string} message @param {number} [status] */
@@ -71,8 +75,24 @@ export class Api {
     return this.#anywhere(method, path, body)
   }
 
-  /** @param {string} method @param {string} path @param {unknown} [body] */
-  async #anywhere(method, path, body) {
+  /**
+   * Changes some fields of a setting, and leaves the others as they are, also where somebody changes them meanwhile.
+   * @param {string} path @param {object} fields @returns {Promise<any>}
+   */
+  async merge(path, fields) {
+    for (let attempt = 1; ; attempt++) {
+      const tag = {}
+      const known = await this.#anywhere('GET', path, undefined, tag)
+      try {
+        return await this.#anywhere('PUT', path, { ...known, ...fields }, tag)
+      } catch (error) {
+        if (!(error instanceof ApiError) || error.status !== 412 || attempt === MERGE_ATTEMPTS) throw error
+      }
+    }
+  }
+
+  /** @param {string} method @param {string} path @param {unknown} [body] @param {Tag} [tag] */
+  async #anywhere(method, path, body, tag) {
     let failure = new ApiError('not_available', 'no node answers')
     let unknown = false
     const last = (/** @type {string} */ origin) => Number(this.away.has(origin))
@@ -81,7 +101,7 @@ export class Api {
       if (this.away.has(origin) && failure.status) break
       try {
         const patience = method === 'GET' ? PATIENCE : PATIENCE_TO_CHANGE
-        const value = await this.at(origin, path, { method, body, patience })
+        const value = await this.at(origin, path, { method, body, patience, tag })
         // The node that answers is asked first from now on.
         if (origin !== this.#origins[0])
           this.#origins = [origin, ...this.#origins.filter((other) => other !== origin)]
@@ -102,12 +122,13 @@ export class Api {
    * One request to one node.
    * @param {string} origin empty for this page's own
    * @param {string} path
-   * @param {{ method?: string, body?: unknown, text?: boolean, patience?: number }} [options]
+   * @param {{ method?: string, body?: unknown, text?: boolean, patience?: number, tag?: Tag }} [options]
    */
-  async at(origin, path, { method = 'GET', body, text = false, patience = PATIENCE } = {}) {
+  async at(origin, path, { method = 'GET', body, text = false, patience = PATIENCE, tag } = {}) {
     /** @type {Record<string, string>} */
     const headers = { Authorization: `Bearer ${this.token}` }
     if (body !== undefined) headers['Content-Type'] = 'application/json'
+    if (tag?.value) headers['If-Match'] = tag.value
     let response
     let said
     try {
@@ -122,6 +143,7 @@ export class Api {
     } catch {
       throw new ApiError('no_answer', 'no answer')
     }
+    if (response.ok && tag) tag.value = response.headers.get('ETag')
     if (response.ok) return said
     if (response.status === 401) this.ended()
     throw new ApiError(said?.error?.code ?? 'internal', said?.error?.message ?? '', response.status)

@@ -47,7 +47,7 @@ export function policiesView({ api }) {
     return el('div', {}, el('label', { class: 'labelled' }, say(name), fields[index]), hint)
   })
   const form = el('form', { class: 'card form', hidden: true }, ...rows, save)
-  /** What holds, also what this page does not know. @type {Policies} */
+  /** What the form was filled with. @type {Policies} */
   let policies = {}
 
   /** @param {Policies} now */
@@ -70,12 +70,13 @@ export function policiesView({ api }) {
   form.onsubmit = async (event) => {
     event.preventDefault()
     save.disabled = true
-    const wanted = fields.map(({ name, type, value }) => [
+    const changed = fields.filter(({ name, value }) => value !== String(policies[name] ?? ''))
+    const wanted = changed.map(({ name, type, value }) => [
       name,
       type === 'number' ? Number(value) || null : value,
     ])
     try {
-      show(await api.change('PUT', '/v1/policies', { ...policies, ...Object.fromEntries(wanted) }))
+      show(await api.merge('/v1/policies', Object.fromEntries(wanted)))
       result.replaceChildren(el('p', { class: 'note' }, say('saved')))
     } catch (error) {
       result.replaceChildren(trouble(error))

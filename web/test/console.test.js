@@ -90,7 +90,11 @@ test('an operator says what users may do', async () => {
     return { direct, user_rate }
   }
   assert.deepEqual(await save('Contacts', '600'), { direct: 'contacts', user_rate: 600 })
+  // What somebody else changes while the page is open stays.
+  await nodes.run('policy', 'connection_rate=900')
   assert.deepEqual(await save('Anyone', ''), { direct: 'anyone', user_rate: null })
+  assert.match(await nodes.run('policy'), /connection_rate=900/)
+  await nodes.run('policy', 'connection_rate=none')
   assert.deepEqual(complaints(page), [])
   await page.close()
 })

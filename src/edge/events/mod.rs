@@ -16,7 +16,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use roost_cluster::host::unix_ms;
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::Fault;
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Condition};
 use roost_storage::feed::FeedKept;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{Mark, View};
@@ -25,6 +25,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::Context;
 use super::errors::{bad_request, error, submit_error};
+use super::settings::change::update;
 pub(crate) use batch::KINDS;
 use batch::{Batch, Source, batch};
 
@@ -137,7 +138,12 @@ pub(crate) async fn refresh(context: &Context) -> Result<(), ErrorBody> {
 async fn begin(context: &Context) -> Result<Page, ErrorBody> {
     refresh(context).await?;
     if context.cluster.store().feed().kept.is_none() {
-        submit(context, Command::Feed { kept: Some(FeedKept::default()) }).await?;
+        // An administrator may be setting other bounds right now.
+        update(context, || {
+            let write = (Command::Feed { kept: Some(FeedKept::default()) }, Condition::Feed(None));
+            Ok::<_, ErrorBody>((context.cluster.store().feed().kept.is_none().then_some(write), ()))
+        })
+        .await?;
         // A place of before that would be known to nodes that know no feed yet.
         refresh(context).await?;
     }

@@ -10,12 +10,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roost_cluster::host;
 use roost_cluster::host::unix_ms;
-use roost_storage::command::{Command, Reply};
+use roost_cluster::{Committed, SubmitError, host};
+use roost_storage::command::{Command, Condition, Rejection, Reply};
 use roost_storage::feed::{Answer, FeedStatus, Webhook, WebhookSettings};
 use roost_storage::limits::MAX_ANSWERS;
-use roost_storage::model::WebhookId;
+use roost_storage::model::{UserId, WebhookId};
 use roost_storage::store::Store;
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
@@ -24,6 +24,7 @@ use super::batch::{Batch, Source, batch};
 use super::call::{Call, Outcome};
 use super::{Filter, answer, notify, push};
 use crate::edge::Context;
+use crate::edge::settings::change::guarded;
 
 pub(crate) use super::call::{Caller, Networks, check, new_secret};
 
@@ -33,6 +34,8 @@ const BATCH: usize = 100;
 const ANSWERED_BATCH: usize = MAX_ANSWERS / 4;
 /// Between two looks at which webhooks there are, and who leads.
 const LOOK: Duration = Duration::from_millis(500);
+/// Between two attempts to submit a bot's replies.
+const REPLY_PAUSE: Duration = Duration::from_millis(100);
 /// Waits after a call that failed: the first, and the longest.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5 * 60));
 
@@ -145,7 +148,7 @@ async fn claim(context: &Context, source: Source, id: &WebhookId, hook: &Webhook
         Some(next) if next > hook.taken => next,
         _ => return Step::Nothing,
     };
-    deliver(context, id, hook.taken, next, Vec::new()).await
+    deliver(context, id, hook, (hook.taken, next), Vec::new()).await
 }
 
 /// The last event of the call after this one.
@@ -180,12 +183,17 @@ async fn read(
 async fn deliver(
     context: &Context,
     id: &WebhookId,
-    taken: u64,
-    next: u64,
+    hook: &Webhook,
+    (taken, next): (u64, u64),
     answers: Vec<Answer>,
 ) -> Step {
+    let bot = hook.settings.user.as_ref().filter(|_| !answers.is_empty());
     let command = Command::Deliver { id: id.clone(), taken, next, answers };
-    match context.cluster.submit(command, context.deadline()).await.map(|done| done.reply) {
+    let done = match bot {
+        Some(bot) => reply(context, id, bot, &command).await,
+        None => context.cluster.submit(command, context.deadline()).await,
+    };
+    match done.map(|done| done.reply) {
         Ok(Reply::Refused(refused)) => {
             let why = refused.first().map(|why| format!("a reply was not sent: {why}"));
             context.webhooks.note(id, |standing| standing.error = why);
@@ -197,6 +205,38 @@ async fn deliver(
             sleep(LOOK).await;
             Step::Nothing
         }
+    }
+}
+
+/// Submits a bot's replies within the node's budget, waiting for a place there, as long as this node calls the
+/// webhook and that belongs to the same user.
+async fn reply(
+    context: &Context,
+    id: &WebhookId,
+    bot: &UserId,
+    command: &Command,
+) -> Result<Committed, SubmitError> {
+    loop {
+        let settings = current(context, id).map(|(hook, _)| hook.settings);
+        let settings = settings.filter(|settings| settings.user.as_ref() == Some(bot));
+        let settings = Some(Box::new(settings.ok_or(Rejection::Changed)?));
+        let command =
+            guarded(context, command.clone(), Condition::Webhook { id: id.clone(), settings });
+        match context.ticket(bot, &command) {
+            Ok(ticket) => {
+                let done = context.cluster.submit(command, context.deadline()).await;
+                ticket.done(Instant::now());
+                if done != Err(Rejection::Changed.into()) {
+                    return done;
+                }
+            }
+            Err(why) => {
+                let why = Some(format!("its replies are waiting: {why}"));
+                context.webhooks.note(id, |standing| standing.error = why);
+            }
+        }
+        sleep(REPLY_PAUSE).await;
+        context.webhooks.note(id, |standing| standing.error = None);
     }
 }
 
@@ -270,14 +310,17 @@ async fn go_on(
     answers: Vec<Answer>,
 ) -> Step {
     let after = end_of_call(context, source, &hook.settings, hook.next).await;
-    deliver(context, id, hook.next, after.unwrap_or(hook.next), answers).await
+    deliver(context, id, hook, (hook.next, after.unwrap_or(hook.next)), answers).await
 }
 
 /// Pauses a webhook whose receiver wants no more.
 async fn pause(context: &Context, id: &WebhookId, hook: Webhook) -> Step {
     let paused = Some("its receiver answered 410 Gone".to_owned());
-    let settings = WebhookSettings { paused, ..hook.settings };
+    let settings = WebhookSettings { paused, ..hook.settings.clone() };
+    // A webhook that was changed or removed during the call stays as it is.
+    let called = Condition::Webhook { id: id.clone(), settings: Some(Box::new(hook.settings)) };
     let command = Command::SetWebhook { id: id.clone(), settings, after: None };
+    let command = guarded(context, command, called);
     // If that is not heard, the next call says the same.
     let _ = context.cluster.submit(command, context.deadline()).await;
     Step::Nothing

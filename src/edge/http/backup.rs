@@ -3,11 +3,11 @@
 use std::io;
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
-use axum::{Extension, Json};
 use bytes::Bytes;
 use futures_util::stream::try_unfold;
 use roost_cluster::{host, state_part};
@@ -19,9 +19,11 @@ use tokio::sync::mpsc;
 
 use super::ApiError;
 use super::input::{JsonBody, Params};
+use super::tags::{IfMatch, tagged};
 use crate::auth::Identity;
 use crate::backups::{Outcome, Place, Schedule};
 use crate::edge::errors::{bad_request, error};
+use crate::edge::settings::change::change;
 use crate::edge::{Context, settings};
 
 /// What a backup is to have.
@@ -121,26 +123,31 @@ const LEAST_MS: u64 = 60_000;
 const LEAST_LOG_MS: u64 = 10_000;
 
 /// `GET /v1/backups`.
-pub(super) async fn schedule(State(context): State<Arc<Context>>) -> Result<Json<Shown>, ApiError> {
+pub(super) async fn schedule(State(context): State<Arc<Context>>) -> Result<Response, ApiError> {
     context.refreshed(false).await?;
-    let schedule = settings::read(&context, Schedule::about()).await?;
-    // What one gets who says where, and no more.
-    let schedule = schedule.unwrap_or_else(|| Schedule {
+    let schedule = or_default(settings::read(&context, Schedule::about()).await?);
+    let last = settings::read(&context, Outcome::about()).await?;
+    let last_log = settings::read(&context, Outcome::about_part()).await?;
+    let shown = Shown { schedule, last, last_log };
+    Ok(tagged(&shown.schedule, &shown))
+}
+
+/// Without a schedule: what one gets who says where, and no more.
+fn or_default(schedule: Option<Schedule>) -> Schedule {
+    schedule.unwrap_or_else(|| Schedule {
         every_ms: 24 * 60 * 60 * 1_000,
         keep: 7,
         ..Schedule::default()
-    });
-    let last = settings::read(&context, Outcome::about()).await?;
-    let last_log = settings::read(&context, Outcome::about_part()).await?;
-    Ok(Json(Shown { schedule, last, last_log }))
+    })
 }
 
 /// `PUT /v1/backups`.
 pub(super) async fn set_schedule(
     State(context): State<Arc<Context>>,
     Extension(by): Extension<Identity>,
+    expected: IfMatch,
     JsonBody(wanted): JsonBody<Schedule>,
-) -> Result<Json<Shown>, ApiError> {
+) -> Result<Response, ApiError> {
     if let Some(to) = &wanted.to {
         Place::parse(to).map_err(|why| bad_request(format!("{why:#}")))?;
         if wanted.every_ms < LEAST_MS || wanted.keep == 0 {
@@ -150,7 +157,10 @@ pub(super) async fn set_schedule(
             return Err(bad_request("log_ms is ten seconds at least").into());
         }
     }
-    settings::keep(&context, Schedule::about(), Some(&wanted)).await?;
+    change(&context, Schedule::about(), |known| {
+        expected.check(&or_default(known.replace(wanted.clone())))
+    })
+    .await?;
     tracing::info!(by = by.user.as_str(), schedule = ?wanted, "changed the schedule of backups");
     schedule(State(context)).await
 }

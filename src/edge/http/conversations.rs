@@ -33,8 +33,7 @@ use crate::edge::convert::{
     terms_out, user_id,
 };
 use crate::edge::errors::unexpected_reply;
-use crate::edge::filter::{self, By};
-use crate::edge::{Context, commands};
+use crate::edge::{Context, back_end, commands};
 
 /// Members that a conversation is shown with; all are in pages.
 const MEMBERS_NAMED: usize = 5_000;
@@ -114,10 +113,7 @@ pub(super) async fn send(
     let extras = Box::new(Extras { reply_to, mentions, data, silent });
     let tone = if system { Tone::System } else { Tone::Normal };
     let post = Post { message, extras };
-    let mut command = commands::post(sender, post, tone, Attempt(rand::random()))?;
-    if filter::concerns(&context, &command, By::BackEnd) {
-        command = filter::ask(&context, command).await?;
-    }
+    let command = commands::post(sender, post, tone, Attempt(rand::random()))?;
     carry_out(&context, command).await
 }
 
@@ -255,7 +251,7 @@ pub(super) async fn set_notifications(
 
 /// Hands a command in; 201 for what is new, 200 for the rest.
 async fn carry_out(context: &Context, command: Command) -> Answer {
-    let ok = commands::answer(context.submit(command, context.deadline()).await)?;
+    let ok = back_end::carry_out(context, command, context.deadline()).await?;
     let status = match &ok {
         OkBody::Sent(sent) if !sent.duplicate => StatusCode::CREATED,
         OkBody::Created(created) if !created.duplicate => StatusCode::CREATED,

@@ -25,6 +25,7 @@ use crate::edge::errors::bad_request;
 use crate::edge::events::webhooks::{Networks, check, lag, new_secret};
 use crate::edge::events::{self, Filter, KINDS, Place, Question, push, submit};
 use crate::edge::reads::page_limit;
+use crate::edge::settings::change::change_webhook;
 
 /// Secrets that a webhook's calls are signed with at a time: the newest, and the one before it.
 const SECRETS: usize = 2;
@@ -158,13 +159,14 @@ pub(super) async fn set(
     let user = user.map(|user| field("user", user_id(&user))).transpose()?;
     let networks = Networks::new(&context.options.webhook_networks);
     field("url", check(&url, &networks).map_err(bad_request))?;
-    context.refreshed(false).await?;
-    let known = find(&context, &id).ok();
-    let new = known.is_none().then(new_secret);
-    let secrets = known.map_or_else(|| new.iter().cloned().collect(), |hook| hook.settings.secrets);
     let paused = paused.then(|| "an administrator paused it".to_owned());
-    let settings = WebhookSettings { user, url: url.clone(), secrets, kinds, paused };
-    submit(&context, Command::SetWebhook { id: id.clone(), settings, after: None }).await?;
+    let wanted = WebhookSettings { user, url: url.clone(), secrets: Vec::new(), kinds, paused };
+    let new = change_webhook(&context, &id, |known| {
+        let new = known.is_none().then(new_secret);
+        let secrets = known.map_or_else(|| new.iter().cloned().collect(), |known| known.secrets);
+        Ok::<_, ApiError>((WebhookSettings { secrets, ..wanted.clone() }, None, new))
+    })
+    .await?;
     let status = if new.is_some() { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, Json(json!({ "id": id, "url": url, "secret": new }))))
 }
@@ -185,12 +187,14 @@ pub(super) async fn renew_secret(
     _: NoBody,
 ) -> Result<(StatusCode, Json<Value>), ApiError> {
     let id = webhook_id(&id)?;
-    context.refreshed(false).await?;
-    let mut settings = find(&context, &id)?.settings;
     let secret = new_secret();
-    settings.secrets.insert(0, secret.clone());
-    settings.secrets.truncate(SECRETS);
-    submit(&context, Command::SetWebhook { id: id.clone(), settings, after: None }).await?;
+    change_webhook(&context, &id, |known| {
+        let mut settings = known.ok_or_else(missing)?;
+        settings.secrets.insert(0, secret.clone());
+        settings.secrets.truncate(SECRETS);
+        Ok::<_, ApiError>((settings, None, ()))
+    })
+    .await?;
     Ok((StatusCode::CREATED, Json(json!({ "id": id, "secret": secret }))))
 }
 
@@ -207,17 +211,20 @@ pub(super) async fn replay(
     JsonBody(Replay { after }): JsonBody<Replay>,
 ) -> Result<(StatusCode, Json<Value>), ApiError> {
     let id = webhook_id(&id)?;
-    context.refreshed(false).await?;
-    let settings = find(&context, &id)?.settings;
-    let after = match (after, &settings.user) {
-        (Some(place), None) => Place::of(&place)?.seq,
-        (Some(_), Some(_)) => {
-            let message = "`after` is a place in the feed, and this webhook gets a user's queue";
-            return Err(bad_request(message).into());
-        }
-        (None, _) => events::oldest(&context, &settings.queue())?,
-    };
-    submit(&context, Command::SetWebhook { id: id.clone(), settings, after: Some(after) }).await?;
+    change_webhook(&context, &id, |known| {
+        let settings = known.ok_or_else(missing)?;
+        let after = match (&after, &settings.user) {
+            (Some(place), None) => Place::of(place)?.seq,
+            (Some(_), Some(_)) => {
+                let message =
+                    "`after` is a place in the feed, and this webhook gets a user's queue";
+                return Err(ApiError::from(bad_request(message)));
+            }
+            (None, _) => events::oldest(&context, &settings.queue())?,
+        };
+        Ok((settings, Some(after), ()))
+    })
+    .await?;
     Ok((StatusCode::ACCEPTED, Json(json!({ "id": id }))))
 }
 
@@ -225,8 +232,6 @@ fn webhook_id(text: &str) -> Result<WebhookId, ApiError> {
     field("id", WebhookId::new(text).map_err(|why| bad_request(why.to_string())))
 }
 
-fn find(context: &Context, id: &WebhookId) -> Result<Webhook, ApiError> {
-    let mut webhooks = context.cluster.store().feed().webhooks.into_iter();
-    let found = webhooks.find(|(known, _)| known == id).map(|(_, hook)| hook);
-    found.ok_or_else(|| ApiError::new(ErrorCode::NotFound, "webhook not found"))
+fn missing() -> ApiError {
+    ApiError::new(ErrorCode::NotFound, "webhook not found")
 }

@@ -12,33 +12,27 @@ use serde_json::{Value, json};
 use super::ApiError;
 use super::input::{JsonBody, field};
 use super::unknown::NoBody;
+use crate::edge::Context;
 use crate::edge::errors::bad_request;
 use crate::edge::events::webhooks::{Networks, check, new_secret};
 use crate::edge::filter::{Otherwise, Settings};
-use crate::edge::{Context, settings};
+use crate::edge::settings::active;
+use crate::edge::settings::change::change;
 
 /// How long the filter may take, in milliseconds: unless it is said, and at most.
 const TIMEOUT_MS: (u64, u64) = (1_000, 5_000);
 /// Secrets that questions are signed with at a time: the newest, and the one before it.
 const SECRETS: usize = 2;
 
-async fn current(context: &Context) -> Result<Option<Settings>, ApiError> {
-    context.refreshed(false).await?;
-    Ok(settings::read(context, Settings::about()).await?)
-}
-
-async fn there(context: &Context) -> Result<Settings, ApiError> {
-    let missing = || ApiError::new(ErrorCode::NotFound, "no filter is set");
-    current(context).await?.ok_or_else(missing)
-}
-
-async fn keep(context: &Context, settings: Option<&Settings>) -> Result<(), ApiError> {
-    Ok(settings::keep(context, Settings::about(), settings).await?)
+fn missing() -> ApiError {
+    ApiError::new(ErrorCode::NotFound, "no filter is set")
 }
 
 /// `GET /v1/filter`.
 pub(super) async fn show(State(context): State<Arc<Context>>) -> Result<Json<Value>, ApiError> {
-    let Settings { url, timeout_ms, otherwise, back_ends, secrets: _ } = there(&context).await?;
+    let fresh = active::fresh(&context, context.deadline()).await?;
+    let Settings { url, timeout_ms, otherwise, back_ends, secrets: _ } =
+        fresh.filter.as_ref().ok_or_else(missing)?;
     let standing = context.filter.standing();
     Ok(Json(json!({
         "url": url,
@@ -71,12 +65,15 @@ pub(super) async fn set(
     if !(1..=TIMEOUT_MS.1).contains(&timeout_ms) {
         return Err(bad_request(format!("`timeout_ms` is 1 to {}", TIMEOUT_MS.1)).into());
     }
-    let known = current(&context).await?;
-    let new = known.is_none().then(new_secret);
-    let secrets = known.map_or_else(|| new.iter().cloned().collect(), |known| known.secrets);
     let otherwise = otherwise.unwrap_or(Otherwise::Pass);
-    keep(&context, Some(&Settings { url: url.clone(), secrets, timeout_ms, otherwise, back_ends }))
-        .await?;
+    let new = change(&context, Settings::about(), |filter: &mut Option<Settings>| {
+        let new = filter.is_none().then(new_secret);
+        let secrets =
+            filter.take().map_or_else(|| new.iter().cloned().collect(), |known| known.secrets);
+        *filter = Some(Settings { url: url.clone(), secrets, timeout_ms, otherwise, back_ends });
+        Ok::<_, ApiError>(new)
+    })
+    .await?;
     let status = if new.is_some() { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, Json(json!({ "url": url, "secret": new }))))
 }
@@ -86,12 +83,15 @@ pub(super) async fn renew_secret(
     State(context): State<Arc<Context>>,
     _: NoBody,
 ) -> Result<(StatusCode, Json<Value>), ApiError> {
-    let mut settings = there(&context).await?;
     let secret = new_secret();
-    settings.secrets.insert(0, secret.clone());
-    settings.secrets.truncate(SECRETS);
-    keep(&context, Some(&settings)).await?;
-    Ok((StatusCode::CREATED, Json(json!({ "url": settings.url, "secret": secret }))))
+    let url = change(&context, Settings::about(), |filter: &mut Option<Settings>| {
+        let settings = filter.as_mut().ok_or_else(missing)?;
+        settings.secrets.insert(0, secret.clone());
+        settings.secrets.truncate(SECRETS);
+        Ok::<_, ApiError>(settings.url.clone())
+    })
+    .await?;
+    Ok((StatusCode::CREATED, Json(json!({ "url": url, "secret": secret }))))
 }
 
 /// `DELETE /v1/filter`.
@@ -99,7 +99,9 @@ pub(super) async fn remove(
     State(context): State<Arc<Context>>,
     _: NoBody,
 ) -> Result<Json<Value>, ApiError> {
-    there(&context).await?;
-    keep(&context, None).await?;
+    change(&context, Settings::about(), |filter: &mut Option<Settings>| {
+        filter.take().ok_or_else(missing)
+    })
+    .await?;
     Ok(Json(json!({ "deleted": true })))
 }

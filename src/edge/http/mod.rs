@@ -12,6 +12,7 @@ mod pace;
 mod guard;
 mod unknown;
 mod input;
+mod tags;
 mod join;
 mod health;
 mod token_keys;

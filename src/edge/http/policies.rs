@@ -2,30 +2,38 @@
 
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::extract::State;
-use axum::{Extension, Json};
+use axum::response::Response;
 
 use super::ApiError;
 use super::input::JsonBody;
+use super::tags::{IfMatch, tagged};
 use crate::auth::Identity;
 use crate::edge::errors::bad_request;
 use crate::edge::policies::Policies;
+use crate::edge::settings::change::change;
 use crate::edge::{Context, settings};
 
 /// `GET /v1/policies`.
-pub(super) async fn show(State(context): State<Arc<Context>>) -> Result<Json<Policies>, ApiError> {
+pub(super) async fn show(State(context): State<Arc<Context>>) -> Result<Response, ApiError> {
     context.refreshed(false).await?;
-    Ok(Json(settings::read(&context, Policies::about()).await?.unwrap_or_default()))
+    let policies: Policies = settings::read(&context, Policies::about()).await?.unwrap_or_default();
+    Ok(tagged(&policies, &policies))
 }
 
 /// `PUT /v1/policies`: what is not named goes back to what it is by default.
 pub(super) async fn set(
     State(context): State<Arc<Context>>,
     Extension(by): Extension<Identity>,
+    expected: IfMatch,
     JsonBody(wanted): JsonBody<Policies>,
-) -> Result<Json<Policies>, ApiError> {
+) -> Result<Response, ApiError> {
     wanted.check().map_err(bad_request)?;
-    settings::keep(&context, Policies::about(), Some(&wanted)).await?;
+    change(&context, Policies::about(), |policies: &mut Option<Policies>| {
+        expected.check(&policies.replace(wanted.clone()).unwrap_or_default())
+    })
+    .await?;
     tracing::info!(by = by.user.as_str(), policies = ?wanted, "changed the policies");
-    Ok(Json(wanted))
+    Ok(tagged(&wanted, &wanted))
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
+use axum::response::Response;
 use axum::{Extension, Json};
 use roost_protocol::CompactString;
 use roost_storage::command::Command;
@@ -12,12 +13,14 @@ use serde_json::{Value, json};
 
 use super::ApiError;
 use super::input::{JsonBody, Params};
+use super::tags::{IfMatch, tagged};
 use super::unknown::NoBody;
 use crate::auth::Identity;
 use crate::edge::Context;
 use crate::edge::convert::user_id;
 use crate::edge::errors::bad_request;
 use crate::edge::events::submit;
+use crate::edge::settings::change::change_note;
 
 /// Without a bound, all is kept.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
@@ -53,23 +56,25 @@ pub(super) struct Whose {
 pub(super) async fn show(
     State(context): State<Arc<Context>>,
     Params(Whose { user }): Params<Whose>,
-) -> Result<Json<Bounds>, ApiError> {
+) -> Result<Response, ApiError> {
     let user = user.as_deref().map(user_id).transpose()?;
     context.refreshed(false).await?;
     let look = context.reads.view(move |view| match &user {
         Some(user) => view.kept(user),
         None => Ok(view.note(&About::Queues)?.map(|note| Kept::read(&note)).unwrap_or_default()),
     });
-    Ok(Json(look.await?.into()))
+    let bounds = Bounds::from(look.await?);
+    Ok(tagged(&bounds, &bounds))
 }
 
 /// `PUT /v1/queues`.
 pub(super) async fn set(
     State(context): State<Arc<Context>>,
     Extension(by): Extension<Identity>,
+    expected: IfMatch,
     JsonBody(wanted): JsonBody<Bounds>,
-) -> Result<Json<Bounds>, ApiError> {
-    keep(&context, &by, About::Queues, wanted).await
+) -> Result<Response, ApiError> {
+    keep(&context, &by, About::Queues, &expected, wanted).await
 }
 
 /// `PUT /v1/users/{user}/queue`: this one is kept otherwise.
@@ -77,9 +82,10 @@ pub(super) async fn set_one(
     State(context): State<Arc<Context>>,
     Extension(by): Extension<Identity>,
     Path(user): Path<CompactString>,
+    expected: IfMatch,
     JsonBody(wanted): JsonBody<Bounds>,
-) -> Result<Json<Bounds>, ApiError> {
-    keep(&context, &by, About::Queue(user_id(&user)?), wanted).await
+) -> Result<Response, ApiError> {
+    keep(&context, &by, About::Queue(user_id(&user)?), &expected, wanted).await
 }
 
 /// `DELETE /v1/users/{user}/queue`: it is kept like all others.
@@ -97,10 +103,19 @@ async fn keep(
     context: &Context,
     by: &Identity,
     about: About,
+    expected: &IfMatch,
     wanted: Bounds,
-) -> Result<Json<Bounds>, ApiError> {
+) -> Result<Response, ApiError> {
     let kept = wanted.checked()?;
-    submit(context, Command::Note { about: about.clone(), value: Some(kept.note()) }).await?;
+    change_note(context, about.clone(), |own| {
+        // A user without bounds of its own has those of all.
+        let known =
+            own.cloned().map_or_else(|| context.reads.note(&About::Queues), |own| Ok(Some(own)))?;
+        expected.check(&Bounds::from(known.map(|note| Kept::read(&note)).unwrap_or_default()))?;
+        Ok::<_, ApiError>((Some(kept.note()), ()))
+    })
+    .await?;
     tracing::info!(by = by.user.as_str(), ?about, ?kept, "changed how much of queues is kept");
-    Ok(Json(kept.into()))
+    let bounds = Bounds::from(kept);
+    Ok(tagged(&bounds, &bounds))
 }

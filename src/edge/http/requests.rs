@@ -10,13 +10,12 @@ use serde_json::{Map, Value};
 
 use super::ApiError;
 use super::input::{JsonBody, field};
-use crate::edge::Context;
 use crate::edge::commands::{self, Work, devices_own};
 use crate::edge::convert::user_id;
 use crate::edge::errors::{bad_request, error};
-use crate::edge::filter::{self, By};
 use crate::edge::reads::answer::{Asker, answer};
 use crate::edge::signals::signal::Signal;
+use crate::edge::{Context, back_end};
 
 /// `POST /v1/users/{user}/requests`: carries out one operation as this user.
 pub(super) async fn carry_out(
@@ -28,12 +27,7 @@ pub(super) async fn carry_out(
     let operation = read(request)?;
     let deadline = context.deadline();
     match commands::work(&user, None, operation, Attempt(rand::random()))? {
-        Work::Submit(mut command) => {
-            if filter::concerns(&context, &command, By::BackEnd) {
-                command = filter::ask(&context, command).await?;
-            }
-            Ok(Json(commands::answer(context.submit(command, deadline).await)?))
-        }
+        Work::Submit(command) => Ok(Json(back_end::carry_out(&context, command, deadline).await?)),
         Work::Look(query) => {
             context.refreshed(false).await?;
             let asker = Asker { user, signal: Arc::new(Signal::default()) };

@@ -13,7 +13,10 @@ use crate::edge::{Context, signers};
 /// `GET /v1/token-keys`.
 pub(super) async fn list(State(context): State<Arc<Context>>) -> Result<Json<Value>, ApiError> {
     let all = signers::all(&context).await?;
-    let keys = all.0.iter().map(|(kid, x)| json!({ "kid": kid, "retired": x.is_empty() }));
+    let keys = all
+        .keys()
+        .into_iter()
+        .map(|(kid, key)| json!({ "kid": kid, "retired": key.is_retired(), "nodes": key.nodes }));
     Ok(Json(json!({ "keys": keys.collect::<Vec<_>>() })))
 }
 

@@ -91,6 +91,8 @@ async fn answer_untimed(
             reads.reactions(user, page).await.map(OkBody::Reactions)
         }
         Query::Typing(typing) => typing::answer(context, user, &typing, seen, deadline).await,
-        Query::Presence(request) => presence::answer(context, &user, &signal, &request).await,
+        Query::Presence(request) => {
+            presence::answer(context, &user, &signal, &request, deadline).await
+        }
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use roost_cluster::host::unix_ms;
 use roost_cluster::{ClaimTime, SubmitError, host};
 use roost_protocol::limits::{Limits, window_size};
@@ -21,6 +22,7 @@ use crate::auth::Identity;
 use crate::edge::Context;
 use crate::edge::convert::{device_id, device_kind};
 use crate::edge::errors::{bad_request, error, submit_error};
+use crate::edge::settings::active;
 use crate::edge::signals::hub::{Registration, Undated};
 use crate::edge::signals::signal::Signal;
 
@@ -52,17 +54,24 @@ pub(crate) async fn admit(
     if connect.after.is_some_and(|after| after >= MAX_AFTER) {
         return Err(bad_request("`after` is beyond all sequences"));
     }
+    let verified_at = context.settings.get().version;
     let identity = authorize(context, &connect, &device)?;
     let deadline = context.deadline();
 
     let arrival = context.hub.arrival();
     let Fresh { since, index } = look_freshly(context, &identity.user, &connect, deadline).await?;
+    // The token's key may have been retired just before.
+    let version = active::load(context)?.version;
+    if version.is_none() || version != verified_at {
+        authorize(context, &connect, &device)?;
+    }
     if let Some(refusal) = context.reads.deleted_token(&identity)? {
         return Err(refusal);
     }
     let Identity { user, expires_at_ms, .. } = identity;
     let kind = device_kind(connect.device.kind);
-    let terminal = Terminal { user: user.clone(), device: device.clone(), kind };
+    let terminal =
+        Terminal { user: user.clone(), device: device.clone(), kind, pace: Mutex::default() };
     terminal.register(context, deadline).await?;
 
     let seat = context.hub.register(&user, (&device, kind), (arrival, since), signal);

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use parking_lot::Mutex;
 use roost_cluster::host::unix_ms;
 use roost_protocol::{CloseCode, Framing};
 use roost_storage::planted::{self, Bug};
@@ -23,18 +24,17 @@ use tokio::time::{Instant, timeout};
 
 use super::admit::{Admitted, admit};
 use super::early::Early;
-use super::event::{Action, Event, Job};
+use super::event::{Action, Event};
 use super::machine::Session;
 use super::running::{Done, Running};
+use super::submit::Submitter;
 use super::terminal::Terminal;
 use super::timer::{Due, Timer};
-use super::turns::{Late, Turns};
+use super::turns::Turns;
 use crate::edge::Context;
 use crate::edge::bounds::unsent::UnsentBytes;
 use crate::edge::convert::device_kind;
-use crate::edge::filter::{self, By};
 use crate::edge::listeners::transport::{Farewell, Inbound, Link, Outbox};
-use crate::edge::policies::{self, Pace};
 use crate::edge::reads::answer::{Asker, answer};
 use crate::edge::signals::hub::Registration;
 use crate::edge::signals::signal::{Marks, Signal};
@@ -74,7 +74,6 @@ struct Driver<L> {
     now: Instant,
     stopping: bool,
     expires_at_ms: u64,
-    pace: Pace,
     spans: Spans,
 }
 
@@ -125,7 +124,6 @@ impl<L: Link> Driver<L> {
             now,
             stopping: false,
             expires_at_ms: u64::MAX,
-            pace: Pace::default(),
             spans: Spans::default(),
             context,
         }
@@ -240,6 +238,13 @@ impl<L: Link> Driver<L> {
     fn done(&mut self, done: Done) -> Event {
         match done {
             Done::Event(event) => event,
+            Done::Unsettled(unsettled) => {
+                let terminal = self.terminal.as_ref().expect("commands follow an admission");
+                let submitter =
+                    Submitter { context: &self.context, signal: &self.signal, terminal };
+                self.running.push(submitter.resume(*unsettled));
+                Event::Nothing
+            }
             Done::Admitted(admitted) => {
                 let Admitted { admission, seat, expires_at_ms } = *admitted;
                 match admission.window {
@@ -251,6 +256,7 @@ impl<L: Link> Driver<L> {
                     user: admission.user.clone(),
                     device: admission.device.clone(),
                     kind: device_kind(admission.connected.device.kind),
+                    pace: Mutex::default(),
                 }));
                 self.expires_at_ms = expires_at_ms;
                 if !self.stopping {
@@ -380,13 +386,6 @@ impl<L: Link> Driver<L> {
     /// Carries out an action; the event that follows from it at once, if there is one.
     fn carry_out(&mut self, action: Action) -> ControlFlow<Farewell, Option<Event>> {
         self.spans.begin(&self.context, &action, self.now);
-        if let Action::Submit { job: Job::Request { id, operation }, .. } = &action
-            && let Some(terminal) = &self.terminal
-            && let Err(error) = self.context.policies.pace(&terminal.user, &mut self.pace, self.now)
-        {
-            let event = Event::Denied { id: *id, operation: *operation, error };
-            return ControlFlow::Continue(Some(event));
-        }
         match action {
             Action::Send(frame) => {
                 self.unsent.add(frame.len());
@@ -397,34 +396,17 @@ impl<L: Link> Driver<L> {
             Action::CountPushed(items) => {
                 self.context.metrics.pushed_items.inc_by(items as u64);
             }
-            Action::Submit { job, command }
-                if self.turns.are_taken()
-                    || policies::concern(&self.context, &command)
-                    || filter::concerns(&self.context, &command, By::User) =>
-            {
-                let terminal = self.terminal.as_ref().expect("commands follow an admission");
-                let late = Late::of(&self.context, &self.signal, terminal, self.deadline());
-                let submitted = late.submit(self.turns.next(), job, command);
-                self.start(async move { Done::Event(submitted.await) });
-            }
             Action::Submit { job, command } => {
                 let terminal = self.terminal.as_ref().expect("commands follow an admission");
-                let references = self.context.cluster.references(&command);
-                let budget = &self.context.budget;
-                let ticket = match budget.take(&terminal.user, &command, references, self.now) {
-                    Ok(ticket) => ticket,
-                    Err(why) => {
-                        if planted::is(Bug::RefusedYetDone) {
-                            drop(self.context.cluster.submit(command, self.deadline()));
-                        }
+                let submitter =
+                    Submitter { context: &self.context, signal: &self.signal, terminal };
+                match submitter.submit(&mut self.turns, job, command, self.now) {
+                    Ok(running) => self.running.push(running),
+                    Err((job, why)) => {
                         let event = Event::Committed { job, result: Err(why) };
                         return ControlFlow::Continue(Some(event));
                     }
-                };
-                // The call itself gives the command its place; the future only waits.
-                let deadline = self.deadline();
-                let pending = terminal.submit(&self.context, &self.signal, command, deadline);
-                self.running.push(Running::Command(Some((job, ticket)), pending));
+                }
             }
             Action::Admit { id, connect } => {
                 let (context, signal) = (Arc::clone(&self.context), Arc::clone(&self.signal));

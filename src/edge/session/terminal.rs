@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use roost_cluster::{Committed, Pending, SubmitError};
 use roost_protocol::ErrorBody;
 use roost_storage::command::{Command, Rejection, Reply};
@@ -14,14 +15,17 @@ use tokio::time::Instant;
 
 use crate::edge::Context;
 use crate::edge::errors::{submit_error, unexpected_reply};
+use crate::edge::policies::Pace;
 use crate::edge::signals::signal::Signal;
 
 /// Who holds a connection.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(super) struct Terminal {
     pub(super) user: UserId,
     pub(super) device: DeviceId,
     pub(super) kind: DeviceKind,
+    /// The connection's rate limit.
+    pub(super) pace: Mutex<Pace>,
 }
 
 impl Terminal {
@@ -50,11 +54,11 @@ impl Terminal {
     }
 
     fn registration(&self) -> Command {
-        let Self { user, device, kind } = self.clone();
+        let (user, device, kind) = (self.user.clone(), self.device.clone(), self.kind);
         Command::RegisterDevice { user, device, kind }
     }
 
-    /// Submits a command. Where the device that acknowledges had to make room for another one meanwhile, registers it
+    /// Submits an acknowledgement. Where the device that acknowledges had to make room for another one meanwhile, registers it
     /// and acknowledges again; one that was removed stays so.
     pub(super) fn submit(
         self: &Arc<Self>,
@@ -63,9 +67,6 @@ impl Terminal {
         command: Command,
         deadline: Instant,
     ) -> Pending {
-        if !matches!(command, Command::Acknowledge { .. }) {
-            return context.cluster.submit(command, deadline);
-        }
         let submitted = context.cluster.submit(command.clone(), deadline);
         let (context, signal, terminal) =
             (Arc::clone(context), Arc::clone(signal), Arc::clone(self));

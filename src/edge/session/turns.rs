@@ -1,119 +1,56 @@
-//! Turns: the commands of a session come to the log in their order, also where one has to wait before.
+//! Turns: the commands of a session come to the log in their order, also where one has to wait before, or has to be
+//! submitted again.
 
-use std::sync::Arc;
-
-use roost_protocol::ErrorBody;
-use roost_storage::command::Command;
 use tokio::sync::oneshot;
-use tokio::time::Instant;
-
-use super::event::{Event, Job};
-use super::terminal::Terminal;
-use crate::edge::Context;
-use crate::edge::filter::{self, By};
-use crate::edge::policies;
-use crate::edge::signals::signal::Signal;
+use tokio::sync::oneshot::error::TryRecvError;
 
 /// Who came last.
 #[derive(Debug, Default)]
 pub(super) struct Turns {
     last: Option<oneshot::Receiver<()>>,
+    /// The settings version on which the last one was submitted at once, if it was.
+    version: Option<u64>,
 }
 
-/// A place in the order; who is next comes once it is dropped.
+/// A place in the order; who is next comes once it is dropped, which must not be before it has come.
 #[derive(Debug)]
 pub(super) struct Turn {
     before: Option<oneshot::Receiver<()>>,
     _next: oneshot::Sender<()>,
 }
 
+/// Nobody sends anything: a turn's end says it.
+fn is_over(turn: &mut Option<oneshot::Receiver<()>>) -> bool {
+    turn.take_if(|turn| turn.try_recv() != Err(TryRecvError::Empty));
+    turn.is_none()
+}
+
 impl Turns {
-    /// Whether somebody waits whom nobody may overtake.
-    pub(super) fn are_taken(&mut self) -> bool {
-        let waits = |last: &mut oneshot::Receiver<()>| {
-            matches!(last.try_recv(), Err(oneshot::error::TryRecvError::Empty))
-        };
-        let taken = self.last.as_mut().is_some_and(waits);
-        if !taken {
-            self.last = None;
-        }
-        taken
+    /// Whether a command may be submitted at once, on the condition of this settings version. It can overtake none that
+    /// went on the same condition: if that one is stale, so is this one.
+    pub(super) fn lets_go(&mut self, version: u64) -> bool {
+        self.version == Some(version) || is_over(&mut self.last)
     }
 
-    /// The turn after all others.
-    pub(super) fn next(&mut self) -> Turn {
+    /// The turn after all others, for a command that was submitted on a settings version, or that waits.
+    pub(super) fn next(&mut self, version: Option<u64>) -> Turn {
         let (next, last) = oneshot::channel();
+        self.version = version;
         Turn { before: self.last.replace(last), _next: next }
     }
 }
 
 impl Turn {
+    /// Whether all before have had theirs.
+    pub(super) fn has_come(&mut self) -> bool {
+        is_over(&mut self.before)
+    }
+
     /// Returns once all before have had theirs.
     pub(super) async fn came(&mut self) {
         if let Some(before) = self.before.take() {
-            // Nobody sends anything: its end says it.
             let _ = before.await;
         }
-    }
-}
-
-/// What submits a command that can't go at once.
-pub(super) struct Late {
-    context: Arc<Context>,
-    signal: Arc<Signal>,
-    terminal: Arc<Terminal>,
-    deadline: Instant,
-}
-
-impl Late {
-    pub(super) fn of(
-        context: &Arc<Context>,
-        signal: &Arc<Signal>,
-        terminal: &Arc<Terminal>,
-        deadline: Instant,
-    ) -> Self {
-        let (context, signal, terminal) =
-            (Arc::clone(context), Arc::clone(signal), Arc::clone(terminal));
-        Self { context, signal, terminal, deadline }
-    }
-
-    /// Submits a command once its turn has come, and policies and filter have let it pass.
-    pub(super) async fn submit(self, mut turn: Turn, job: Job, command: Command) -> Event {
-        let Self { context, signal, terminal, deadline } = self;
-        let passed = pass(&context, command).await;
-        turn.came().await;
-        let command = match (passed, &job) {
-            (Ok(command), _) => command,
-            (Err(error), Job::Request { id, operation }) => {
-                return Event::Denied { id: *id, operation: *operation, error };
-            }
-            (Err(_), Job::Acks { .. }) => unreachable!("nobody filters acknowledgements"),
-        };
-        let references = context.cluster.references(&command);
-        let ticket = context.budget.take(&terminal.user, &command, references, Instant::now());
-        let result = match ticket {
-            Ok(ticket) => {
-                let pending = terminal.submit(&context, &signal, command, deadline);
-                // It has its place: the next one may have the one behind it.
-                drop(turn);
-                let result = pending.await;
-                ticket.done(Instant::now());
-                result
-            }
-            Err(why) => Err(why),
-        };
-        Event::Committed { job, result }
-    }
-}
-
-/// What becomes of a user's command before it is proposed.
-async fn pass(context: &Context, command: Command) -> Result<Command, ErrorBody> {
-    if policies::concern(context, &command) {
-        policies::judge(context, &command).await?;
-    }
-    match filter::concerns(context, &command, By::User) {
-        true => filter::ask(context, command).await,
-        false => Ok(command),
     }
 }
 
@@ -124,15 +61,26 @@ mod tests {
     #[tokio::test]
     async fn a_turn_comes_when_those_before_are_over() {
         let mut turns = Turns::default();
-        assert!(!turns.are_taken());
-        let (mut first, mut second) = (turns.next(), turns.next());
+        assert!(turns.lets_go(1));
+        let (mut first, mut second) = (turns.next(None), turns.next(None));
         first.came().await;
-        assert!(turns.are_taken());
+        assert!(!turns.lets_go(1) && !second.has_come());
         let waiting = tokio::spawn(async move { second.came().await });
         tokio::task::yield_now().await;
         assert!(!waiting.is_finished());
         drop(first);
         waiting.await.unwrap();
-        assert!(!turns.are_taken());
+        assert!(turns.lets_go(1));
+    }
+
+    #[test]
+    fn only_a_command_on_the_same_version_follows_one_that_may_be_stale() {
+        let mut turns = Turns::default();
+        let first = turns.next(Some(1));
+        assert!(turns.lets_go(1) && !turns.lets_go(2));
+        let second = turns.next(None);
+        assert!(!turns.lets_go(1));
+        drop((first, second));
+        assert!(turns.lets_go(2));
     }
 }

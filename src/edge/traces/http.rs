@@ -62,8 +62,8 @@ fn begin(traces: &Traces, by: Rights, request: &Request) -> Option<Box<Span>> {
 }
 
 impl Context {
-    /// Submits a command; its entry becomes a part of the trace of the HTTP request that is being answered.
-    pub(crate) async fn submit(
+    /// Submits a command past the budget; its entry becomes a part of the trace of the HTTP request that is being answered.
+    pub(crate) async fn propose(
         &self,
         command: Command,
         deadline: Instant,

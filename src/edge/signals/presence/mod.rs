@@ -30,6 +30,7 @@ use crate::edge::Context;
 use crate::edge::convert::{device_kind_out, user_ids};
 use crate::edge::errors::{OVERLOADED_RETRY_MS, error};
 use crate::edge::policies;
+use crate::edge::settings::active;
 use watches::{Crowded, MAX_USERS, Watches};
 
 pub(crate) use lately::Lately;
@@ -202,12 +203,13 @@ impl Presence {
 ///
 /// # Errors
 /// `too_large` if the connection watches too many users, or the answer fits into no frame;
-/// `overloaded` if the node's clients do.
+/// `overloaded` if the node's clients do; `not_available` if the node cannot confirm which policy is in force.
 pub(crate) async fn answer(
     context: &Context,
     user: &UserId,
     signal: &Arc<Signal>,
     request: &QueryPresence,
+    deadline: Instant,
 ) -> Result<OkBody, ErrorBody> {
     let presence = &context.hub.presence;
     let mut wanted = user_ids(&request.users)?;
@@ -217,9 +219,10 @@ pub(crate) async fn answer(
         presence.unwatch(signal);
         return Ok(OkBody::Presence(BTreeMap::new()));
     }
+    let settings = active::fresh(context, deadline).await?;
     loop {
         let hidden = presence.state.lock().hidden;
-        let users = policies::visible(context, user, wanted.clone()).await?;
+        let users = policies::visible(context, &settings.policies, user, wanted.clone()).await?;
         let _asked = ask(context, &users).await.map_err(|Crowded| crowded())?;
         // From here on nothing waits: what comes after this look is pushed after this answer.
         let mut state = presence.state.lock();
@@ -244,6 +247,12 @@ fn watch(
         return Err(error(ErrorCode::TooLarge, message));
     }
     if !signal.is_quiet() {
+        // Earlier watches of those who are hidden by now end.
+        for user in wanted.iter().filter(|user| users.binary_search(user).is_err()) {
+            if signal.mail.unwatch_one(user) {
+                state.watches.hide(signal, user);
+            }
+        }
         if !state.watches.has_room(users.len()) {
             return Err(crowded());
         }

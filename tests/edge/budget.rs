@@ -1,0 +1,82 @@
+//! Writes over HTTP and a bot's replies count against the same command budget as those of sessions.
+
+use axum::routing::post;
+use axum::{Json, Router};
+use futures_util::future::select;
+use roost_storage::command::{Attempt, Command, Target};
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use tokio::time::Instant;
+
+use crate::cluster::Cluster;
+use crate::support::{NEVER, PATIENCE, TestNode, code, eventually};
+
+fn message(name: &str) -> Value {
+    json!({ "to": "bob", "client_id": name, "body": "hi" })
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_write_over_http_takes_a_place_that_others_then_lack() {
+    let mut cluster =
+        Cluster::start_with(2, |edge| (edge.max_commands, edge.request_timeout) = (1, NEVER)).await;
+    let mut alice = cluster.node(0).client("alice", "phone").await;
+    // Without a majority, the command that gets the place keeps it.
+    cluster.kill(1);
+    let (node, token) = (cluster.node(0), cluster.node(0).back_end());
+    let send = |name| {
+        let request = Some(json!({ "send": message(name) }));
+        Box::pin(node.http("POST", "/v1/users/shop/requests", Some(&token), request))
+    };
+    let ((status, refused), _waiting) = select(send("1"), send("2")).await.factor_first();
+    assert_eq!((status, code(&refused)), (503, "overloaded"));
+    assert!(refused["error"]["retry_after_ms"].as_u64() > Some(0), "{refused}");
+    assert_eq!(code(&alice.ask(2, "send", message("3")).await), "overloaded");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_budget_refuses_http_writes_and_holds_back_a_bot_but_takes_settings() {
+    let node = TestNode::start_with(|edge| edge.max_commands = 0).await;
+    let said = json!({ "sender": "bob", "client_id": "1", "body": "hi" });
+    for (method, path, body) in [
+        ("POST", "/v1/conversations", Some(json!({ "kind": "group", "members": ["bob"] }))),
+        ("POST", "/v1/conversations/g-0-1/messages", Some(said)),
+        ("PUT", "/v1/conversations/g-0-1/members/carol", None),
+        ("DELETE", "/v1/conversations/g-0-1", None),
+        ("DELETE", "/v1/users/bob", None),
+        ("DELETE", "/v1/users/bob/devices/phone", None),
+    ] {
+        let (status, refused) = node.http(method, path, Some(&node.back_end()), body).await;
+        assert_eq!((status, code(&refused)), (503, "overloaded"), "{method} {path}");
+    }
+    node.administer("PUT", "/v1/policies", Some(json!({ "user_rate": 60 }))).await;
+
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/", listener.local_addr().unwrap());
+    let bot = post(async || Json(json!({ "replies": [{ "to": "alice", "body": "ho" }] })));
+    tokio::spawn(async move { axum::serve(listener, Router::new().route("/", bot)).await });
+    node.administer("PUT", "/v1/webhooks/bot", Some(json!({ "url": url, "user": "bot" }))).await;
+    let send = Command::Send {
+        sender: "alice".parse().unwrap(),
+        target: Target::User("bot".parse().unwrap()),
+        client_id: "1".parse().unwrap(),
+        attempt: Attempt(1),
+        body: "hi".into(),
+        content_type: None,
+        ttl_ms: None,
+    };
+    node.node.cluster().submit(send, Instant::now() + PATIENCE).await.unwrap();
+    eventually("the bot's reply waits", async || {
+        let listed = node.administer("GET", "/v1/webhooks", None).await;
+        listed["webhooks"][0]["last_error"].as_str().is_some_and(|why| why.contains("waiting"))
+    })
+    .await;
+    assert_eq!(node.node.cluster().store().counts().messages, 1);
+
+    // With a place for it, the reply is sent once.
+    let (data, keys) = node.stop().await;
+    let address = crate::support::free_address().await;
+    let node = TestNode::start_on(data, keys, address, [].into(), |_| {}).await;
+    crate::events::until_taken(&node).await;
+    assert_eq!(node.node.cluster().store().counts().messages, 2);
+    node.node.shutdown().await;
+}

@@ -1,0 +1,249 @@
+//! A setting is in force on every node for each request that starts after its change was acknowledged.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{Path, State};
+use axum::routing::post;
+use axum::{Json, Router};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+
+use crate::cluster::Cluster;
+use crate::events::until_taken;
+use crate::support::{JsonClient, TestNode, code, free_address};
+
+/// Each call of a receiver: the last part of its path, and its body.
+pub(crate) type Calls = Arc<Mutex<Vec<(String, Value)>>>;
+
+/// A receiver under any name; as a filter, it replaces each message by that name. Its address, up to the name.
+pub(crate) async fn receiver() -> (String, Calls) {
+    async fn hear(
+        State(calls): State<Calls>,
+        Path(name): Path<String>,
+        Json(call): Json<Value>,
+    ) -> Json<Value> {
+        calls.lock().push((name.clone(), call));
+        Json(json!({ "body": name }))
+    }
+    let (calls, listener) = (Calls::default(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let routes = Router::new().route("/{name}", post(hear)).with_state(Arc::clone(&calls));
+    tokio::spawn(async move { axum::serve(listener, routes).await });
+    (url, calls)
+}
+
+async fn set_policies(node: &TestNode, wanted: Value) {
+    node.administer("PUT", "/v1/policies", Some(wanted)).await;
+}
+
+/// A client at each of three nodes.
+async fn clients(cluster: &Cluster) -> Vec<JsonClient> {
+    let mut clients = Vec::new();
+    for place in 0..3 {
+        clients.push(cluster.node(place).client(&format!("user{place}"), "phone").await);
+    }
+    clients
+}
+
+fn outcome(answer: &Value) -> &str {
+    if answer["ok"].is_object() { "ok" } else { code(answer) }
+}
+
+fn group(name: usize) -> Value {
+    json!({ "kind": "group", "members": [], "client_id": format!("g{name}") })
+}
+
+fn message(name: usize) -> Value {
+    json!({ "to": "bob", "client_id": format!("m{name}"), "body": name.to_string() })
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_policy_holds_for_the_next_request_at_every_node() {
+    let cluster = Cluster::start(3).await;
+    let mut clients = clients(&cluster).await;
+    let mut bob = cluster.node(0).client("bob", "phone").await;
+    for round in 0..300 {
+        // A silent client is disconnected.
+        bob.ask(2, "ping", json!({})).await;
+        let (whom, due, seen) = [("back_end", "forbidden", 0), ("anyone", "ok", 1)][round % 2];
+        let wanted = json!({ "groups": whom, "profiles": whom, "presence": whom });
+        set_policies(cluster.node(round % 3), wanted).await;
+        for client in &mut clients {
+            client.request(2, "create_conversation", group(round)).await;
+            client.request(3, "set_profile", json!({ "name": round.to_string() })).await;
+        }
+        clients[0].request(4, "presence", json!({ "users": ["bob"] })).await;
+        for (place, client) in clients.iter_mut().enumerate() {
+            for id in [2, 3] {
+                assert_eq!(outcome(&client.answer(id).await), due, "round {round}, node {place}");
+            }
+        }
+        let online = clients[0].answer(4).await;
+        assert_eq!(online["ok"]["bob"].as_array().map(Vec::len), Some(seen), "round {round}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_filter_that_was_set_last_is_asked_and_no_other() {
+    let cluster = Cluster::start(3).await;
+    let mut clients = clients(&cluster).await;
+    let (url, calls) = receiver().await;
+    for round in 0..108 {
+        // A first filter, another one, none.
+        let (name, node) =
+            ((round % 3 < 2).then(|| round.to_string()), cluster.node(round / 3 % 3));
+        let wanted = name.as_ref().map(|name| {
+            json!({ "url": format!("{url}/{name}"), "timeout_ms": 5_000, "otherwise": "refuse", "back_ends": true })
+        });
+        node.administer(if name.is_some() { "PUT" } else { "DELETE" }, "/v1/filter", wanted).await;
+        for client in &mut clients {
+            client.request(2, "send", message(round)).await;
+        }
+        let request = Some(json!({ "send": message(round) }));
+        cluster.node(round / 9 % 3).administer("POST", "/v1/users/shop/requests", request).await;
+        for client in &mut clients {
+            assert_eq!(outcome(&client.answer(2).await), "ok", "round {round}");
+        }
+        let asked: Vec<_> = calls.lock().drain(..).map(|(name, _)| name).collect();
+        assert_eq!(asked, name.map_or_else(Vec::new, |name| vec![name; 4]), "round {round}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_event_never_goes_to_an_address_that_its_webhook_had_before() {
+    let cluster = Cluster::start(3).await;
+    let mut clients = clients(&cluster).await;
+    let (url, calls) = receiver().await;
+    for round in 0..60 {
+        let wanted = json!({ "url": format!("{url}/{round}"), "kinds": ["message"] });
+        cluster.node(round % 3).administer("PUT", "/v1/webhooks/shop", Some(wanted)).await;
+        assert_eq!(outcome(&clients[round / 3 % 3].ask(2, "send", message(round)).await), "ok");
+    }
+    until_taken(cluster.node(0)).await;
+    let mut heard = std::collections::BTreeSet::new();
+    for (name, call) in calls.lock().iter() {
+        for event in call["events"].as_array().unwrap() {
+            let round: usize = event["message"]["body"].as_str().unwrap().parse().unwrap();
+            assert!(name.parse::<usize>().unwrap() >= round, "message {round} went to {name}");
+            heard.insert(round);
+        }
+    }
+    assert_eq!(heard.len(), 60);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_was_paused_goes_by_the_changes_that_it_missed() {
+    let cluster = Cluster::start(3).await;
+    let mut clients = clients(&cluster).await;
+    let mut bobs = Vec::new();
+    for place in 0..3 {
+        bobs.push(cluster.node(place).client("bob", &place.to_string()).await);
+    }
+    for round in 0..20 {
+        bobs[round % 3].ask(2, "ping", json!({})).await;
+        let (whom, due) = [("back_end", "forbidden"), ("anyone", "ok")][round % 2];
+        let place = cluster.follower();
+        let paused = cluster.pause(place).await;
+        set_policies(cluster.node((place + 1) % 3), json!({ "groups": whom, "presence": whom }))
+            .await;
+        let client = &mut clients[place];
+        client.request(2, "create_conversation", group(round)).await;
+        client.request(3, "presence", json!({ "users": ["bob"] })).await;
+        drop(paused);
+        assert_eq!(outcome(&client.answer(2).await), due, "round {round}");
+        let online = client.answer(3).await;
+        assert_eq!(
+            online["ok"]["bob"].as_array().unwrap().is_empty(),
+            due != "ok",
+            "round {round}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_without_a_majority_does_not_go_by_policies_that_may_be_stale() {
+    let mut cluster =
+        Cluster::start_with(2, |edge| edge.request_timeout = Duration::from_secs(5)).await;
+    set_policies(cluster.node(0), json!({ "groups": "back_end" })).await;
+    let place = cluster.follower();
+    let mut alice = cluster.node(place).client("alice", "phone").await;
+    cluster.kill(1 - place);
+    alice.request(2, "presence", json!({ "users": ["alice"] })).await;
+    alice.request(3, "create_conversation", group(0)).await;
+    for id in [2, 3] {
+        assert_eq!(code(&alice.answer(id).await), "not_available");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn settings_hold_from_the_first_request_after_a_restart() {
+    let mut node = TestNode::start().await;
+    let (url, calls) = receiver().await;
+    set_policies(&node, json!({ "groups": "back_end" })).await;
+    let wanted = json!({ "url": format!("{url}/filter"), "timeout_ms": 5_000, "back_ends": true });
+    node.administer("PUT", "/v1/filter", Some(wanted)).await;
+    for round in 0..5 {
+        let (data, keys) = node.stop().await;
+        node = TestNode::start_on(data, keys, free_address().await, BTreeMap::new(), |_| {}).await;
+        let request = Some(json!({ "send": message(round) }));
+        node.administer("POST", "/v1/users/shop/requests", request).await;
+        assert_eq!(calls.lock().len(), round + 1);
+        let mut alice = node.client("alice", "phone").await;
+        assert_eq!(code(&alice.ask(2, "create_conversation", group(round)).await), "forbidden");
+    }
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_connection_keeps_its_order_while_settings_change_under_it() {
+    let cluster = Cluster::start(3).await;
+    let mut alice = cluster.node(cluster.follower()).client("alice", "phone").await;
+    assert_eq!(alice.ask(2, "send", message(0)).await["ok"]["seq"], 1);
+    let changes = std::cell::Cell::new(0);
+    let changing = async {
+        loop {
+            // Neither forbids these sends; the last one has each of them examined.
+            let round = changes.replace(changes.get() + 1);
+            let wanted = [json!({}), json!({ "add": "shared" }), json!({ "direct": "contacts" })];
+            set_policies(cluster.node(round / 3 % 3), wanted[round % 3].clone()).await;
+        }
+    };
+    let sending = async {
+        const WINDOW: usize = 32;
+        let mut next = 1;
+        while changes.get() < 60 {
+            alice.request(next as u64 + 10, "send", message(next)).await;
+            if let Some(due) = next.checked_sub(WINDOW).filter(|due| *due > 0) {
+                let sent = alice.answer(due as u64 + 10).await;
+                let found = (&sent["ok"]["seq"], &sent["ok"]["duplicate"]);
+                assert_eq!(found, (&json!(due + 1), &json!(false)), "{sent}");
+            }
+            next += 1;
+        }
+        assert!(next > 2 * WINDOW);
+    };
+    tokio::select! {
+        () = sending => {}
+        () = changing => {}
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rate_limit_that_is_raised_or_lifted_refuses_nothing_more() {
+    let cluster = Cluster::start(3).await;
+    let mut alice = cluster.node(0).client("alice", "phone").await;
+    let mut sent = 0..;
+    let mut send = async || alice.ask(2, "send", message(sent.next().unwrap())).await;
+    for (round, lifted) in [json!({ "user_rate": 6_000 }), json!({})].into_iter().enumerate() {
+        set_policies(cluster.node(1), json!({ "user_rate": round + 1 })).await;
+        for _ in 0..5 {
+            assert_eq!(outcome(&send().await), "ok");
+        }
+        assert_eq!(outcome(&send().await), "rate_limited");
+        set_policies(cluster.node(2), lifted).await;
+        assert_eq!(outcome(&send().await), "ok");
+    }
+}
