@@ -70,6 +70,16 @@ pub struct Identity {
     pub issued_at_ms: Option<u64>,
 }
 
+/// The name in the administrator's token that the command line signs for itself.
+pub(crate) const COMMAND_LINE: &str = "roost-cli";
+
+impl Identity {
+    /// Whether this is the command line. It is no user: what happens to a user of the same name does not concern it.
+    pub(crate) fn is_command_line(&self) -> bool {
+        self.rights == Rights::Admin && self.user.as_str() == COMMAND_LINE
+    }
+}
+
 /// What a node checks tokens with, and signs them with.
 #[derive(Debug)]
 pub struct Auth {

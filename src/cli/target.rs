@@ -31,7 +31,7 @@ const OWN_TOKEN_TTL_S: u64 = 7 * 24 * 60 * 60;
 /// The settings of a node that a package installed.
 const INSTALLED: &str = "/etc/roost/roost.toml";
 /// The user that an administrator's token names if nobody else is meant.
-pub(super) const ADMIN: &str = "roost-cli";
+pub(super) const ADMIN: &str = crate::auth::COMMAND_LINE;
 
 /// Reads a name that may begin with a dash. One that looks like a flag is one as a rule, and what
 /// should stand before it is missing: `--to $UNSET --json`.

@@ -124,3 +124,18 @@ async fn a_reused_name_takes_neither_the_old_tokens_nor_the_old_acquaintances() 
     let history = bob.ask(10, "history", json!({ "conversation": old })).await;
     assert_eq!(history["ok"]["messages"][0]["body"], "old");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deleting_a_user_of_its_name_does_not_lock_out_the_command_line() {
+    let node = TestNode::start().await;
+    let (command_line, user) = (node.mint("roost-cli", None, true), node.token("roost-cli"));
+    drop(node.client("roost-cli", "phone").await);
+    let deleted = node.http("DELETE", "/v1/users/roost-cli", Some(&node.back_end()), None).await;
+    assert_eq!(deleted.0, 202);
+    for path in ["/v1/cluster", "/v1/policies", "/v1/users/roost-cli/deletion"] {
+        assert_eq!(node.http("GET", path, Some(&command_line), None).await.0, 200, "{path}");
+    }
+    let refused = node.websocket().await.connect(&user, "phone", json!({})).await;
+    assert_eq!(code(&refused), "unauthorized");
+    node.node.shutdown().await;
+}

@@ -65,7 +65,9 @@ fn check(context: &Context, needed: Rights, request: &Request) -> Result<Identit
         context.auth.verifier.verify(token).map_err(|why| unauthorized(why.to_string()))?;
     if identity.rights >= needed {
         // Where the store can't be asked now, what needs it says so.
-        if let Ok(Some(refusal)) = context.reads.deleted_token(&identity) {
+        if !identity.is_command_line()
+            && let Ok(Some(refusal)) = context.reads.deleted_token(&identity)
+        {
             return Err(refusal.into());
         }
         return Ok(identity);
