@@ -423,10 +423,14 @@ impl Cluster {
         self.inner.fault.get().map(String::as_str)
     }
 
-    /// Whether this node can serve: it is not stopped, knows a leader, and takes in no snapshot.
+    /// Whether this node can serve: it is not stopped, knows a leader, takes in no snapshot, and, in a new
+    /// cluster, has the newest rules in force.
     pub fn is_ready(&self) -> bool {
         let replica = &self.inner.route.replica;
-        self.fault().is_none() && replica.leader().is_some() && !replica.store().is_being_replaced()
+        self.fault().is_none()
+            && replica.leader().is_some()
+            && !replica.store().is_being_replaced()
+            && !self.inner.route.upkeep.is_forming(replica.store())
     }
 
     /// Hands over leadership where possible, stops the replica, writes a last checkpoint, closes

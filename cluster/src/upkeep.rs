@@ -14,7 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ use roost_storage::Fault;
 use roost_storage::Gather as _;
 use roost_storage::command::Command;
 use roost_storage::limits::CLOCK_SKEW_MS;
-use roost_storage::store::{NEWEST_RULES, Store, Times};
+use roost_storage::store::{FIRST_RULES, NEWEST_RULES, Store, Times};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::agreement::{self, ClockTrust, Clocks, Histories, Point, Standing};
@@ -45,6 +45,9 @@ const LOOK_SOON: Duration = Duration::from_secs(1);
 /// The same after a start, so many times, while newer rules are to come into force.
 const LOOK_FIRST: Duration = Duration::from_millis(100);
 const QUICK_LOOKS: usize = 20;
+/// How long a new cluster with a leader waits for the newest rules before it is ready without them: a member is down,
+/// or runs an older version.
+const FORMING: Duration = Duration::from_secs(10);
 /// A node with a wrong clock that leads again after it handed over goes on for so long: perhaps it alone
 /// reaches a majority.
 const HANDOVER_EVERY: Duration = Duration::from_secs(60);
@@ -64,6 +67,8 @@ pub(crate) struct Upkeep {
     /// By how many milliseconds this node's clock is ahead of the majority's, for all who read by it.
     ahead_ms: AtomicI64,
     seen: Mutex<Seen>,
+    /// Whether the first rules are no sign of a cluster that is only just forming.
+    formed: AtomicBool,
     /// Whether disks have room.
     pub(crate) rooms: Rooms,
     measure: Option<MeasureRoom>,
@@ -119,6 +124,11 @@ impl Upkeep {
         let (measure, store) = (self.measure.clone()?, store.clone());
         let usage = host::blocking(move || Ok::<_, io::Error>(measure(&store))).await;
         Some(self.rooms.measured(usage.ok()?))
+    }
+
+    /// Whether this is a new cluster, whose newest rules are about to come into force.
+    pub(crate) fn is_forming(&self, store: &Store) -> bool {
+        !self.formed.load(Ordering::Relaxed) && store.rules() == FIRST_RULES
     }
 
     /// Takes a digest after some entries. Called on the apply path.
@@ -193,6 +203,11 @@ fn newest(store: &Store) -> Option<Point> {
 /// Looks again and again, until the node is gone or has stopped.
 pub(crate) async fn run(node: Weak<Inner>) {
     let (mut pause, mut quick_looks) = (LOOK_FIRST, QUICK_LOOKS);
+    // A store that has had commands is in the middle of an upgrade, if its rules are old.
+    if let Some(inner) = node.upgrade().filter(|inner| inner.route.replica.store().now_ms() > 0) {
+        inner.route.upkeep.formed.store(true, Ordering::Relaxed);
+    }
+    let mut led_since = None;
     loop {
         sleep(pause.min(LOOK_SOON)).await;
         let Some(inner) = node.upgrade() else { return };
@@ -210,6 +225,14 @@ pub(crate) async fn run(node: Weak<Inner>) {
         // Until then, a new cluster refuses what older rules do not know.
         if quick_looks > 0 && route.replica.store().rules() < NEWEST_RULES {
             (pause, quick_looks) = (LOOK_FIRST, quick_looks - 1);
+        }
+        if route.upkeep.is_forming(route.replica.store()) {
+            pause = pause.min(LOOK_SOON);
+            if route.replica.leader().is_some() {
+                pause = LOOK_FIRST;
+                let is_over = led_since.get_or_insert_with(Instant::now).elapsed() >= FORMING;
+                route.upkeep.formed.fetch_or(is_over, Ordering::Relaxed);
+            }
         }
     }
 }

@@ -41,3 +41,18 @@ async fn alerts_and_dashboard_name_what_a_node_tells() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_cluster_that_is_ready_takes_every_request() {
+    for count in [1, 1, 1, 3] {
+        let cluster = crate::cluster::Cluster::start(count).await;
+        for place in 0..count as usize {
+            let node = cluster.node(place);
+            assert_eq!(node.node.cluster().store().rules(), roost_storage::store::NEWEST_RULES);
+            let send = serde_json::json!({
+                "send": { "to": "bob", "client_id": place.to_string(), "body": "hi", "mentions": ["bob"] },
+            });
+            node.administer("POST", "/v1/users/ann/requests", Some(send)).await;
+        }
+    }
+}
