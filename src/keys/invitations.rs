@@ -20,8 +20,11 @@ use zeroize::Zeroizing;
 use super::{ClusterKeys, KeyError, lock, malformed, node_host_names, read_text, replace};
 
 const FILE: &str = "invitations.toml";
-/// How long a node that claimed its invitation keeps others waiting.
+/// How long a node that claimed its invitation keeps others waiting, and may repeat its claim after the invitation
+/// has expired.
 const CLAIM_LASTS: Duration = Duration::from_secs(10 * 60);
+/// How long a node has from its claim until it votes: it may have a large store to copy.
+const JOIN_LASTS: Duration = Duration::from_secs(24 * 60 * 60);
 const MAX_INVITATIONS: usize = 100;
 
 /// Why nobody is let in.
@@ -69,6 +72,17 @@ struct Claim {
     key: String,
     node: u64,
     at_ms: u64,
+}
+
+impl Invitation {
+    /// When it is good for nothing any more, in milliseconds since the Unix epoch.
+    fn ends_ms(&self) -> u64 {
+        self.claim.as_ref().map_or(self.expires_ms, |claim| after(claim.at_ms, JOIN_LASTS))
+    }
+}
+
+fn after(at_ms: u64, time: Duration) -> u64 {
+    at_ms.saturating_add(u64::try_from(time.as_millis()).unwrap_or(u64::MAX))
 }
 
 /// What a new node gets.
@@ -139,14 +153,14 @@ impl ClusterKeys {
         let public =
             SubjectPublicKeyInfo::from_pem(public_pem).map_err(|_| InvitationError::NoKey)?;
         let (secret, key, now_ms) = (digest(secret), digest(public_pem), unix_ms());
-        let lasts_ms = u64::try_from(CLAIM_LASTS.as_millis()).unwrap_or(u64::MAX);
         let node = self.change_invitations(|all| {
             let others = all.iter().filter(|one| one.secret != secret);
             let under_way = others
                 .filter_map(|one| one.claim.as_ref())
-                .find(|claim| claim.node >= next && claim.at_ms + lasts_ms > now_ms)
+                .find(|claim| claim.node >= next && after(claim.at_ms, CLAIM_LASTS) > now_ms)
                 .map(|claim| claim.node);
             let mine = all.iter_mut().find(|one| one.secret == secret);
+            let mine = mine.filter(|mine| after(mine.expires_ms, CLAIM_LASTS) > now_ms);
             let mine = mine.ok_or(InvitationError::Unknown)?;
             match &mine.claim {
                 Some(claim) if claim.key != key => return Err(InvitationError::Used),
@@ -204,7 +218,7 @@ impl ClusterKeys {
             false => Invitations::default(),
         };
         let (before, now_ms) = (found.clone(), unix_ms());
-        found.invitation.retain(|one| one.expires_ms > now_ms || one.claim.is_some());
+        found.invitation.retain(|one| one.ends_ms() > now_ms);
         let changed = change(&mut found.invitation);
         // A node that joins asks every second.
         if found != before {
@@ -251,6 +265,32 @@ mod tests {
         );
         keys.admitted(&secret).unwrap();
         assert!(matches!(claim(&secret, &first, 4), Err(InvitationError::Unknown)));
+    }
+
+    #[test]
+    fn a_claim_ends() {
+        let folder = tempfile::tempdir().unwrap();
+        let keys = ClusterKeys::open_or_create(folder.path()).unwrap();
+        let key = KeyPair::generate().unwrap().public_key_pem();
+        let secret = keys.invite(HOUR, None).unwrap();
+        let claim = |next| keys.claim(&secret, &key, &[], (&BTreeSet::from([1]), next));
+        let pass = |time: Duration| {
+            let aged = keys.change_invitations(|all| {
+                all[0].expires_ms -= time.as_millis() as u64;
+                all[0].claim.as_mut().unwrap().at_ms -= time.as_millis() as u64;
+            });
+            aged.unwrap();
+        };
+        claim(2).unwrap();
+        pass(HOUR);
+        assert_eq!(claim(2).unwrap().node, 2, "a claim at the last moment may be repeated");
+        pass(CLAIM_LASTS);
+        for next in [2, 5] {
+            assert!(matches!(claim(next), Err(InvitationError::Unknown)), "no more certificates");
+        }
+        assert_eq!(keys.claimed(&secret, &key).unwrap().node, 2, "it may still be catching up");
+        pass(JOIN_LASTS);
+        assert!(matches!(keys.claimed(&secret, &key), Err(InvitationError::Unknown)));
     }
 
     #[test]
