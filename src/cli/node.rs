@@ -66,6 +66,9 @@ enum Wish {
     Replace {
         /// The number of the node that leaves
         node: u64,
+        /// Also retire its token keys: the tokens that it signed are refused from then on
+        #[arg(long)]
+        retire_keys: bool,
         /// How long it may be used
         #[arg(long, value_name = "TIME", default_value = "1h", value_parser = humantime::parse_duration)]
         lasts: Duration,
@@ -85,9 +88,14 @@ enum Wish {
         target: Target,
     },
     /// Take a node out, which may be lost
+    ///
+    /// The tokens that it signed stay valid, unless its keys are retired.
     Remove {
         /// Its number
         node: u64,
+        /// Also retire its token keys: the tokens that it signed are refused from then on
+        #[arg(long)]
+        retire_keys: bool,
         #[command(flatten)]
         target: Target,
     },
@@ -110,8 +118,10 @@ impl Node {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         match self.wish {
             Wish::Add { node, peer_addr, target } => add(node, &peer_addr, &target).await,
-            Wish::Invite { lasts, target } => invite(None, lasts, &target).await,
-            Wish::Replace { node, lasts, target } => invite(Some(node), lasts, &target).await,
+            Wish::Invite { lasts, target } => invite(None, false, lasts, &target).await,
+            Wish::Replace { node, retire_keys, lasts, target } => {
+                invite(Some(node), retire_keys, lasts, &target).await
+            }
             Wish::Move { node, peer_addr, target } => {
                 check_address(&peer_addr)?;
                 let wish = Some(json!({ "peer_addr": peer_addr }));
@@ -120,12 +130,7 @@ impl Node {
                 say!("the others look for node {node} at {peer_addr}");
                 Ok(())
             }
-            Wish::Remove { node, target } => {
-                let path = format!("/v1/cluster/nodes/{node}");
-                ask::<Value>(&target, Method::DELETE, &path, None).await?;
-                say!("node {node} does not belong to the cluster any more");
-                Ok(())
-            }
+            Wish::Remove { node, retire_keys, target } => remove(node, retire_keys, &target).await,
             Wish::Lead { node, target } => {
                 let wish = Some(json!({ "node": node }));
                 ask::<Value>(&target, Method::POST, "/v1/cluster/leader", wish).await?;
@@ -134,6 +139,36 @@ impl Node {
             }
         }
     }
+}
+
+#[derive(Deserialize)]
+struct Removed {
+    /// Older nodes do not say.
+    token_keys: Option<Vec<TokenKey>>,
+}
+
+#[derive(Deserialize)]
+struct TokenKey {
+    kid: String,
+}
+
+async fn remove(node: u64, retire_keys: bool, target: &Target) -> anyhow::Result<()> {
+    let query = if retire_keys { "?retire_keys=true" } else { "" };
+    let path = format!("/v1/cluster/nodes/{node}{query}");
+    let Removed { token_keys } = ask(target, Method::DELETE, &path, None).await?;
+    say!("node {node} does not belong to the cluster any more");
+    if retire_keys {
+        let keys = token_keys.context("an older node answered: the token keys were not retired")?;
+        for TokenKey { kid } in keys {
+            say!("tokens that {kid} signed are refused from now on");
+        }
+    } else if token_keys.is_none_or(|keys| !keys.is_empty()) {
+        note!(
+            "note: its token key stays valid, and so do the tokens that it signed. To retire it: roost node remove \
+             {node} --retire-keys"
+        );
+    }
+    Ok(())
 }
 
 #[derive(Deserialize)]
@@ -147,7 +182,12 @@ struct Member {
     client_addr: String,
 }
 
-async fn invite(replaces: Option<u64>, lasts: Duration, target: &Target) -> anyhow::Result<()> {
+async fn invite(
+    replaces: Option<u64>,
+    retire_keys: bool,
+    lasts: Duration,
+    target: &Target,
+) -> anyhow::Result<()> {
     let keys = target.folders.open_keys()?;
     let cluster: Inviting = ask(target, Method::GET, "/v1/cluster", None).await?;
     if let Some(node) = replaces.filter(|node| !cluster.nodes.contains_key(node)) {
@@ -160,8 +200,17 @@ async fn invite(replaces: Option<u64>, lasts: Duration, target: &Target) -> anyh
         _ => address,
     };
     let secret = keys.invite(lasts, replaces)?.to_string();
+    if retire_keys {
+        keys.retire_keys_with(&secret)?;
+    }
     let invitation = Invitation { address, secret, authority: digest(keys.ca()) };
     say!("roost join {invitation}");
+    if let Some(node) = replaces.filter(|_| !retire_keys) {
+        note!(
+            "note: the token key of node {node} stays valid, and so do the tokens that it signed. --retire-keys \
+             retires it when the node leaves"
+        );
+    }
     if replaces == Some(cluster.node) {
         note!(
             "note: ca.key, with which nodes are let in, is on this machine. Keep a copy elsewhere before you give it up"

@@ -188,6 +188,18 @@ pub(super) async fn retire(context: &Context, kid: &str) -> Result<(), ErrorBody
     update(context, || plan(context, |all| all.retire(kid))).await
 }
 
+/// The valid keys that a node holds and no other member does, by this node's state.
+pub(super) fn only_of(context: &Context, node: NodeId) -> Result<Vec<String>, ErrorBody> {
+    let members = context.cluster.status().nodes;
+    let stays = |holder: &NodeId| *holder != node && members.contains_key(holder);
+    let keys = known(context)?.keys().into_iter();
+    let own = keys.filter(|(_, key)| key.nodes.contains(&node) && !key.nodes.iter().any(stays));
+    // This node may not have published its keys yet.
+    let is_here = |kid: &String| context.auth.signers().any(|key| key.kid() == kid);
+    let here_stays = context.cluster.node_id() != node;
+    Ok(own.map(|(kid, _)| kid).filter(|kid| !(here_stays && is_here(kid))).collect())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

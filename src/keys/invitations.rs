@@ -63,6 +63,9 @@ struct Invitation {
     /// The node whose place the new one takes.
     #[serde(default)]
     replaces: Option<u64>,
+    /// Whether that node's token keys are retired when it leaves.
+    #[serde(default)]
+    retires_keys: bool,
     claim: Option<Claim>,
 }
 
@@ -126,11 +129,29 @@ impl ClusterKeys {
         let expires_ms = unix_ms() + u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX / 2);
         self.change_invitations(|all| {
             let secret = digest(&secret);
-            all.push(Invitation { secret, expires_ms, replaces, claim: None });
+            all.push(Invitation { secret, expires_ms, replaces, retires_keys: false, claim: None });
             let surplus = all.len().saturating_sub(MAX_INVITATIONS);
             all.drain(..surplus);
         })?;
         Ok(secret)
+    }
+
+    /// Has the token keys of the node that an invitation replaces retired when that node leaves.
+    pub(crate) fn retire_keys_with(&self, secret: &str) -> Result<(), KeyError> {
+        let secret = digest(secret);
+        self.change_invitations(|all| {
+            all.iter_mut()
+                .filter(|one| one.secret == secret)
+                .for_each(|one| one.retires_keys = true);
+        })
+    }
+
+    /// Whether [`ClusterKeys::retire_keys_with`] was called for an invitation.
+    pub(crate) fn retires_keys(&self, secret: &str) -> Result<bool, KeyError> {
+        let secret = digest(secret);
+        self.change_invitations(|all| {
+            all.iter().any(|one| one.secret == secret && one.retires_keys)
+        })
     }
 
     /// Whether `ca.key` is here.

@@ -20,6 +20,7 @@ mod policies;
 mod in_force;
 mod concurrent;
 mod budget;
+mod token_keys;
 mod places;
 mod ports;
 mod files;

@@ -6,19 +6,20 @@ use std::sync::Arc;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
-use roost_cluster::{NodeChange, NodeChangeError, NodeChanged, NodeId, NodeInfo};
+use roost_cluster::{NodeChange, NodeChangeError, NodeChanged, NodeId, NodeInfo, SubmitError};
 use roost_protocol::{CompactString, ErrorCode};
 use roost_storage::Gather as _;
+use roost_storage::command::Rejection;
 use roost_storage::model::UserId;
 use roost_storage::store::{Counts, NEWEST_RULES, TierStats};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::ApiError;
-use super::input::JsonBody;
+use super::input::{JsonBody, Params};
 use super::unknown::NoBody;
 use crate::auth::Identity;
-use crate::edge::Context;
+use crate::edge::{Context, signers};
 
 /// `GET /v1/cluster`: the status, what the store holds, and the digest of its state. Two nodes with
 /// digests of the same `applied` have the same digest.
@@ -91,11 +92,56 @@ pub(super) async fn remove_node(
     State(context): State<Arc<Context>>,
     Extension(by): Extension<Identity>,
     Path(id): Path<CompactString>,
+    Params(Removal { retire_keys }): Params<Removal>,
     _: NoBody,
 ) -> Result<Json<Value>, ApiError> {
     let node = number(&id)?;
-    change(&context, by.user.as_str(), NodeChange::Remove { node }).await?;
-    Ok(Json(json!({ "removed": node })))
+    let kids = remove(&context, by.user.as_str(), node, retire_keys).await?;
+    let keys = kids.iter().map(|kid| json!({ "kid": kid, "retired": retire_keys }));
+    Ok(Json(json!({ "removed": node, "token_keys": keys.collect::<Vec<_>>() })))
+}
+
+#[derive(Deserialize)]
+pub(super) struct Removal {
+    #[serde(default)]
+    retire_keys: bool,
+}
+
+/// Removes a node, and retires the token keys that only it holds if that is asked for. Returns those keys.
+pub(super) async fn remove(
+    context: &Context,
+    by: &str,
+    node: NodeId,
+    retires: bool,
+) -> Result<Vec<String>, ApiError> {
+    let removal = || change(context, by, NodeChange::Remove { node });
+    if !retires {
+        removal().await?;
+        let kids = signers::only_of(context, node).unwrap_or_default();
+        tracing::info!(node, ?kids, "the token keys of the removed node stay valid");
+        return Ok(kids);
+    }
+    context.refreshed(false).await?;
+    if context.cluster.store().settings_version().is_none() {
+        // Older nodes do not say which keys they share.
+        return Err(SubmitError::Rejected(Rejection::NotYet(NEWEST_RULES)).into());
+    }
+    // A node that has removed itself can write nothing more. A repeated request may find only the keys left to do.
+    let is_self = node == context.cluster.node_id();
+    let has_left = context.cluster.store().retired_nodes().contains(&node)
+        && !context.cluster.status().nodes.contains_key(&node);
+    if !is_self && !has_left {
+        removal().await?;
+    }
+    let kids = signers::only_of(context, node)?;
+    for kid in &kids {
+        signers::retire(context, kid).await?;
+    }
+    tracing::info!(by, node, ?kids, "retired the token keys of a removed node");
+    if is_self {
+        removal().await?;
+    }
+    Ok(kids)
 }
 
 fn number(id: &str) -> Result<NodeId, ApiError> {

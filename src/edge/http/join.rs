@@ -15,7 +15,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::ApiError;
-use super::cluster::change;
+use super::cluster::{change, remove};
 use super::input::JsonBody;
 use crate::config::host_of;
 use crate::edge::Context;
@@ -64,9 +64,12 @@ pub(super) async fn join(
             return Ok((StatusCode::ACCEPTED, Json(json!({ "node": node, "voter": false }))));
         }
         // This node may be the one that leaves; it answers all the same.
-        let old = replaces.filter(|old| context.cluster.status().nodes.contains_key(old));
-        if let Some(old) = old {
-            change(&context, INVITATION, NodeChange::Remove { node: old }).await?;
+        if let Some(old) = replaces {
+            let known = secret.clone();
+            let retires = with_keys(&context, move |keys| Ok(keys.retires_keys(&known)?)).await?;
+            if retires || context.cluster.status().nodes.contains_key(&old) {
+                remove(&context, INVITATION, old, retires).await?;
+            }
         }
         with_keys(&context, move |keys| Ok(keys.admitted(&secret)?)).await?;
         return Ok((StatusCode::OK, Json(json!({ "node": node, "voter": true }))));

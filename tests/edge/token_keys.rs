@@ -1,0 +1,34 @@
+//! What becomes of the token keys of a node that is removed.
+
+use futures_util::future::join_all;
+use serde_json::json;
+
+use crate::cluster::Cluster;
+use crate::concurrent::{connect, own_token};
+use crate::support::code;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_nodes_key_stays_valid_until_its_retirement_is_asked_for() {
+    let cluster = Cluster::start(3).await;
+    let tokens = join_all([0, 1, 2].map(|place| own_token(cluster.node(place)))).await;
+    let (node, (token, kid)) = (cluster.node(0), &tokens[2]);
+    let removed = node.administer("DELETE", "/v1/cluster/nodes/3", None).await;
+    assert_eq!(removed["token_keys"], json!([{ "kid": kid, "retired": false }]));
+    assert!(connect(node, token).await["ok"].is_object());
+    let removed = node.administer("DELETE", "/v1/cluster/nodes/3?retire_keys=true", None).await;
+    assert_eq!(removed["token_keys"], json!([{ "kid": kid, "retired": true }]));
+    assert_eq!(code(&connect(node, token).await), "unauthorized");
+
+    // A node that removes itself. The key that all nodes share stays valid.
+    let (token, kid) = &tokens[1];
+    let path = "/v1/cluster/nodes/2?retire_keys=true";
+    let removed = cluster.node(1).administer("DELETE", path, None).await;
+    assert_eq!(removed["token_keys"], json!([{ "kid": kid, "retired": true }]));
+    node.ready().await;
+    assert_eq!(code(&connect(node, token).await), "unauthorized");
+    for token in [&tokens[0].0, &node.token("ann")] {
+        assert!(connect(node, token).await["ok"].is_object());
+    }
+    let never = "/v1/cluster/nodes/9?retire_keys=true";
+    assert_eq!(node.http("DELETE", never, Some(&node.admin()), None).await.0, 404);
+}
