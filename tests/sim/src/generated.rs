@@ -20,6 +20,8 @@ const LEFT_TO_OTHERS: [Kind; 5] =
 const IN_FLIGHT: u64 = 80;
 /// The largest burst. Larger ones are left to the model test, which pays for one store and not for six.
 const LARGEST_BURST: usize = 120;
+/// The same for messages with the longest body: more than one log entry holds.
+const LONG_MESSAGES: usize = 20;
 
 /// What a seed decides about them.
 #[derive(Debug, Clone)]
@@ -67,7 +69,8 @@ impl Generated {
                     && generator.conversations().next().is_some()
             };
             if let Some((_, burst)) = bursts.next_if(is_due) {
-                generator.begin(burst, burst.past_step().min(LARGEST_BURST));
+                let most = if burst == Burst::LongMessages { LONG_MESSAGES } else { LARGEST_BURST };
+                generator.begin(burst, burst.past_step().min(most));
             }
             generator.observe(&backend.store).expect("the reference store meets no fault");
             let (now_ms, in_burst) = (backend.store.now_ms(), generator.in_burst());

@@ -13,7 +13,6 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::net::Place;
 use crate::node::{Node, Running};
-use crate::plan::Plan;
 use crate::trace::Trace;
 
 /// Payload bytes that one look at a log reads.
@@ -46,14 +45,14 @@ impl Invariants {
         self.nodes.remove(&node);
     }
 
-    /// Looks at a node after its turn.
-    pub(crate) fn look(&mut self, node: &Node, plan: &Plan, trace: &Trace) {
+    /// Looks at a node after its turn. `dirty_bytes` is the bound on dirty memory, plus the entry that may pass it.
+    pub(crate) fn look(&mut self, node: &Node, dirty_bytes: usize, trace: &Trace) {
         let Some(running) = &node.running else { return };
         if self.fail_stop(node.id, running, trace) {
             return;
         }
         if self.digest(node.id, running, trace) {
-            bounds(node.id, running, plan, trace);
+            bounds(node.id, running, dirty_bytes, trace);
         }
         self.election(node.id, running, trace);
         self.log_matching(node.id, running, trace);
@@ -174,9 +173,9 @@ impl Invariants {
     }
 }
 
-fn bounds(id: Place, running: &Running, plan: &Plan, trace: &Trace) {
+fn bounds(id: Place, running: &Running, dirty_bytes: usize, trace: &Trace) {
     let dirty = running.store.tier_stats().dirty_bytes;
-    if dirty > plan.dirty_bytes + MAX_ENTRY_BYTES {
+    if dirty > dirty_bytes + MAX_ENTRY_BYTES {
         trace.violate("bounds", format!("node {id} has {dirty} dirty bytes"));
     }
 }

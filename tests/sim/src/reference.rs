@@ -36,6 +36,8 @@ pub(crate) struct Reference {
     pub(crate) conversations: BTreeSet<ConversationId>,
     /// Judges deletions.
     pub(crate) causes: Causes,
+    /// The most dirty memory that one entry has added. A small entry may change large messages.
+    pub(crate) largest_growth: usize,
     /// The index of the next entry.
     next: u64,
     receiver: Receiver,
@@ -55,7 +57,17 @@ impl Reference {
         let (disk, engine) = (Arc::new(SimDisk::new()), Arc::new(MemoryEngine::whole()));
         let store = Arc::new(Store::open(disk, Path::new(STATE_FOLDER), engine, options)?);
         let (users, conversations) = Default::default();
-        Ok(Self { store, users, conversations, causes, next: 0, receiver, coverage, trace })
+        Ok(Self {
+            store,
+            users,
+            conversations,
+            causes,
+            largest_growth: 0,
+            next: 0,
+            receiver,
+            coverage,
+            trace,
+        })
     }
 
     /// Applies what a node has applied in its turn, if it is the first to do so.
@@ -86,7 +98,10 @@ impl Reference {
         };
         let batch = codec::decode_batch(bytes)?;
         let before = self.store.view(|view| self.causes.before(view, &batch))?;
+        let dirty = self.store.tier_stats().dirty_bytes;
         let applied = self.store.apply(entry.position, payload)?;
+        let growth = self.store.tier_stats().dirty_bytes.saturating_sub(dirty);
+        self.largest_growth = self.largest_growth.max(growth);
         let index = entry.position.index;
         if let Some(what) = self.store.view(|view| self.causes.after(view, &before))? {
             self.trace.violate("cause of deletion", format!("entry {index}: {what}"));

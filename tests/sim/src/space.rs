@@ -44,10 +44,17 @@ impl Shortage {
     /// That of a run with so many nodes, whose faults end then; most have none.
     pub(crate) fn draw(random: &mut Random, nodes: u64, end_ms: u64) -> Option<Self> {
         let cause = match random.within(0, 99) {
-            0..15 => Cause::Own { limit: random.within(100, 600) * 1024 },
-            15..35 => Cause::Files {
+            0..15 => Cause::Own { limit: random.within(30, 200) * 1024 },
+            // Nearly full all the time, so that writes go on.
+            15..30 => Cause::Files {
                 node: random.within(1, nodes),
-                during_ms: span(random, end_ms / 2, 2 * end_ms),
+                during_ms: 0..end_ms,
+                percent_left: 105,
+                are_foreign: random.percent(75),
+            },
+            30..42 => Cause::Files {
+                node: random.within(1, nodes),
+                during_ms: span(random, end_ms, end_ms),
                 percent_left: *random.pick(&[0, 60, 100]),
                 are_foreign: random.percent(75),
             },
@@ -123,11 +130,15 @@ impl Shared {
                     // It never ends: messages may be evicted from now on.
                     self.record.begin(CALLER, Op::Evict {});
                 }
-                DiskUsage { limit: *limit, ..usage }
+                // Nodes measure every second from four fifths on, and every ten before: too seldom for a run.
+                let other = (limit / 100 * 82).saturating_sub(store);
+                DiskUsage { limit: *limit, other, ..usage }
             }
             Cause::Files { node, during_ms, percent_left, are_foreign } => {
                 let is_short = *node == id && during_ms.contains(&self.record.now_ms());
-                let files = if is_short { AMPLE - store * percent_left / 100 } else { 0 };
+                // An empty store with more than its size left is not full.
+                let left = store * percent_left / 100 + u64::from(*percent_left > 100);
+                let files = if is_short { AMPLE - left } else { 0 };
                 match are_foreign {
                     true => DiskUsage { foreign: files, ..usage },
                     false => DiskUsage { other: files, ..usage },

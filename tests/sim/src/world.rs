@@ -260,8 +260,9 @@ impl World {
             self.start_if_due(at);
             let node = &mut self.nodes[at];
             node.turn(self.now_ms, self.plan.tick_ms);
-            self.invariants.look(node, &self.plan, &self.trace);
             self.reference.follow(node);
+            let dirty_bytes = self.plan.dirty_bytes + self.reference.largest_growth;
+            self.invariants.look(node, dirty_bytes, &self.trace);
             self.operate(at);
         }
         self.deliver_commands();
