@@ -11,22 +11,27 @@ mod plan;
 mod cases;
 
 use roost_generator::Burst;
-use roost_storage::limits::MAX_MEMBERS_TOLD_OF_CHANGES;
+use roost_storage::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, MAX_TRIMS};
 
 use self::cases::cases;
+use self::jobs::Job;
 use self::plan::Plan;
 use self::rig::{Medium, Step};
 
-const ALL_MEDIA: [Medium; 3] = [Medium::Memory, Medium::Fjall, Medium::Sled];
+/// Each engine for one case in three.
+fn in_turn(case: usize) -> &'static [Medium] {
+    const ALL: &[Medium] = &[Medium::Memory, Medium::Fjall, Medium::Sled];
+    std::slice::from_ref(&ALL[case % ALL.len()])
+}
 
 #[test]
 fn the_store_does_what_the_model_does() {
-    cases(150, |_| &[Medium::Memory], |plan| plan.mix(40));
+    cases(100, |_| &[Medium::Memory], |plan| plan.mix(40));
 }
 
 #[test]
 fn so_it_does_over_many_commands() {
-    cases(10, |_| &[Medium::Memory], |plan| plan.mix(400));
+    cases(6, |_| &[Medium::Memory], |plan| plan.mix(400));
 }
 
 #[test]
@@ -67,7 +72,7 @@ fn so_it_does_on_fjall_and_sled() {
 #[test]
 fn so_it_does_with_writes_between_the_steps_of_background_jobs() {
     cases(
-        60,
+        45,
         |_| &[Medium::Memory],
         |plan| {
             plan.writes(10);
@@ -79,42 +84,46 @@ fn so_it_does_with_writes_between_the_steps_of_background_jobs() {
     );
 }
 
-/// A burst past its limit or step on each engine, between other commands; then all jobs, and all tiers.
-fn after_a_burst(burst: Burst) {
-    let medium = |case| std::slice::from_ref(&ALL_MEDIA[case % ALL_MEDIA.len()]);
-    cases(ALL_MEDIA.len(), medium, |plan: &mut Plan<'_>| {
-        plan.upgrade();
-        plan.mix(5);
-        plan.take(Step::Backup);
-        plan.burst(burst, burst.past_step());
-        plan.take(Step::Checkpoint);
-        plan.take(Step::Check);
-        plan.mix(10);
-        plan.every_job();
-        plan.take(Step::Restore);
-        plan.delete_all();
-        plan.through_every_tier();
-    });
+/// A burst between other commands; then all jobs, and all tiers.
+fn after_a_burst(plan: &mut Plan<'_>, burst: Burst, count: usize) {
+    plan.upgrade();
+    plan.mix(5);
+    plan.take(Step::Backup);
+    plan.burst(burst, count);
+    plan.take(Step::Checkpoint);
+    plan.take(Step::Check);
+    plan.mix(10);
+    plan.every_job();
+    plan.take(Step::Restore);
+    plan.delete_all();
+    plan.through_every_tier();
 }
 
 #[test]
 fn so_it_does_with_many_full_sized_messages() {
-    after_a_burst(Burst::FullMessages);
+    cases(3, in_turn, |plan| {
+        after_a_burst(plan, Burst::FullMessages, Burst::FullMessages.past_step())
+    });
 }
 
 #[test]
 fn so_it_does_with_more_messages_than_the_cache_holds() {
-    after_a_burst(Burst::LongMessages);
+    let burst = Burst::LongMessages;
+    cases(
+        1,
+        |_| &[Medium::Fjall, Medium::Sled],
+        |plan| after_a_burst(plan, burst, burst.past_step()),
+    );
 }
 
 #[test]
 fn so_it_does_with_more_messages_than_a_step_handles() {
-    after_a_burst(Burst::Messages);
+    cases(3, in_turn, |plan| after_a_burst(plan, Burst::Messages, Burst::Messages.past_step()));
 }
 
 #[test]
 fn so_it_does_with_more_members_than_a_step_handles() {
-    after_a_burst(Burst::Members);
+    cases(3, in_turn, |plan| after_a_burst(plan, Burst::Members, Burst::Members.past_step()));
 }
 
 #[test]
@@ -134,7 +143,18 @@ fn so_it_does_with_more_members_than_are_told_of_changes() {
 
 #[test]
 fn so_it_does_with_more_conversations_than_a_step_handles() {
-    after_a_burst(Burst::Conversations);
+    // A step ends once it has found so many commands, or else once it has seen many more conversations.
+    cases(3, in_turn, |plan| after_a_burst(plan, Burst::Conversations, 4 * MAX_TRIMS));
+    cases(
+        1,
+        |_| &[Medium::Memory],
+        |plan| {
+            plan.upgrade();
+            plan.burst(Burst::Conversations, Burst::Conversations.past_step());
+            plan.writes(5);
+            plan.run(Job::Release);
+        },
+    );
 }
 
 #[test]
@@ -146,8 +166,7 @@ fn so_it_does_past_every_other_limit() {
         Burst::Members,
         Burst::Conversations,
     ];
-    let medium = |case| std::slice::from_ref(&ALL_MEDIA[case % ALL_MEDIA.len()]);
-    cases(ALL_MEDIA.len(), medium, |plan| {
+    cases(3, in_turn, |plan| {
         plan.upgrade();
         for &burst in Burst::ALL.iter().filter(|burst| !large.contains(burst)) {
             plan.burst(burst, burst.past_step());

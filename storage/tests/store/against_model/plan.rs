@@ -165,7 +165,7 @@ impl<'a> Plan<'a> {
     }
 
     /// A whole search, with writes between its steps, and between each step and what it proposes.
-    fn run(&mut self, job: Job) {
+    pub(super) fn run(&mut self, job: Job) {
         if job == Job::Release && self.rng.chance(70) {
             self.burst(Burst::CatchUp, 20);
         }
