@@ -20,7 +20,7 @@ pub(crate) struct Causes {
     requested: BTreeSet<(ConversationId, u64)>,
     /// The latest time of any entry: a lifetime that ended by a wrong clock has ended.
     latest_ms: u64,
-    /// Messages from before this time may be evicted.
+    /// Messages from before this time may be evicted: they are past the horizon, and have the minimum age.
     horizon_ms: u64,
     disks: Disks,
 }
@@ -85,14 +85,11 @@ impl Causes {
         needed: &[Needed],
     ) -> Result<Option<String>, Fault> {
         let horizon_ms = view.oldest()?.before_ms;
-        if horizon_ms > self.horizon_ms {
+        if horizon_ms > 0 {
             let Some(min_age_ms) = self.disks.evictable_after_ms() else {
                 return Ok(Some("messages are evicted, although they filled no disk".to_owned()));
             };
-            if horizon_ms > (self.latest_ms + 1).saturating_sub(min_age_ms) {
-                return Ok(Some(format!("messages younger than {min_age_ms} ms are evicted")));
-            }
-            self.horizon_ms = horizon_ms;
+            self.horizon_ms = horizon_ms.min((self.latest_ms + 1).saturating_sub(min_age_ms));
         }
         for Needed { conversation, record: before, seq, at_ms, awaited } in needed {
             let Some(record) = view.conversation(conversation)? else { continue };
