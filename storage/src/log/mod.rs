@@ -316,6 +316,13 @@ impl Log {
         })
     }
 
+    /// Removes the files of purged segments that are kept to become later ones, to return their disk space. One that
+    /// cannot be removed is found again when the log is opened.
+    pub fn remove_recycled(&self) -> Result<(), Fault> {
+        let recycled = std::mem::take(&mut self.shared.inner.lock().retired);
+        recycled.into_iter().try_for_each(|blank| self.segments.remove_blank(blank))
+    }
+
     /// Changes the index, and hands the records to the writer, with the ticket of the first entry.
     fn submit(
         &self,

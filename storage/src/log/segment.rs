@@ -294,6 +294,12 @@ impl Segments {
         self.dir.join(format!("{number:010}.old"))
     }
 
+    /// Removes a file that was to become a segment.
+    pub(super) fn remove_blank(&self, Blank { path, .. }: Blank) -> Result<(), Fault> {
+        let failed = |source| Fault::io(format!("remove {}", path.display()), source);
+        self.disk.remove(&path).map_err(failed)
+    }
+
     /// Removes segments for good.
     pub(super) fn remove(&self, numbers: &[u32]) -> Result<(), Fault> {
         if numbers.is_empty() {

@@ -85,6 +85,19 @@ fn files_of_purged_segments_become_later_ones() {
 }
 
 #[test]
+fn files_of_purged_segments_are_removed_on_request() {
+    let disk = SimDisk::new();
+    let log = recycling_log(&disk);
+    log.remove_recycled().unwrap();
+    assert_eq!((names(&disk, ".old").len(), log.stats().recycled_bytes), (0, 0));
+    append(&log, 1000..1190, 300);
+    let expected = Model::of(&log);
+    drop(log);
+    let log = open(disk.crash(CrashPolicy::LoseUnsynced), SEGMENT_BYTES, 0).unwrap();
+    assert_eq!(Model::of(&log), expected);
+}
+
+#[test]
 fn a_segment_that_is_still_read_is_not_written_over() {
     let disk = GatedDisk::default();
     let log = open(disk.clone(), SEGMENT_BYTES, 0).unwrap();
