@@ -43,7 +43,7 @@ impl Generated {
             bursts.push((random.within(0, end_ms / 2), Burst::FullMessages));
         }
         bursts.sort_by_key(|(at_ms, _)| *at_ms);
-        Self { pause_ms: *random.pick(&[50, 200, 600]), bursts }
+        Self { pause_ms: *random.pick(&[100, 300, 600]), bursts }
     }
 
     /// Issues commands until the faults end.

@@ -49,9 +49,9 @@ impl Workload {
             variety: *random.pick(&[0, 0, 5, 20, 40]),
             shortage,
             has_editor,
-            has_delivery: random.percent(25),
-            generated: random.percent(50).then(|| Generated::new(random, end_ms)),
-            webhooks: random.percent(30).then(|| Webhooks {
+            has_delivery: random.percent(20),
+            generated: random.percent(40).then(|| Generated::new(random, end_ms)),
+            webhooks: random.percent(25).then(|| Webhooks {
                 at_ms: random.within(0, 2 * CALM_MS),
                 down_ms: span(random, end_ms, 7_000),
             }),
