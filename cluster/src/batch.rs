@@ -33,7 +33,7 @@ impl Size {
             Reach::Changes(_, changes) => changes,
             Reach::Answers(answers) => answers.len(),
         };
-        let (bytes, references) = (command.encoded_about(), fan_out(replica, command));
+        let (bytes, references) = (command.encoded_len(), fan_out(replica, command));
         Self { commands: 1, bytes, references, joining, per_member }
     }
 

@@ -95,7 +95,7 @@ impl Forwarder {
         command: Command,
         deadline: Instant,
     ) -> Result<oneshot::Receiver<Result<Committed, SubmitError>>, SubmitError> {
-        let bytes = command.encoded_about();
+        let bytes = command.encoded_len();
         // Counted before it is queued: the task may take it out, and count it off, at once.
         let before = self.waiting_bytes.fetch_add(bytes, Ordering::Relaxed);
         let (reply, outcome) = oneshot::channel();

@@ -104,7 +104,7 @@ pub(crate) fn decode_bare<'a, T: Deserialize<'a>>(
 /// [`BatchTooLarge`] past [`MAX_BATCH_COMMANDS`] or [`MAX_ENTRY_BYTES`]: whoever gathers batches
 /// keeps below both.
 pub fn encode_batch(batch: &Batch) -> Result<Vec<u8>, BatchTooLarge> {
-    let bytes = encode_about(batch, batch.commands.iter().map(Command::encoded_about).sum());
+    let bytes = encode_about(batch, batch.commands.iter().map(Command::encoded_len).sum());
     if batch.commands.len() > MAX_BATCH_COMMANDS || bytes.len() > MAX_ENTRY_BYTES {
         return Err(BatchTooLarge { commands: batch.commands.len(), bytes: bytes.len() });
     }

@@ -23,13 +23,19 @@ const POLL: Duration = Duration::from_millis(10);
 struct Part {
     file: PathBuf,
     messages: u64,
+    /// How many queues of each day are read after the restore. Each holds all messages of its day.
+    queues: usize,
 }
 
 #[test]
 fn a_made_up_trace_survives_kills_and_a_restore() {
     let text = trace::generate(&Shape { days: 2, messages_per_day: 900, users: 12 });
     let folder = TempDir::new().unwrap();
-    let part = Part { file: folder.path().join("trace.tsv"), messages: trace::messages(&text) };
+    let part = Part {
+        file: folder.path().join("trace.tsv"),
+        messages: trace::messages(&text),
+        queues: usize::MAX,
+    };
     fs::write(&part.file, text).unwrap();
     survives(&[part]);
 }
@@ -37,18 +43,18 @@ fn a_made_up_trace_survives_kills_and_a_restore() {
 #[test]
 #[ignore = "needs the real chat traces, in the folder that ROOST_TRACE_DIR names"]
 fn the_start_of_both_real_traces_survives_kills_and_a_restore() {
-    survives(&[real("ubuntu-irc", 6_000), real("kdconv", 10_000)]);
+    survives(&[real("ubuntu-irc", 6_000, usize::MAX), real("kdconv", 10_000, 2)]);
 }
 
 #[test]
 #[ignore = "needs the real chat traces as well, and takes many minutes"]
 fn both_whole_traces_survive_kills_and_a_restore() {
-    survives(&[real("ubuntu-irc", 221_597), real("kdconv", 19_058)]);
+    survives(&[real("ubuntu-irc", 221_597, 4), real("kdconv", 19_058, 2)]);
 }
 
-fn real(name: &str, messages: u64) -> Part {
+fn real(name: &str, messages: u64, queues: usize) -> Part {
     let folder = std::env::var_os("ROOST_TRACE_DIR").expect("ROOST_TRACE_DIR names a folder");
-    Part { file: PathBuf::from(folder).join(format!("{name}.tsv.gz")), messages }
+    Part { file: PathBuf::from(folder).join(format!("{name}.tsv.gz")), messages, queues }
 }
 
 fn survives(parts: &[Part]) {
@@ -56,7 +62,7 @@ fn survives(parts: &[Part]) {
     let mut cluster = Cluster::start(3, &["--dirty-bytes", "16MiB"]);
     let mut stored = 0;
     for part in parts {
-        // Each message from every node here; every member's queue after the restore.
+        // Each message from every node here.
         let mut command = replay(&cluster, part);
         command.args(["--verify-members", "2", "--verify-nodes", "all"]);
         // The progress goes into a file: a pipe that nobody reads would fill.
@@ -79,7 +85,9 @@ fn survives(parts: &[Part]) {
     drop(cluster);
     let cluster = restored(backups.path(), &[]);
     for part in parts {
-        check_report("restored", &succeeds(replay(&cluster, part).arg("--verify-only")), part);
+        let mut command = replay(&cluster, part);
+        command.args(["--verify-only", "--verify-members", &part.queues.to_string()]);
+        check_report("restored", &succeeds(&mut command), part);
     }
     assert_eq!(cluster.await_equal_states()["counts"]["messages"], stored);
 }

@@ -351,7 +351,7 @@ impl Transport {
 fn encoded(call: &Call) -> Vec<Bytes> {
     let bytes = match call {
         Call::Forward { commands, .. } => {
-            codec::encode_about(call, commands.iter().map(Command::encoded_about).sum())
+            codec::encode_about(call, commands.iter().map(Command::encoded_len).sum())
         }
         _ => codec::encode(call),
     };

@@ -90,7 +90,7 @@ impl Budget {
         references: usize,
         now: Instant,
     ) -> Result<Ticket, SubmitError> {
-        let bytes = COMMAND_BYTES + command.encoded_about();
+        let bytes = COMMAND_BYTES + command.encoded_len();
         let mut state = self.state.lock();
         if state.commands >= state.limit || state.bytes + bytes > self.max_bytes {
             return Err(SubmitError::Overloaded);
@@ -196,7 +196,7 @@ mod tests {
     #[test]
     fn commands_and_their_bytes_are_bounded_and_given_back() {
         let (budget, now) = (new(), Instant::now());
-        let places = MAX_BYTES / (send(65_536).encoded_about() + COMMAND_BYTES);
+        let places = MAX_BYTES / (send(65_536).encoded_len() + COMMAND_BYTES);
         for (body, places) in [(10, MAX_COMMANDS), (65_536, places)] {
             assert_eq!(fill(&budget, body, now).len(), places);
         }

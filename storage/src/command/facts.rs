@@ -23,7 +23,7 @@ pub enum Reach<'a> {
 
 impl Command {
     /// How many bytes it takes in a log entry.
-    pub fn encoded_about(&self) -> usize {
+    pub fn encoded_len(&self) -> usize {
         codec::encoded_len(self)
     }
 

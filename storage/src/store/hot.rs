@@ -440,12 +440,11 @@ impl Generation {
         self.bytes += memory_of(&message);
         let known = self.conversations.get_index_mut(conversation);
         let (id, entry) = known.expect("a slot is of the active generation");
-        match entry.messages.binary_search_by_key(&message.seq, |known| known.seq) {
-            Ok(place) => entry.messages[place] = message,
-            Err(_) => {
-                self.revised.entry(id.clone()).or_default().insert(message.seq, message);
-            }
-        }
+        let replaced = match entry.messages.binary_search_by_key(&message.seq, |known| known.seq) {
+            Ok(place) => Some(std::mem::replace(&mut entry.messages[place], message)),
+            Err(_) => self.revised.entry(id.clone()).or_default().insert(message.seq, message),
+        };
+        self.bytes -= replaced.as_ref().map_or(0, memory_of);
     }
 }
 

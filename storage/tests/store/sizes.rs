@@ -203,5 +203,5 @@ fn data_counts_as_dirty_memory() {
 #[test]
 fn a_command_says_how_long_it_is() {
     let command = post("g-0-1", 1, MAX_BODY_BYTES, many_names());
-    assert_eq!(1 + command.encoded_about(), codec::encode(&command).len());
+    assert_eq!(1 + command.encoded_len(), codec::encode(&command).len());
 }

@@ -116,7 +116,7 @@ impl<'a> Plan<'a> {
             let (mut commands, mut bytes) = (Vec::new(), 0);
             while self.generator.in_burst() && commands.len() < most && bytes < TARGET_BATCH_BYTES {
                 let command = self.generator.draw(self.rig.model.now_ms);
-                bytes += command.encoded_about();
+                bytes += command.encoded_len();
                 commands.push(command);
             }
             self.apply(1, commands);

@@ -1,0 +1,79 @@
+//! The bytes of keys, and their order.
+
+use super::*;
+use crate::model::{ConversationId, DeviceId, UserId};
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[test]
+fn every_table_keeps_its_bytes() {
+    let user_id: UserId = "bob".parse().unwrap();
+    let conversation_id: ConversationId = "g-0-1".parse().unwrap();
+    let device_id: DeviceId = "tv".parse().unwrap();
+    let golden = [
+        (messages(&conversation_id, 258), "0105672d302d310000000000000102"),
+        (queue(&user_id, 1), "0203626f620000000000000001"),
+        (dedup_records(65_536), "030000000000010000"),
+        (dedup(&DedupHash([0xee; 16])), "04eeeeeeeeeeeeeeeeeeeeeeeeeeeeeeee"),
+        (device(&user_id, &device_id), "0503626f627476"),
+        (membership(&user_id, &conversation_id), "0603626f62672d302d31"),
+        (members(&conversation_id), "07672d302d31"),
+        (conversation(&conversation_id), "08672d302d31"),
+        (user(&user_id), "09626f62"),
+        (revision(&conversation_id, 7), "0a05672d302d310000000000000007"),
+        (endings(&conversation_id, 1_024), "0b05672d302d310000000000000400"),
+        (departure(&user_id, &conversation_id), "0c03626f62672d302d31"),
+        (note(&About::Setting("filter".parse().unwrap())), "0d000066696c746572"),
+        (note(&About::Device(user_id.clone(), device_id)), "0d0103626f627476"),
+        (wishes(&conversation_id, &user_id), "0d0205672d302d31626f62"),
+        (relation(&user_id, &"al".parse().unwrap()), "0d0703626f62616c"),
+        (barred(&user_id, &"al".parse().unwrap()), "0d0b03626f62616c"),
+        (banned(&conversation_id), "0d0800672d302d31"),
+        (muted(&conversation_id, &user_id), "0d0905672d302d31626f62"),
+        (stay(&conversation_id, &user_id), "0d0a05672d302d31626f62"),
+        (member(&conversation_id, &user_id), "0d0c05672d302d31626f62"),
+        (note(&About::Queues), "0d0d00"),
+        (note(&About::Queue(user_id.clone())), "0d0e00626f62"),
+    ];
+    for (key, bytes) in golden {
+        assert_eq!(hex(&key), bytes);
+    }
+}
+
+#[test]
+fn keys_come_apart_as_they_were_put_together() {
+    let user_id: UserId = "bob".parse().unwrap();
+    let conversation_id: ConversationId = "g-0-1".parse().unwrap();
+    let key = membership(&user_id, &conversation_id);
+    let mut parts = Parts::of(&key).unwrap();
+    assert_eq!(parts.id::<UserId>().unwrap(), user_id);
+    assert_eq!(parts.last_id::<ConversationId>().unwrap(), conversation_id);
+    let key = queue(&user_id, 77);
+    let mut parts = Parts::of(&key).unwrap();
+    assert_eq!(parts.id::<UserId>().unwrap(), user_id);
+    assert_eq!(parts.last_number().unwrap(), 77);
+}
+
+#[test]
+fn a_users_keys_stay_apart_from_those_of_a_user_with_a_longer_name() {
+    let short: UserId = "bo".parse().unwrap();
+    let long: UserId = "bob".parse().unwrap();
+    let id: DeviceId = "b".parse().unwrap();
+    let (from, to) = (devices_of(&short), after_prefix(devices_of(&short)));
+    assert!(from <= device(&short, &id) && device(&short, &id) < to);
+    let other = device(&long, &id);
+    assert!(!(from <= other && other < to));
+}
+
+#[test]
+fn malformed_keys_are_corrupt_and_nothing_worse() {
+    for key in [&[][..], &[5], &[5, 200, 1], &[2, 1, b'a', 0, 0], &[9, 0xff]] {
+        let parsed = Parts::of(key).and_then(|mut parts| {
+            parts.id::<UserId>()?;
+            parts.last_number()
+        });
+        assert!(parsed.is_err());
+    }
+}
