@@ -15,9 +15,9 @@ pub(crate) struct Size {
     pub(crate) bytes: usize,
     pub(crate) references: usize,
     /// Members that it adds to conversations. The store does not know them yet when later commands are weighed.
-    joining: usize,
+    pub(crate) joining: usize,
     /// References that it writes to each further member of its conversations.
-    per_member: usize,
+    pub(crate) per_member: usize,
 }
 
 impl Size {

@@ -111,7 +111,7 @@ impl Kept {
             }
             "time" if is_none => self.ms = None,
             "time" => {
-                self.ms = Some(duration::millis(value).with_context(|| format!("`{change}`"))?)
+                self.ms = Some(duration::millis(value).with_context(|| format!("`{change}`"))?);
             }
             _ => bail!("`{change}` is no change: say items=NUMBER or time=DURATION"),
         }

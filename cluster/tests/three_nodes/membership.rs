@@ -19,10 +19,12 @@ use crate::common::{Place, Town, send, soon, until};
 struct Net {
     servers: Mutex<BTreeMap<NodeId, PeerServer>>,
     /// Pairs that do not hear each other, the lower number first.
-    cut: Mutex<BTreeSet<(NodeId, NodeId)>>,
+    cut: Mutex<BTreeSet<Pair>>,
     /// Pairs that are cut as soon as anybody connects to this node.
-    trap: Mutex<Option<(NodeId, Vec<(NodeId, NodeId)>)>>,
+    trap: Mutex<Option<(NodeId, Vec<Pair>)>>,
 }
+
+type Pair = (NodeId, NodeId);
 
 struct End(Arc<Net>, NodeId);
 

@@ -102,7 +102,7 @@ fn after_a_burst(plan: &mut Plan<'_>, burst: Burst, count: usize) {
 #[test]
 fn so_it_does_with_many_full_sized_messages() {
     cases(3, in_turn, |plan| {
-        after_a_burst(plan, Burst::FullMessages, Burst::FullMessages.past_step())
+        after_a_burst(plan, Burst::FullMessages, Burst::FullMessages.past_step());
     });
 }
 

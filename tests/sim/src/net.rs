@@ -294,7 +294,7 @@ impl Net {
             }
             let envelope = entry.remove();
             if state.cut.contains(&(envelope.from, envelope.to)) {
-                state.lose(envelope);
+                state.lose(&envelope);
                 continue;
             }
             if state.is_torn(&envelope) {
@@ -347,7 +347,7 @@ impl State {
                 *newest = at;
             }
             None if !self.calm && self.random.next() % 1_000 < self.weather.lost_permille => {
-                return self.lose(envelope);
+                return self.lose(&envelope);
             }
             None => {}
         }
@@ -363,7 +363,7 @@ impl State {
 
     /// What does not arrive: some of it does after all, much later. Whoever waits for the rest
     /// learns from its connection's silence. A client's connection ends as a whole.
-    fn lose(&mut self, envelope: Envelope) {
+    fn lose(&mut self, envelope: &Envelope) {
         let noticed = self.now_ms + IDLE_MS + self.random.within(0, 500);
         let stream = envelope.what.stream();
         // It may be held for ever, so its caller must not wait for it either.
@@ -446,7 +446,7 @@ impl State {
             Some(inbox) => {
                 let _ = inbox.send(envelope);
             }
-            None => self.lose(envelope),
+            None => self.lose(&envelope),
         }
     }
 }

@@ -138,11 +138,11 @@ impl Model {
         if backlog.len() <= inspected {
             return end;
         }
-        let messages = seen.filter_map(|reference| match reference {
+        let mut messages = seen.filter_map(|reference| match reference {
             Reference::Message(of, place) => Some((&self.conversations[of], *place)),
             _ => None,
         });
-        let newest = messages.last().filter(|(of, place)| *place >= of.released);
+        let newest = messages.next_back().filter(|(of, place)| *place >= of.released);
         let newest_ms = newest.map(|(of, place)| of.messages[place].at_ms);
         let from_ms = newest_ms.filter(|at_ms| self.peak_ms() < *at_ms).unwrap_or(0);
         let known = &self.conversations[id];
