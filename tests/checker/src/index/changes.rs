@@ -229,8 +229,9 @@ fn may_remove(op: &Op) -> bool {
         Op::Send { ttl_ms, .. } => ttl_ms.is_some(),
         Op::Create { until_delivered, ttl_ms, .. } => *until_delivered || ttl_ms.is_some(),
         Op::SetRetention { retention, .. } => *retention != Retention::Forever,
-        // Former members do not see what was edited since they left.
+        // Former members do not see what was edited since they left, nor reactions.
         Op::Edit { .. }
+        | Op::React { .. }
         | Op::Recall { .. }
         | Op::HidePast { .. }
         | Op::DeleteConversation { .. }

@@ -79,14 +79,21 @@ fn items(index: &Index<'_>, report: &mut Report) {
 
 /// An expired item, with the most that anybody saw of it.
 fn expired<'h>(index: &Index<'h>, report: &mut Report, known: &'h Item, miss: Miss<'h>) {
+    let reader = miss.reader.unwrap_or_default();
     if let Some(position) = position_of(known) {
+        // Former members are not shown reactions.
+        let begin = index.stored.get(&position).map_or(0, |stored| stored.begin);
+        if matches!(known.content, ItemContent::Reaction { .. })
+            && index.may_join_or_leave(position.0, reader, (begin, miss.event))
+        {
+            return;
+        }
         // An edit or a reaction stands later in the queue than its message.
         let place = if message_of(known).is_some() { miss.place } else { Place::Queue };
         if let Err(why) = index.explain(position, Miss { place, ..miss }) {
             violate(index, report, EXPIRED, position, miss, &why);
         }
     } else if index.changes.first_removal.is_none_or(|first| first > miss.event) {
-        let reader = miss.reader.unwrap_or_default();
         let what = || format!("item {} of {reader}'s queue is expired", known.seq);
         report.add(PROMISE, EXPIRED, what, &[miss.event]);
     }

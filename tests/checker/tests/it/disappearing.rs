@@ -1,7 +1,7 @@
 //! Promise 20, by hand: for each cause a history that has it, and ones that nearly do.
 
 use roost_checker::{Answer, History, Op, Verdict, check};
-use roost_protocol::{Item, ItemContent, Recalled, Retention};
+use roost_protocol::{Item, ItemContent, Reacted, Recalled, Retention};
 
 use crate::by_hand::{breaks, holds};
 use crate::changing::{brief_send, expired, group_send};
@@ -231,6 +231,25 @@ fn the_past_is_hidden_only_from_who_joined_after_it() {
     };
     with(vec![item(2, "b", 2)]).breaks_nothing();
     breaks(&with(vec![]), 20, MISSING);
+}
+
+#[test]
+fn a_former_member_loses_reactions_and_keeps_their_messages() {
+    let with = |leaves: &str, items| {
+        let mut script = two_messages();
+        let (user, conversation, reaction) = ("alice".into(), "d".into(), "+1".into());
+        script.done(Op::React { user, conversation, seq: 1, reaction, on: true }, 0);
+        let reaction =
+            Reacted { seq: 1, user: "alice".into(), text: "+1".into(), on: true, count: 1 };
+        let content = ItemContent::Reaction { conversation: "d".into(), reaction };
+        script.bob_reads(vec![item(1, "a", 1), item(2, "b", 2), Item { seq: 3, content }], 3);
+        script.done(Op::Leave { user: leaves.into(), conversation: "d".into() }, 0);
+        script.bob_reads(items, 9);
+        script
+    };
+    with("bob", vec![item(1, "a", 1), item(2, "b", 2), expired(3)]).breaks_nothing();
+    breaks(&with("alice", vec![item(1, "a", 1), item(2, "b", 2), expired(3)]), 20, EXPIRED);
+    breaks(&with("bob", vec![expired(1), item(2, "b", 2), expired(3)]), 20, EXPIRED);
 }
 
 fn connects(script: &mut Script, user: &str, device: &str) {
