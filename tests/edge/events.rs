@@ -7,6 +7,8 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::{MethodRouter, post};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -102,6 +104,19 @@ async fn a_back_end_hears_of_everything_and_waits_for_more() {
         let (status, refused) = node.http("GET", &path, Some(&node.back_end()), None).await;
         assert_eq!((status, code(&refused)), (400, "bad_request"), "{wrong}");
     }
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_is_one_entry_behind_does_not_move_a_place_back() {
+    let node = TestNode::start().await;
+    // A place ends with its event's number. Another node gives this one while it applies the next entry.
+    let mut bytes = URL_SAFE_NO_PAD.decode(begin(&node).await).unwrap();
+    let ahead = u64::from_be_bytes(bytes[16..].try_into().unwrap()) + 1;
+    bytes[16..].copy_from_slice(&ahead.to_be_bytes());
+    let (found, next) = events(&node, &format!("after={}", URL_SAFE_NO_PAD.encode(&bytes))).await;
+    assert_eq!(found, Vec::<Value>::new());
+    assert_eq!(URL_SAFE_NO_PAD.decode(next).unwrap()[16..], bytes[16..]);
     node.node.shutdown().await;
 }
 

@@ -210,7 +210,9 @@ fn page(
     limit: usize,
 ) -> Result<Page, Fault> {
     let batch = batch(view, feed, after.seq, u64::MAX, limit, filter, unix_ms())?;
-    let place = Place { mark: mark(view), seq: batch.last };
+    // A place that was given in the middle of an entry has the mark of the entry before. A node that has applied only
+    // that one accepts the mark, and must not lead back to the end of its own feed.
+    let place = Place { mark: mark(view), seq: batch.last.max(after.seq) };
     Ok(Page { batch, place })
 }
 
