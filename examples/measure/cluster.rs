@@ -124,6 +124,8 @@ impl Cluster {
         let killed =
             Command::new("kill").args(["-KILL", str::from_utf8(&child)?.trim()]).status()?;
         ensure!(killed.success(), "node {node} does not run");
+        // Else it would refuse to repair the same fault twice.
+        std::fs::remove_file(self.folder.path().join(format!("node-{node}/repairs.toml"))).ok();
         let engine = self.folder.path().join(format!("node-{node}/shards/0/engine"));
         Ok(std::fs::rename(engine, TempDir::new_in(self.folder.path())?.keep())?)
     }
