@@ -104,9 +104,10 @@ impl Machines {
     }
 
     /// What an invitation on one machine, by a command of the page, makes of its command for the next one.
-    fn invite(&self, machine: usize, by: &str) -> String {
+    fn invite(&self, machine: usize, by: &str, flags: &str) -> String {
         let section = "Add, remove and replace nodes";
-        let output = self.shell(machine, command(section, by)).output().unwrap();
+        let output =
+            self.shell(machine, &format!("{} {flags}", command(section, by))).output().unwrap();
         assert!(output.status.success(), "{}", said(&output));
         let text = String::from_utf8(output.stdout).unwrap();
         let invitation = text.trim().strip_prefix("roost join ").expect("a command for the others");
@@ -268,17 +269,25 @@ fn one_node_becomes_three_and_five_and_three_again_while_messages_flow() {
         let sender = scope.spawn(|| send_on(&machines, &goes_on));
         let ends = Ends(&goes_on);
         for machine in 2..=5 {
-            let join = machines.invite(1, "roost node invite");
+            let join = machines.invite(1, "roost node invite", "");
             machines.join(machine, &join);
             let again = machines.shell(6, &join).output().unwrap();
             assert!(said(&again).contains("not valid"), "{}", said(&again));
         }
         // Machine 6 takes the place of machine 3, and two more leave.
-        let join = machines.invite(1, "roost node replace");
+        let join = machines.invite(1, "roost node replace", "--retire-keys");
         machines.join(6, &join);
         let remove = command("Add, remove and replace nodes", "roost node remove");
         machines.run(2, &remove.replace('3', "4"));
         machines.run(6, &remove.replace('3', "5"));
+        // The token keys of node 3 were retired when it left; those of node 4 are valid until now.
+        for (node, was_valid) in [(3, false), (4, true)] {
+            let retire = format!("roost node remove {node} --retire-keys");
+            let output = machines.shell(2, &retire).output().unwrap();
+            assert!(output.status.success(), "{}", said(&output));
+            let retired = String::from_utf8_lossy(&output.stdout).contains("refused from now on");
+            assert_eq!(retired, was_valid, "node {node}");
+        }
         for gone in [3, 4, 5] {
             eventually("it knows that it was removed", || {
                 let status = machines.shell(gone, "roost status").output().unwrap();
