@@ -20,13 +20,13 @@ const GROUPS: u64 = 24;
 /// Writes and acknowledges until the faults end.
 pub(crate) async fn run(backend: Backend, mut random: Random) {
     let users = ["reader-1", "reader-2"].map(|name| UserId::new(name).expect("a short name"));
-    let device = DeviceId::new("phone").expect("a short name");
+    let devices = [(0, "phone"), (0, "tablet"), (1, "phone")]
+        .map(|(user, name)| (users[user].clone(), DeviceId::new(name).expect("a short name")));
     let name = |text: String| ClientId::new(text).expect("a short name");
     backend.ready().await;
-    for user in users.clone() {
-        let command =
-            Command::RegisterDevice { user, device: device.clone(), kind: DeviceKind::App };
-        backend.settle(command).await.expect("a first device is accepted");
+    for (user, device) in devices.clone() {
+        let command = Command::RegisterDevice { user, device, kind: DeviceKind::App };
+        backend.settle(command).await.expect("the device is accepted");
     }
     let creations = (0..GROUPS).map(|n| Command::CreateConversation {
         owner: users[0].clone(),
@@ -47,10 +47,10 @@ pub(crate) async fn run(backend: Backend, mut random: Random) {
     let mut sent = 0;
     while !groups.is_empty() && !backend.stopping() {
         sleep(Duration::from_millis(random.within(20, 400))).await;
-        let user = random.pick(&users).clone();
-        let command = if random.percent(30) {
+        let (user, device) = random.pick(&devices).clone();
+        let command = if random.percent(40) {
             let seq = backend.store.queue_bounds(&user).map_or(0, |bounds| bounds.tail);
-            Command::Acknowledge { user, device: device.clone(), seq }
+            Command::Acknowledge { user, device, seq }
         } else {
             sent += 1;
             Command::Send {

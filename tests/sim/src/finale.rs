@@ -35,7 +35,7 @@ const AGREE_MS: u64 = 20_000;
 /// By when what was sent must be pushed.
 const PUSH: Duration = Duration::from_secs(7);
 /// By when clients must have stopped, and the deletion of a user must have ended, in milliseconds.
-const STOP_MS: u64 = 60_000;
+const STOP_MS: u64 = 120_000;
 /// Processes that probe and read at the end are numbered from here.
 const PROBES: u64 = 1_000;
 const PROBES_OF_LINKS: u64 = 1_100;

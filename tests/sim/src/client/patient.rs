@@ -10,6 +10,9 @@ use super::Client;
 use crate::connection::{CallError, Connection};
 use crate::record::Caller;
 
+/// How long a connection may take once the faults have ended: a node that is silent then is gone for good.
+const CONNECT_AFTER_FAULTS: Duration = Duration::from_secs(1);
+
 /// What an operation came to, and whether an attempt before had an unknown outcome.
 pub(super) type Settled = (Result<OkBody, ErrorCode>, bool);
 
@@ -65,7 +68,13 @@ impl Client {
             applied: Some(*applied),
             mark: None,
         };
-        match connection.call(Operation::Connect(request)).await {
+        let patience = connection.patience;
+        if self.stopping() {
+            connection.patience = CONNECT_AFTER_FAULTS;
+        }
+        let connected = connection.call(Operation::Connect(request)).await;
+        connection.patience = patience;
+        match connected {
             Ok(_) => Ok(connection),
             Err(error) => {
                 connection.leave(true);
