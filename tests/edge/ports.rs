@@ -6,7 +6,7 @@ use roost::edge::EdgeOptions;
 use roost::node::Node;
 use tokio::net::TcpListener;
 
-use crate::support::{TestNode, free_address};
+use crate::support::{TestNode, eventually, free_address};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_start_that_fails_at_the_port_leaves_the_folder_to_the_next() {
@@ -16,9 +16,12 @@ async fn a_start_that_fails_at_the_port_leaves_the_folder_to_the_next() {
     let peer_listen = free_address().await;
     let mut config = TestNode::config(data.path(), &keys, peer_listen, BTreeMap::new()).await;
     config.listen = address;
-    let failed = Node::start_with(&config, keys.clone(), EdgeOptions::from(&config)).await;
-    let why = format!("{:#}", failed.err().expect("the port is taken"));
-    assert!(why.contains(&address.to_string()), "{why}");
+    // The store of the node that has just stopped may be locked for a moment more.
+    eventually("a start fails at the port", async || {
+        let failed = Node::start_with(&config, keys.clone(), EdgeOptions::from(&config)).await;
+        format!("{:#}", failed.err().expect("the port is taken")).contains(&address.to_string())
+    })
+    .await;
     drop(other);
     let node = TestNode::start_on(data, keys, peer_listen, BTreeMap::new(), |edge| {
         edge.listen = address;

@@ -40,6 +40,10 @@ async fn what_all_devices_have_is_gone() {
         json!({ "kind": "group", "members": [], "client_id": "g", "retention": "until_delivered" });
     let other = carol.ask(2, "create_conversation", wanted).await["ok"]["conversation"].take();
     for seq in [2, 3] {
+        // A silent client is disconnected.
+        for client in [&mut alice, &mut phone, &mut tablet] {
+            client.ask(6, "ping", json!({})).await;
+        }
         let message = json!({ "conversation": other, "client_id": seq.to_string(), "body": "x" });
         assert!(carol.ask(3, "send", message).await["ok"].is_object());
         assert!(carol.ask(4, "ack", json!({ "seq": seq })).await["ok"].is_object());
