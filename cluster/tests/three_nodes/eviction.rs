@@ -5,6 +5,7 @@ use std::time::Duration;
 use roost_cluster::{Cluster, EvictionBlocked, NodeChange, SubmitError};
 use roost_storage::command::Command;
 use roost_storage::eviction::Eviction;
+use roost_storage::limits::MESSAGE_SEGMENT_BYTES;
 use roost_storage::store::NEWEST_RULES;
 
 use crate::common::{DISK_BYTES, Place, Town, send, soon, until};
@@ -19,7 +20,8 @@ async fn filled(town: &Town, places: &[Place; 3]) -> [Cluster; 3] {
     for n in 0..MESSAGES {
         let mut message = send("alice", "bob", &n.to_string());
         if let Command::Send { body, .. } = &mut message {
-            *body = vec![b'x'; 10_000].into();
+            // A segment each: space returns in whole segments.
+            *body = vec![b'x'; MESSAGE_SEGMENT_BYTES].into();
         }
         let stamped_ms = nodes[0].store().now_ms();
         until("the next message gets a time of its own", || nodes[0].unix_ms() > stamped_ms).await;
