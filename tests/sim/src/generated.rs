@@ -22,6 +22,8 @@ const IN_FLIGHT: u64 = 80;
 const LARGEST_BURST: usize = 120;
 /// The same for messages with the longest body: more than one log entry holds.
 const LONG_MESSAGES: usize = 20;
+/// The same for webhooks. Three such bursts leave places for those of [`webhooks`](crate::webhooks).
+const WEBHOOKS: usize = 6;
 
 /// What a seed decides about them.
 #[derive(Debug, Clone)]
@@ -69,7 +71,11 @@ impl Generated {
                     && generator.conversations().next().is_some()
             };
             if let Some((_, burst)) = bursts.next_if(is_due) {
-                let most = if burst == Burst::LongMessages { LONG_MESSAGES } else { LARGEST_BURST };
+                let most = match burst {
+                    Burst::LongMessages => LONG_MESSAGES,
+                    Burst::Webhooks => WEBHOOKS,
+                    _ => LARGEST_BURST,
+                };
                 generator.begin(burst, burst.past_step().min(most));
             }
             generator.observe(&backend.store).expect("the reference store meets no fault");
