@@ -111,7 +111,7 @@ mod tests {
     fn a_change_is_read_as_people_type_it() {
         let mut kept = Kept::default();
         for wish in
-            [" To = /mnt/My Backups", "every=6h", "log=1M", "KEEP=3", "encrypt=Yes", "paused=yes"]
+            [" To = /mnt/My Backups", "every=6h", "log=1MIN", "KEEP=3", "encrypt=Yes", "paused=yes"]
         {
             change(&mut kept, wish).unwrap();
         }

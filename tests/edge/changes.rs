@@ -22,6 +22,9 @@ async fn an_edited_message_is_pushed_with_its_new_body_and_read_so_from_then_on(
     let mut bob = node.client("bob", "phone").await;
     let sent = alice.ask(2, "send", json!({ "to": "bob", "client_id": "1", "body": "helo" })).await;
     let id = sent["ok"]["conversation"].clone();
+    for client in [&mut alice, &mut bob] {
+        assert_eq!(bodies(&client.items(1).await), ["helo"]);
+    }
     let edit = json!({ "conversation": id, "seq": 1, "client_id": "2", "body": "hello" });
     let edited = alice.ask(3, "edit", edit.clone()).await;
     assert_eq!(edited["ok"]["seq"], 2);
@@ -29,13 +32,13 @@ async fn an_edited_message_is_pushed_with_its_new_body_and_read_so_from_then_on(
     assert_eq!(alice.ask(4, "edit", edit).await["ok"]["seq"], 2, "a repetition changes nothing");
 
     for client in [&mut alice, &mut bob] {
-        let items = client.items(2).await;
-        assert_eq!(bodies(&items)[0], "helo");
+        let items = client.items(1).await;
         let message = json!({
-            "seq": 1, "sender": "alice", "at_ms": sent["ok"]["at_ms"], "body": "hello", "client_id": "1"
+            "seq": 1, "sender": "alice", "at_ms": sent["ok"]["at_ms"], "body": "hello", "client_id": "1",
+            "edited_at_ms": edited["ok"]["at_ms"]
         });
         let edited = json!({ "seq": 2, "kind": "edit", "conversation": id, "message": message });
-        assert_eq!(items[1], edited);
+        assert_eq!(items[0], edited);
     }
     let history = bob.ask(2, "history", json!({ "conversation": id })).await;
     assert_eq!(history["ok"]["messages"][0]["body"], "hello");

@@ -32,6 +32,8 @@ struct World {
     address: std::net::SocketAddr,
     backup: TempDir,
     node: TestNode,
+    /// The mark that bob got just before the backup.
+    mark: Option<String>,
 }
 
 impl World {
@@ -45,6 +47,8 @@ impl World {
         write(&node, "before", 1..=5).await;
         let mut bob = node.client("bob", "phone").await;
         bob.ask(2, "ack", json!({ "seq": 3 })).await;
+        let page = bob.ask(3, "pull", json!({ "after": 3 })).await;
+        let mark = page["ok"]["mark"].as_str().map(str::to_owned);
         drop(bob);
 
         let address = node.address();
@@ -52,7 +56,7 @@ impl World {
         let backup = tempfile::tempdir().unwrap();
         copy(data.path(), backup.path());
         let node = start(data, keys, address).await;
-        Self { address, backup, node }
+        Self { address, backup, node, mark }
     }
 
     /// Puts the backup in the place of the node.
@@ -167,13 +171,11 @@ async fn a_client_with_a_mark_starts_over_and_then_goes_on() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_mark_of_the_time_before_the_backup_goes_on_as_if_nothing_had_been() {
     let world = World::new(true).await;
-    let (bob, mut pushes) = open(&options(&world.node, Transport::Quic)).await;
-    let (_, push) = pushed(&mut pushes, 2).await;
-    drop(bob);
+    let mark = world.mark.clone().expect("it gives marks");
     let node = world.restore(true).await;
     write(&node, "new", 6..=6).await;
     let mut options = options(&node, Transport::Quic);
-    (options.after, options.mark) = (Some(5), push.mark);
+    (options.after, options.mark) = (Some(5), Some(mark.into()));
     let (bob, mut pushes) = open(&options).await;
     assert!(bob.connected().resumed && !bob.connected().restored);
     assert_eq!(body(&pushed(&mut pushes, 1).await.0[0]), "new 6");
