@@ -12,6 +12,7 @@ use roost_cluster::entry_payload;
 use roost_storage::command::{Effect, Reply};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::sim::SimDisk;
+use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::log::LogEntry;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{Payload, Store, StoreOptions};
@@ -38,6 +39,8 @@ pub(crate) struct Reference {
     pub(crate) causes: Causes,
     /// The most dirty memory that one entry has added. A small entry may change large messages.
     pub(crate) largest_growth: usize,
+    /// Whether a leader whose clock was far behind has set the log's time back. No client need have seen that entry.
+    pub(crate) was_set_back: bool,
     /// The index of the next entry.
     next: u64,
     receiver: Receiver,
@@ -63,6 +66,7 @@ impl Reference {
             conversations,
             causes,
             largest_growth: 0,
+            was_set_back: false,
             next: 0,
             receiver,
             coverage,
@@ -99,7 +103,15 @@ impl Reference {
         let batch = codec::decode_batch(bytes)?;
         let before = self.store.view(|view| self.causes.before(view, &batch))?;
         let dirty = self.store.tier_stats().dirty_bytes;
+        let before_ms = self.store.now_ms();
         let applied = self.store.apply(entry.position, payload)?;
+        if self.store.now_ms() < before_ms {
+            self.was_set_back = true;
+            if before_ms <= batch.at_ms.saturating_add(CLOCK_SKEW_MS) {
+                let what = format!("entry {} went back from {before_ms} ms", entry.position.index);
+                self.trace.violate("log time", what);
+            }
+        }
         let growth = self.store.tier_stats().dirty_bytes.saturating_sub(dirty);
         self.largest_growth = self.largest_growth.max(growth);
         let index = entry.position.index;
