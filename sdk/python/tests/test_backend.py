@@ -187,7 +187,9 @@ def test_an_administrator_says_what_users_may_do(cluster: Cluster, named: Named)
         assert calls.policies() == Policies()
         calls.set_policies(Policies(direct="contacts", user_rate=600, profiles="back_end"))
         try:
-            assert calls.policies() == Policies(direct="contacts", user_rate=600, profiles="back_end")
+            assert calls.policies() == Policies(
+                direct="contacts", user_rate=600, profiles="back_end"
+            )
             with (
                 Client(cluster.addresses, token=cluster.token_of(ann)) as client,
                 pytest.raises(Forbidden),
