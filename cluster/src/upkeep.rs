@@ -247,12 +247,11 @@ async fn look(route: &Route) -> Duration {
     if route.transport.removal().stops() {
         return LOOK_EVERY;
     }
-    let heard =
-        answers.iter().map(|(id, answer)| (*id, answer.as_ref().map(drop).map_err(Clone::clone)));
+    let heard = reached(route, &answers).await;
     let in_doubt = {
         let mut seen = route.upkeep.seen.lock();
         seen.ahead_ms.clone_from(&ahead_ms);
-        seen.peers.looked(route, &voters, &heard.gather())
+        seen.peers.looked(route, &voters, &heard)
     };
     let standings: BTreeMap<NodeId, Standing> =
         answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).gather();
@@ -341,6 +340,19 @@ async fn ask_all(route: &Route) -> (Answers, BTreeMap<NodeId, i64>) {
     let ahead_ms =
         answers.iter().filter_map(|(id, _, ahead_ms)| Some((*id, (*ahead_ms)?))).gather();
     (answers.into_iter().map(|(id, standing, _)| (id, standing)).gather(), ahead_ms)
+}
+
+/// Which of the others are reached. A node of the first release ignores the question how it stands, but answers a
+/// greeting; it can be a member only while the first rules are in force.
+async fn reached(route: &Route, answers: &Answers) -> BTreeMap<NodeId, Result<(), String>> {
+    let may_be_old = route.replica.store().rules() == FIRST_RULES;
+    let greeted = answers.iter().map(|(&id, answer)| async move {
+        let Err(why) = answer else { return (id, Ok(())) };
+        let greets =
+            may_be_old && route.transport.hello(id, Instant::now() + ANSWER_TIMEOUT).await.is_ok();
+        (id, if greets { Ok(()) } else { Err(why.clone()) })
+    });
+    join_all(greeted).await.into_iter().gather()
 }
 
 fn compare_histories(

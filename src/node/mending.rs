@@ -1,7 +1,7 @@
 //! A node whose store is damaged, or does not open, takes the state of a neighbour and goes on by itself.
 //!
 //! Before its replica starts, it brings a neighbour's whole state into a file. Only then do its own store's files go into
-//! [quarantine](super::quarantine), and that state takes their place. Its log and its vote stay, and with them all that it had promised. From the first sign of
+//! [quarantine], and that state takes their place. Its log and its vote stay, and with them all that it had promised. From the first sign of
 //! damage on a note in the data folder says so: wherever a crash breaks this off, the next start begins it again.
 //!
 //! Without a whole log it [goes on under a new number](super::succeeding). Neither is tried again once

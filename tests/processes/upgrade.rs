@@ -4,13 +4,16 @@
 use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use roost_client::Calls as _;
 use roost_storage::store::NEWEST_RULES;
 use serde_json::Value;
 
 use crate::harness::{Cluster, DEADLINE, Ends, Sender, body_of, connected, eventually, said};
+
+/// How long `upgrade check` is asked again with one node upgraded.
+const OPERATOR_TAKES: Duration = Duration::from_secs(7);
 
 /// The program of the release.
 fn released() -> PathBuf {
@@ -88,6 +91,11 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
         // There, back, and there again.
         for program in [None, Some(old.as_path()), None] {
             exchange(&mut cluster, followers[0], program, &sent);
+            await_next(&cluster);
+        }
+        // An operator takes longer than a node needs to count a silent peer as lost.
+        let since = Instant::now();
+        while since.elapsed() < OPERATOR_TAKES {
             await_next(&cluster);
         }
         exchange(&mut cluster, followers[1], None, &sent);
