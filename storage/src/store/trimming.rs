@@ -1,6 +1,6 @@
 //! Searching for queues that hold more than their limits allow.
 //!
-//! The leader looks through all queues in steps, and proposes a command for whatever is [due](super::due).
+//! The leader looks through all queues in steps, and proposes a command for whatever is [due].
 
 use std::collections::BTreeSet;
 use std::str::FromStr;
