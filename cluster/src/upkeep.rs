@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 use roost_raft::{NodeId, Replica, ReplicaStatus, host};
 use roost_storage::Fault;
@@ -242,16 +242,19 @@ async fn look(route: &Route) -> Duration {
     let status = route.replica.status();
     let voters: BTreeSet<NodeId> = status.voters.iter().copied().gather();
     route.transport.note_members(&status.members);
-    let (answers, ahead_ms) = ask_all(route).await;
+    let (greeted, (answers, ahead_ms)) = join(greet_old(route), ask_all(route)).await;
     // The others answer it no more, and that is said already.
     if route.transport.removal().stops() {
         return LOOK_EVERY;
     }
-    let heard = reached(route, &answers).await;
+    let heard = answers.iter().map(|(id, answer)| match answer {
+        Err(why) if !greeted.contains(id) => (*id, Err(why.clone())),
+        _ => (*id, Ok(())),
+    });
     let in_doubt = {
         let mut seen = route.upkeep.seen.lock();
         seen.ahead_ms.clone_from(&ahead_ms);
-        seen.peers.looked(route, &voters, &heard)
+        seen.peers.looked(route, &voters, &heard.gather())
     };
     let standings: BTreeMap<NodeId, Standing> =
         answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).gather();
@@ -342,17 +345,17 @@ async fn ask_all(route: &Route) -> (Answers, BTreeMap<NodeId, i64>) {
     (answers.into_iter().map(|(id, standing, _)| (id, standing)).gather(), ahead_ms)
 }
 
-/// Which of the others are reached. A node of the first release ignores the question how it stands, but answers a
-/// greeting; it can be a member only while the first rules are in force.
-async fn reached(route: &Route, answers: &Answers) -> BTreeMap<NodeId, Result<(), String>> {
-    let may_be_old = route.replica.store().rules() == FIRST_RULES;
-    let greeted = answers.iter().map(|(&id, answer)| async move {
-        let Err(why) = answer else { return (id, Ok(())) };
-        let greets =
-            may_be_old && route.transport.hello(id, Instant::now() + ANSWER_TIMEOUT).await.is_ok();
-        (id, if greets { Ok(()) } else { Err(why.clone()) })
-    });
-    join_all(greeted).await.into_iter().gather()
+/// Who answers a greeting, while the first rules are in force and a member may run the first release. Such a node
+/// ignores the question how it stands. The greeting cannot wait for that question to time out, which closes the
+/// connection.
+async fn greet_old(route: &Route) -> BTreeSet<NodeId> {
+    if route.replica.store().rules() > FIRST_RULES {
+        return BTreeSet::new();
+    }
+    let deadline = Instant::now() + ANSWER_TIMEOUT;
+    let greeted = others(route)
+        .map(|(id, _)| async move { route.transport.hello(id, deadline).await.ok().map(|_| id) });
+    join_all(greeted).await.into_iter().flatten().gather()
 }
 
 fn compare_histories(
