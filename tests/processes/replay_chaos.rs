@@ -15,6 +15,9 @@ use crate::trace::{self, Shape};
 
 /// The time between two kills.
 const KILL_EVERY: Duration = Duration::from_secs(2);
+/// So many kills may hit nodes that are still starting. Later ones wait until all are ready: on a slow machine, a start
+/// with a long log takes more than [`KILL_EVERY`], and the replay would never get on.
+const HASTY_KILLS: usize = 10;
 /// The least time that the made-up trace takes, so that a fast machine has time for the kills too.
 const AT_LEAST: Duration = Duration::from_secs(14);
 /// How long a replay may take, with all that is done to it.
@@ -84,6 +87,9 @@ fn kill_until_done(cluster: &mut Cluster, replay: &mut Child) -> Vec<String> {
             panic!("the replay did not end; killed: {}", kills.join(", "));
         }
         kills.push(kill(cluster, kills.len()));
+        if kills.len() > HASTY_KILLS {
+            (0..cluster.len()).for_each(|node| cluster.await_ready(node));
+        }
     }
 }
 
