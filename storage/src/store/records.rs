@@ -21,8 +21,10 @@ use crate::{Fault, codec};
 
 /// The version of the tables: which keys there are, and what their values mean. It stands before the
 /// checkpoint's state, so that nobody reads the tables of another one.
-const LAYOUT: u8 = 8;
-/// The layout under the fifth rules: this one, without the notes that came with the sixth.
+const LAYOUT: u8 = 9;
+/// The layout under the sixth rules: this one, without the notes that came with the seventh.
+const LAYOUT_OF_SIXTH_RULES: u8 = 8;
+/// The layout under the fifth rules: that one, without the notes that came with the sixth.
 const LAYOUT_OF_FIFTH_RULES: u8 = 7;
 /// The layout under the fourth rules: that one, with all places of messages.
 const LAYOUT_OF_FOURTH_RULES: u8 = 6;
@@ -122,7 +124,8 @@ impl State {
             3 => LAYOUT_OF_THIRD_RULES,
             4 => LAYOUT_OF_FOURTH_RULES,
             5 => LAYOUT_OF_FIFTH_RULES,
-            6.. => LAYOUT,
+            6 => LAYOUT_OF_SIXTH_RULES,
+            7.. => LAYOUT,
         };
         let mut bytes = vec![layout];
         codec::encode_into(self, &mut bytes);
@@ -145,7 +148,7 @@ impl State {
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, Fault> {
         let what = "the layout of the stored state";
         match bytes.split_first() {
-            Some((&LAYOUT, body)) => {
+            Some((&(LAYOUT_OF_SIXTH_RULES | LAYOUT), body)) => {
                 let (state, rules, feed, settings_version): (Self, _, Feed, _) =
                     codec::decode_bare(what, body, MAX_VALUE_BYTES)?;
                 Ok(Self { rules, feed: Arc::new(feed), settings_version, ..state })
@@ -303,7 +306,7 @@ mod tests {
         bytes[0] = LAYOUT + 1;
         let found = State::decode(&bytes);
         assert!(
-            matches!(found, Err(Fault::Version { found: 9, supported: LAYOUT, .. })),
+            matches!(found, Err(Fault::Version { found: 10, supported: LAYOUT, .. })),
             "{found:?}"
         );
     }
