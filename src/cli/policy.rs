@@ -22,7 +22,8 @@ Examples:
   roost policy direct=contacts presence=shared
   roost policy user_rate=600                   changes a minute; =none takes it away")]
 pub(crate) struct Policy {
-    /// What to change: `direct`, `groups`, `add`, `presence`, `profiles`, `user_rate`, `connection_rate`
+    /// What to change: `direct`, `groups`, `add`, `presence`, `profiles`, `edits`, `blocks`, `push_tokens`, `user_rate`,
+    /// `connection_rate`
     #[arg(value_name = "NAME=VALUE")]
     changes: Vec<String>,
     /// As JSON

@@ -44,6 +44,45 @@ pub(crate) struct Policies {
     pub(crate) user_rate: Option<u32>,
     /// The same for each connection.
     pub(crate) connection_rate: Option<u32>,
+    /// Who may edit their own messages.
+    pub(crate) edits: Edits,
+    /// How far a block reaches.
+    pub(crate) blocks: Blocks,
+    /// Whether several users may have the same push token.
+    pub(crate) push_tokens: PushTokens,
+}
+
+/// Who may edit their own messages.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Edits {
+    /// Every sender who is neither muted nor blocked.
+    #[default]
+    Senders,
+    /// Only those who may also send a new message there.
+    Writers,
+}
+
+/// How far a block reaches.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Blocks {
+    /// The blocked user cannot write to the blocker, add them or see their presence.
+    #[default]
+    Basic,
+    /// Nor do they see the blocker's typing and read marks, or cause them a notification.
+    Strict,
+}
+
+/// Whether several users may have the same push token.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum PushTokens {
+    /// They may: an app can have several accounts on one phone.
+    #[default]
+    Shared,
+    /// A token belongs to the user who registered it last.
+    Exclusive,
 }
 
 /// Whom something may be done to.
