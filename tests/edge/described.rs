@@ -33,6 +33,12 @@ pub(crate) fn check(method: &str, path: &str, asked: Option<&Value>, status: u16
         let schema = operation.pointer("/requestBody/content/application~1json/schema");
         let schema = schema.unwrap_or_else(|| panic!("{call} takes a body"));
         assert_eq!(lacks(api, schema, asked), None, "{call}: {asked}");
+        // An operation in a user's name says which of the route's answers it gets.
+        for name in asked.as_object().into_iter().flat_map(|fields| fields.keys()) {
+            if let Some(schema) = resolved(api, schema)["properties"][name].get("x-answer") {
+                assert_eq!(lacks(api, schema, answer), None, "{call}, {name}: {answer}");
+            }
+        }
     }
     for name in query.split('&').filter_map(|pair| pair.split('=').next()).filter(|n| !n.is_empty())
     {
