@@ -203,7 +203,7 @@ impl PendingCalls {
         let named: Vec<Ticket> = self
             .waiting
             .iter()
-            .filter(|(_, call)| call.operation.kind().names_sequence())
+            .filter(|(_, call)| names_sequence(&call.operation))
             .map(|(ticket, _)| *ticket)
             .collect();
         for call in named.iter().filter_map(|ticket| self.waiting.remove(ticket)) {
@@ -233,6 +233,14 @@ pub(crate) enum Settled {
     PutOff,
 }
 
+/// Whether a request names a message or an item by its sequence; a reply does too.
+fn names_sequence(operation: &Operation) -> bool {
+    match operation {
+        Operation::Post(post) => post.extras.reply_to.is_some(),
+        other => other.kind().names_sequence(),
+    }
+}
+
 /// Whether the same request may be sent again after this error.
 fn repeatable(error: &ClientError) -> bool {
     error.retry() && !matches!(error, ClientError::DeadlineExceeded)
@@ -240,10 +248,29 @@ fn repeatable(error: &ClientError) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use roost_protocol::ErrorBody;
-    use roost_protocol::request::{ChangeMembers, Recall};
+    use roost_protocol::request::{ChangeMembers, Recall, SendMessage};
+    use roost_protocol::{ErrorBody, Extras, Post, Target};
 
     use super::*;
+
+    #[test]
+    fn a_restore_ends_a_waiting_reply_but_no_other_message() {
+        for (reply_to, left) in [(Some(7), 0), (None, 1)] {
+            let message = SendMessage {
+                target: Target::User("bob".into()),
+                client_id: "1".into(),
+                body: "hi".into(),
+                content_type: None,
+                ttl_ms: None,
+            };
+            let extras = Box::new(Extras { reply_to, silent: true, ..Extras::default() });
+            let (reply, _answer) = oneshot::channel();
+            let mut calls = PendingCalls::default();
+            calls.add(Operation::Post(Post { message, extras }), reply, Refusal::default());
+            calls.forget_sequences();
+            assert_eq!(calls.len(), left);
+        }
+    }
 
     #[tokio::test]
     async fn a_refusal_after_an_attempt_without_an_answer_holds_for_that_one_only_by_its_name() {

@@ -21,6 +21,7 @@ from roost_im import (
     OtherItem,
     Outgoing,
     Position,
+    Restored,
     Skipped,
     Unauthorized,
 )
@@ -80,6 +81,40 @@ def test_after_a_restore_all_comes_anew_and_old_sequences_are_forgotten() -> Non
             assert (again["after"], again["mark"], again["applied"]) == (3, "new", 3)
             assert await client.next() == Skipped(3, restored=True)
         assert store.position() == Position(2, "new", 2)
+
+    asyncio.run(run())
+
+
+def test_after_a_restore_nothing_that_waited_hits_the_message_with_its_seq() -> None:
+    def script(operation: str, _: Json) -> Json | None:
+        if operation == "connect":
+            return connected(resumed=False, restored=True, mark="new")
+        return {"conversation": "d-1", "seq": 1, "at_ms": 1, "duplicate": False}
+
+    async def run() -> None:
+        store = MemoryStore()
+        store.save(Position(900, "old", 70))
+        store.put(Outgoing("stored", {"conversation": "d-1", "body": "old", "reply_to": 7}))
+        async with (
+            FakeNode(script) as node,
+            AsyncClient(node.address, token="t", store=store) as client,
+        ):
+            outcomes = await asyncio.gather(
+                client.send("reply", conversation="d-1", reply_to=7),
+                client.edit("d-1", 7, "other"),
+                client.recall("d-1", 7),
+                client.react("d-1", 7, "yes"),
+                client.pin("d-1", 7),
+                client.read("d-1", 7),
+                client.arrange("d-1", cleared_to=7),
+                client.send("plain", conversation="d-1"),
+                return_exceptions=True,
+            )
+            assert [isinstance(outcome, Restored) for outcome in outcomes] == [True] * 7 + [False]
+            await client.send("new reply", conversation="d-1", reply_to=1)
+            asked = [(name, fields.get("body")) for name, fields in node.asked[1:]]
+            assert asked == [("send", "plain"), ("send", "new reply")]
+        assert store.outbox() == []
 
     asyncio.run(run())
 

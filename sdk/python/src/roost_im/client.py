@@ -138,6 +138,10 @@ class AsyncClient(Operations):
             raise StoreMismatch(f"the store belongs to {self._owner!r}, the token to {user!r}")
         self._outbox.user = user
         self._outbox.dedup_ms = answer["limits"]["dedup_window_ms"]
+        if answer.get("restored"):
+            # Before the new position is saved: the next program would not hear of the restore.
+            for client_id in self._outbox.restored():
+                self._spawn(self._keeper.run(self._store.remove, client_id))
         if not self._replay and self._inbox.is_new(answer):
             # The node pushes from the beginning on by now: the next connection begins here.
             self._inbox.skip(answer)

@@ -116,7 +116,8 @@ class Operations:
         this user alone.
         """
         wish = given(pinned=pinned, hidden=hidden, unread=unread, cleared_to=cleared_to)
-        await self._link.call("arrange", {"conversation": conversation, **wish})
+        fields = {"conversation": conversation, **wish}
+        await self._link.call("arrange", fields, sequences=cleared_to is not None)
 
     async def members(
         self, conversation: str, *, after: str | None = None, limit: int | None = None

@@ -13,7 +13,7 @@ from collections import deque
 from dataclasses import replace
 
 from roost_im.backoff import Backoff
-from roost_im.errors import Refused, RoostError
+from roost_im.errors import Refused, Restored, RoostError
 from roost_im.link import Link
 from roost_im.model import Json, Sent
 from roost_im.own import OwnMessages
@@ -38,6 +38,8 @@ class Outbox:
         # Direct conversations that were written to by the other user's name, so that both names
         # are one lane.
         self._direct: dict[str, str] = {}
+        # Replies that waited when the cluster was restored, by `client_id`.
+        self._stale: set[str] = set()
         self.user = ""
         self.dedup_ms = 0
 
@@ -51,7 +53,10 @@ class Outbox:
         answer = self._answers[message.client_id] = asyncio.get_running_loop().create_future()
         if message.tried_ms is None and self._link.up:
             message = self._tried(message)
+        life = self._link.life
         await self._keeper.run(self._keeper.store.put, message)
+        if life != self._link.life and "reply_to" in message.fields:
+            self._stale.add(message.client_id)
         self._enqueue(message)
         return answer
 
@@ -79,6 +84,13 @@ class Outbox:
         conversation = str(fields["conversation"])
         return self._direct.get(conversation, conversation)
 
+    def restored(self) -> list[str]:
+        """Gives up the waiting replies, whose `reply_to` may be another message now; their ids."""
+        waiting = (message for lane in self._lanes.values() for message in lane)
+        replies = [message.client_id for message in waiting if "reply_to" in message.fields]
+        self._stale.update(replies)
+        return replies
+
     async def flush(self) -> None:
         """Waits until all is answered."""
         while self._tasks:
@@ -99,7 +111,7 @@ class Outbox:
             message = lane[0]
             try:
                 sent: Sent | RoostError = await self._send(lane)
-            except Refused as error:
+            except (Refused, Restored) as error:
                 sent = error
             except RoostError as error:
                 # The client has ended; the message stays for the next one.
@@ -111,6 +123,7 @@ class Outbox:
                 self._direct[sent.conversation] = name
             await self._keeper.run(self._keeper.store.remove, message.client_id)
             lane.popleft()
+            self._stale.discard(message.client_id)
             self._answer(message.client_id, sent)
         del self._lanes[name]
 
@@ -120,6 +133,9 @@ class Outbox:
         while True:
             await self._link.connection()
             message = lane[0]
+            if message.client_id in self._stale:
+                raise Restored("the cluster was restored from a backup: `reply_to` is out of date")
+            life = self._link.life if "reply_to" in message.fields else None
             if message.tried_ms is None:
                 message = lane[0] = self._tried(message)
                 await self._keeper.run(self._keeper.store.put, message)
@@ -130,7 +146,7 @@ class Outbox:
                 if sent is not None:
                     return sent
             fields = {**message.fields, "client_id": message.client_id}
-            if (ok := await self._link.attempt("send", fields, waits)) is not None:
+            if (ok := await self._link.attempt("send", fields, waits, life)) is not None:
                 return Sent.parse(ok)
 
     def _tried(self, message: Outgoing) -> Outgoing:
