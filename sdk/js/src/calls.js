@@ -36,10 +36,11 @@ export class Calls {
     if (connection) for (const call of this.#open) this.#try(call, connection)
   }
 
-  /** Gives up the open calls that name a message by its `seq`. @param {Error} error */
-  dropPlaced(error) {
+  /** Gives up the open calls that name a message by its `seq`, or one of these conversations. @param {Error} error @param {Set<string>} ids */
+  dropPlaced(error, ids) {
     for (const call of this.#open) {
-      if (!PLACED.some((field) => /** @type {Record<string, unknown>} */ (call.fields)[field])) continue
+      const fields = /** @type {Record<string, any>} */ (call.fields)
+      if (!PLACED.some((field) => fields[field]) && !ids.has(fields.conversation)) continue
       this.#open.delete(call)
       call.reject(error)
     }

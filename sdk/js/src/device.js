@@ -1,7 +1,7 @@
 // What this tab shares with the others: the database, one connection, and word of each change.
 
 import { address } from './connection.js'
-import { closed, RoostError } from './errors.js'
+import { closed, LOGGED_OUT } from './errors.js'
 import { State } from './state.js'
 import { IndexedStore, MemoryStore } from './store.js'
 import { Sync } from './sync.js'
@@ -166,10 +166,7 @@ export class Device {
   /** @param {string} name */
   async #indexed(name) {
     // Some browsers have it, and refuse to open it in a private window.
-    if (globalThis.indexedDB)
-      return IndexedStore.open(name, (outdated) => this.#end(outdated ? OUTDATED : LOGGED_OUT)).catch(
-        () => undefined,
-      )
+    if (globalThis.indexedDB) return IndexedStore.open(name, (why) => this.#end(why)).catch(() => undefined)
   }
 
   /** @param {number} term */
@@ -195,7 +192,7 @@ export class Device {
     sync.run()
   }
 
-  /** @param {RoostError} error @param {number} term */
+  /** @param {import('./errors.js').RoostError} error @param {number} term */
   async #refused(error, term) {
     if (error.code === 'unauthorized') {
       if (typeof this.options.token === 'string') this.#end(error)
@@ -213,6 +210,7 @@ export class Device {
 
   /** @param {() => Changes | Promise<Changes>} change @param {number} term */
   #commit(change, term) {
+    if (this.#ended) return Promise.reject(closed())
     const write = async () => {
       const changes = await change()
       await this.#store.commit(changes, term)
@@ -271,6 +269,3 @@ export class Device {
     this.hearer.noticed({ status: { state: 'closed', error: { code: error.code, message: error.message } } })
   }
 }
-
-const LOGGED_OUT = new RoostError('logged_out', 'the user has logged out')
-const OUTDATED = new RoostError('outdated', 'another tab has a newer version: load this page again')

@@ -2,7 +2,7 @@
 
 /**
  * A request was refused, or can no longer be answered. `code` is the protocol's (`not_a_member`,
- * `too_large`, …) or one of the SDK's own: `closed`, `lost`, `restored`.
+ * `too_large`, …) or one of the SDK's own: `closed`, `lost`, `restored`, `storage`.
  */
 export class RoostError extends Error {
   /**
@@ -28,3 +28,5 @@ export const lost = (why) => new RoostError('lost', why, { retry: true })
 
 /** The client was closed. */
 export const closed = () => new RoostError('closed', 'this client was closed')
+
+export const LOGGED_OUT = new RoostError('logged_out', 'the user has logged out')

@@ -162,7 +162,7 @@ export class History extends Live {
   /** What has not expired; looks again when the next one does. */
   #last() {
     if (!this.#expiring) return this.#stored
-    const now = Date.now()
+    const now = Date.now() + this.device.tokens.ahead_ms
     let next = Infinity
     const lasting = this.#stored.filter(({ expires_at_ms: end = Infinity }) => {
       if (end > now) next = Math.min(next, end)

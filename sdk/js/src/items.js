@@ -31,8 +31,29 @@ export function conversation(told, user) {
     recalled: [],
     mentions: told.mentions ?? 0,
     mentioned: [],
+    rank_ms: last?.at_ms ?? 0,
+    // The newest message says itself when it expires.
+    ends_known: told.unread === (last && last.seq > told.read && counts(last, user) ? 1 : 0),
   }
+  if (row.unread && last) addEnds(row, [last])
+  if (keptTo(row) && row.from > 1) row.review = true
   return titled(row)
+}
+
+/** Its place in the list: higher is further up. @param {Conversation} row */
+export const rank = (row) => row.rank_ms ?? row.active_ms
+
+/** Up to which message the device may hold the only copy. @param {Conversation} row */
+export const keptTo = (row) => (row.retention === 'until_delivered' ? Infinity : (row.kept_to ?? 0))
+
+/** Whether a message counts while it is unread. @param {Message} message @param {string} user */
+export const counts = ({ sender, silent, system }, user) => sender !== user && !silent && !system
+
+/** Notes when unread messages expire. @param {Conversation} row @param {Message[]} messages @param {number} [now] */
+export function addEnds(row, messages, now = 0) {
+  const ends = new Set(row.ends)
+  for (const { expires_at_ms: end = 0 } of messages) if (end > now) ends.add(Math.ceil(end / 1_000) * 1_000)
+  if (ends.size) row.ends = [...ends].sort((a, b) => a - b).slice(0, ENDS)
 }
 
 /** @param {Conversation} row */
@@ -62,6 +83,7 @@ const SHOWN = [
   'pins',
   'muted_until_ms',
   'notifications',
+  'mentions_only',
   'pinned',
   'hidden',
   'marked_unread',
@@ -142,8 +164,10 @@ export function takeOver(state, items, found, reacted, shown) {
   const stored = new Map(reacted.map((message) => [key(message), message]))
   for (const row of found) {
     // From the first one here on, the queue brings all of its messages.
-    if (begins.has(row.id)) row.from = Math.min(row.from, begins.get(row.id) ?? row.from)
-    else if (row.last) messages.set(key(row.last), row.last)
+    const first = begins.get(row.id) ?? Infinity
+    row.from = Math.min(row.from, first)
+    row.ends_known ||= first <= row.read + 1
+    if (row.last && row.last.seq < first) messages.set(key(row.last), row.last)
   }
 
   for (const item of items) {
@@ -152,6 +176,8 @@ export function takeOver(state, items, found, reacted, shown) {
     if (item.kind === 'expired' || item.kind === 'recall')
       for (const { place, seq, conversation } of outbox.values())
         if (seq && (!id || (conversation === id && seq === item.message?.seq))) settled.push(place)
+    const sent = item.message?.sender === state.user ? outbox.get(item.message.client_id) : undefined
+    if (sent && item.kind === 'message') settled.push(sent.place)
     if (leaves(item, state.user)) {
       gone.add(id)
       rows.delete(id)
@@ -162,20 +188,19 @@ export function takeOver(state, items, found, reacted, shown) {
     const row = { ...known }
     rows.set(id, row)
     const message = item.message && { ...item.message, conversation: id }
+    if (message) row.rank_ms = Math.max(rank(row), message.at_ms)
     const isCleared = (message?.seq ?? Infinity) <= (row.cleared_to ?? 0)
     if (item.kind === 'message' && message) {
       if (!isCleared) messages.set(key(message), message)
       // These items reach up to what is stored.
       if (message.seq >= row.from - 1) row.from = Math.min(row.from, begins.get(id) ?? row.from)
       wrote(row, message, state.user)
-      const sent = message.sender === state.user && outbox.get(message.client_id)
       if (sent) {
-        settled.push(sent.place)
         row.with ??= sent.to
         titled(row)
       }
     } else if (item.kind === 'edit' && message) {
-      if (message.seq >= row.from && !isCleared) messages.set(key(message), message)
+      if ((message.seq >= row.from || keptTo(row)) && !isCleared) messages.set(key(message), message)
       if (row.last?.seq === message.seq) row.last = message
     } else if (item.kind === 'recall' && message) {
       messages.delete(key(message))
@@ -185,10 +210,8 @@ export function takeOver(state, items, found, reacted, shown) {
     } else if (item.kind === 'reaction' && item.reaction) {
       const place = key({ conversation: id, seq: item.reaction.seq })
       const old = messages.get(place) ?? stored.get(place)
-      if (!old) continue
-      const message = react(old, item.reaction, state.user)
-      messages.set(place, message)
-      if (row.last?.seq === message.seq) row.last = message
+      if (old) messages.set(place, react(old, item.reaction, state.user))
+      if (row.last?.seq === item.reaction.seq) row.last = react(row.last, item.reaction, state.user)
     } else if (item.kind === 'read' && item.read) {
       if (item.read.user === state.user) {
         readUpTo(row, item.read.seq)
@@ -198,6 +221,7 @@ export function takeOver(state, items, found, reacted, shown) {
       if (shown.has(id)) show(row, shown.get(id))
     } else if (item.kind === 'member' && item.user === state.user) {
       // Joining counts as activity; nobody says when it was.
+      row.rank_ms = rank(row)
       if (!state.conversations.has(id)) row.active_ms = Math.max(row.active_ms, newest(state, rows) + 1)
     } else if (item.kind === 'member') {
       row.member_count = row.member_count && row.member_count + (item.change === 'joined' ? 1 : -1)
@@ -259,17 +283,23 @@ function wrote(row, message, user) {
     if (row.kind === 'direct') row.with ??= message.sender
     titled(row)
   }
-  if (message.expires_at_ms && message.seq > row.read && message.sender !== user) {
-    const ends = new Set(row.ends).add(Math.ceil(message.expires_at_ms / 1_000) * 1_000)
-    row.ends = [...ends].sort((a, b) => a - b).slice(0, ENDS)
+  if (message.expires_at_ms && message.seq > row.read && counts(message, user)) addEnds(row, [message])
+  if (message.seq <= row.tail) {
+    // The server counted it already, but not beside those that only this device has.
+    if (keptTo(row)) row.review = true
+    // Its answer may have had this message, but the read mark from before.
+    if (message.sender === user && message.seq > row.read) {
+      readUpTo(row, message.seq)
+      row.review = true
+    }
+    return
   }
-  if (message.seq <= row.tail) return
   row.tail = message.seq
   row.hidden = undefined
   row.last = message
   row.active_ms = Math.max(row.active_ms, message.at_ms)
   if (message.sender === user) return readUpTo(row, message.seq)
-  if (message.silent || message.system) {
+  if (!counts(message, user)) {
     row.recalled = [...row.recalled.slice(-KEPT), message.seq]
     return
   }
@@ -308,5 +338,8 @@ export function readUpTo(row, seq) {
   row.recalled = row.recalled.filter((taken) => taken > seq)
   row.unread = Math.min(row.unread, Math.max(0, row.tail - seq - row.recalled.length))
   forgetMentions(row, (mentioned) => mentioned <= seq)
-  if (seq >= row.tail) row.ends = undefined
+  if (seq >= row.tail) Object.assign(row, { ends: undefined, ends_known: true })
 }
+
+/** An item that stands for many does not say what these were: what is stored has holes from here on. @param {Item} item */
+export const isSkipped = ({ kind, count = 1 }) => count > 1 && kind !== 'expired'

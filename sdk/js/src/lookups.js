@@ -1,7 +1,7 @@
 // What the queue's items do not say, and the server is asked: conversations, and what they still show.
 
-import { conversation } from './items.js'
-import { differ, keptTo, retained } from './review.js'
+import { conversation, isSkipped, keptTo, unknown } from './items.js'
+import { differ, follows, retained } from './review.js'
 
 /**
  * @typedef {import('./connection.js').Connection} Connection
@@ -9,8 +9,16 @@ import { differ, keptTo, retained } from './review.js'
  * @typedef {import('./types.js').Changes} Changes
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Item} Item
+ * @typedef {import('./types.js').Message} Message
+ * @typedef {import('./types.js').Store['page']} Stored
+ * @typedef {{ messages: Message[], from: number }} Page with `from`, as in a conversation, for a page before others
  * @typedef {Conversation & { gone_to: number }} Shown a conversation, with the newest message before those that it shows
  */
+
+/** Conversations that are asked about at a time. */
+export const AT_A_TIME = 32
+/** The newest stored messages that are checked against a conversation's retention. */
+const CHECKED = 50
 
 /** Newest first. @param {Connection} connection @param {string} user */
 export async function* list(connection, user) {
@@ -20,6 +28,40 @@ export async function* list(connection, user) {
     if (!page.more) return
     after = page.next
   }
+}
+
+/** @param {Connection} connection @param {string} user */
+export async function all(connection, user) {
+  const rows = []
+  for await (const row of list(connection, user)) rows.push(row)
+  return rows
+}
+
+/**
+ * Conversations that items name and the device lacks, and the server's list down to below them and
+ * those that the user joined.
+ * @param {Connection} connection @param {Item[]} items @param {import('./state.js').State} state
+ * @param {Set<string>} absent conversations that the user was found to have left; kept up to date
+ */
+export async function find(connection, items, state, absent) {
+  const { conversations, user: own } = state
+  const joined = items.filter(({ user, change }) => user === own && change === 'joined')
+  const sought = new Set(joined.map((item) => item.conversation ?? ''))
+  for (const id of sought) absent.delete(id)
+  const wanted = unknown(state, items)
+  for (const id of absent) wanted.delete(id)
+  for (const { conversation: id } of items.filter(isSkipped)) if (id) wanted.add(id)
+  for (const id of wanted) sought.add(id)
+  const [found, listed] = /** @type {Conversation[][]} */ ([[], []])
+  if (sought.size) {
+    for await (const row of list(connection, own)) {
+      listed.push(row)
+      if (wanted.delete(row.id)) found.push(row)
+      if (!sought.delete(row.id) && !sought.size && conversations.has(row.id)) break
+    }
+  }
+  for (const id of wanted) absent.add(id)
+  return { found, listed }
 }
 
 /** The user may have left, or the node is too old. @param {RoostError} error */
@@ -33,6 +75,53 @@ export async function one(connection, id, user) {
   return answer ? conversation(answer.conversation, user) : undefined
 }
 
+/** A page of `history` as the store takes it. @param {string} id @param {{ messages: object[], more?: boolean }} answer @returns {Page} */
+export function paged(id, answer) {
+  const messages = answer.messages.map((message) => /** @type {Message} */ ({ ...message, conversation: id }))
+  return { messages, from: answer.more && messages.length ? messages[0].seq : 0 }
+}
+
+/** @param {Connection} connection @param {string} id @param {{ before?: number, after?: number }} range */
+export async function page(connection, id, range) {
+  const asked = connection.request('history', { conversation: id, ...range, limit: 500 })
+  return paged(id, (await asked.catch(unlessRefused)) ?? { messages: [] })
+}
+
+/** The newest message before those that a conversation shows. @param {Connection} connection @param {Conversation} told */
+async function goneTo(connection, { id, tail }) {
+  const oldest = await connection
+    .request('history', { conversation: id, after: 0, limit: 1 })
+    .catch(unlessRefused)
+  return oldest ? (oldest.messages[0]?.seq ?? tail + 1) - 1 : 0
+}
+
+/**
+ * The messages that a device stores when it begins anew: the newest, those that its first acknowledgement
+ * would release, and those that were released to it before.
+ * @param {Connection} connection
+ * @param {Conversation} row from the server; takes what goes with the messages
+ * @param {Conversation | undefined} known what the device had of it
+ * @param {Stored} stored
+ * @param {number} now
+ */
+export async function beginning(connection, row, known, stored, now) {
+  let messages = row.last ? [row.last] : []
+  if (keptTo(row)) {
+    for (row.from = row.last?.seq ?? 0; row.from > 1; ) {
+      const older = await page(connection, row.id, { before: row.from })
+      messages = older.messages.concat(messages)
+      row.from = older.from
+    }
+    row.review = undefined
+  }
+  if (!known || !keptTo(known)) return messages
+  row.kept_to = Math.min(keptTo(known), await goneTo(connection, row))
+  row.review = true
+  const kept = row.kept_to ? await stored(row.id, row.kept_to + 1, row.kept_to) : []
+  const shown = kept.filter(({ seq }) => seq > (row.cleared_to ?? 0))
+  return shown.map((message) => retained(message, known.retention, row.retention, now)).concat(messages)
+}
+
 /**
  * Conversations as they are now, of which items say that they changed.
  * @param {Connection} connection @param {Item[]} items @param {string} user
@@ -42,11 +131,7 @@ export async function shown(connection, items, user) {
   const found = new Map()
   const look = async (/** @type {string} */ id) => {
     const told = await one(connection, id, user)
-    if (!told) return
-    const oldest = await connection
-      .request('history', { conversation: id, after: 0, limit: 1 })
-      .catch(unlessRefused)
-    found.set(id, { ...told, gone_to: oldest ? (oldest.messages[0]?.seq ?? told.tail + 1) - 1 : 0 })
+    if (told) found.set(id, { ...told, gone_to: await goneTo(connection, told) })
   }
   const changed = items.filter(({ kind }) => kind === 'conversation')
   await Promise.all([...new Set(changed.map((item) => item.conversation ?? ''))].map(look))
@@ -55,35 +140,42 @@ export async function shown(connection, items, user) {
 
 /**
  * Drops the stored messages that conversations no longer show; all, where retention or access changed.
+ * Those stay that the device may have the only copy of.
  * @param {Changes} changes
  * @param {Map<string, Shown>} told
  * @param {Map<string, Conversation>} before the conversations before these changes
- * @param {import('./types.js').Store['page']} page
+ * @param {Stored} stored
+ * @param {number} now
  * @returns {Promise<Changes>}
  */
-export async function withStored(changes, told, before, page) {
-  const { conversations = [], messages = [], recalled = [] } = changes
+export async function withStored(changes, told, before, stored, now) {
+  const { conversations = [], recalled = [] } = changes
+  let { messages = [] } = changes
   /** @type {string[]} */
   const reloaded = []
   for (const row of conversations) {
-    const { id, cleared_to = 0, retention, terms } = row
-    const [old, now] = [before.get(id), told.get(id)]
-    if (!now) continue
-    const retains = old && differ(old.retention, retention)
-    const keeps = keptTo(row) > 0
-    const reloads = old && !keeps && (retains || old.terms?.history !== terms?.history)
-    const goneTo = reloads ? Infinity : Math.max(cleared_to, keeps ? 0 : now.gone_to)
-    const to = retains ? Infinity : goneTo
-    const stored = to ? await page(id, to + 1, to) : []
-    for (const { seq } of [...stored, ...messages.filter((message) => message.conversation === id)])
-      if (seq <= goneTo) recalled.push({ conversation: id, seq })
-    if (reloads) {
-      row.from = row.tail + 1
-      reloaded.push(id)
-    } else if (retains) {
-      messages.unshift(...stored.map((message) => retained(message, old.retention, retention)))
-      row.last &&= retained(row.last, old.retention, retention)
-    }
+    const { id, cleared_to = 0, retention, terms, version = 0 } = row
+    const [old = row, shown] = [before.get(id), told.get(id)]
+    if (!shown) continue
+    const fresh = messages.filter((message) => message.conversation === id)
+    const retains = differ(old.retention, retention)
+    // A change that was taken back before the device looked has left its mark on what came meanwhile.
+    const reloads =
+      retains ||
+      old.terms?.history !== terms?.history ||
+      version > (old.version ?? 0) + 1 ||
+      [...(await stored(id, Infinity, CHECKED)), ...fresh].some((message) => !follows(message, retention))
+    const goneTo = reloads ? Infinity : Math.max(cleared_to, shown.gone_to)
+    const older = goneTo ? await stored(id, goneTo + 1, goneTo) : []
+    const isGone = (/** @type {Message} */ { seq }) =>
+      seq <= cleared_to || (seq > keptTo(row) && seq <= goneTo)
+    for (const { seq } of [...older, ...fresh].filter(isGone)) recalled.push({ conversation: id, seq })
+    if (!reloads) continue
+    row.from = row.tail + 1
+    row.ends_known = false
+    reloaded.push(id)
+    const kept = retains ? older.filter((message) => !isGone(message)) : []
+    messages = kept.map((message) => retained(message, old.retention, retention, now)).concat(messages)
   }
   return { ...changes, messages, recalled, reloaded }
 }

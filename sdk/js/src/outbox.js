@@ -24,8 +24,8 @@ export class Outbox {
   #sending = new Set()
   /** @type {Connection | undefined} */
   #connection
-  /** Counts the `expired` items: each may have stood for a message that is under way. */
-  expired = 0
+  /** Counts the `expired` items and recalls of own messages: each may have stood for one that is under way. */
+  passed = 0
 
   /** @param {import('./state.js').State} state @param {(change: () => Changes) => Promise<void>} commit */
   constructor(state, commit) {
@@ -55,7 +55,7 @@ export class Outbox {
   /** @param {Connection} connection @param {Outgoing} entry */
   async #send(connection, entry) {
     this.#sending.add(entry)
-    const expired = this.expired
+    const passed = this.passed
     let outcome = await ask(connection, entry)
     for (let tries = 0; outcome instanceof Error && outcome.code !== 'lost'; tries++) {
       await sleep(pause(tries, outcome.retry_after_ms))
@@ -67,8 +67,7 @@ export class Outbox {
       const change = () => {
         // The queue may have brought it meanwhile, or passed it as recalled or expired.
         if (!this.state.outbox.has(entry.place)) return {}
-        const isRecalled = this.state.conversations.get(sent.conversation)?.recalled.includes(sent.seq)
-        const isPassed = sent.seq && (duplicate || isRecalled || expired !== this.expired)
+        const isPassed = sent.seq && (duplicate || passed !== this.passed)
         return { outbox: [sent], settled: isPassed ? [entry.place] : [] }
       }
       await this.commit(change).catch((error) => connection.end(error))

@@ -1,9 +1,9 @@
-// When a conversation is read from the server again.
+// When a conversation is read from the server again, and what the answer changes.
 //
 // The effect of a recall, a partial read, a change of members or an expiry depends on what the device
 // may not have. It shows an estimate, and stores a mark that the conversation needs a review.
 
-import { readBy, readUpTo } from './items.js'
+import { counts, keptTo, rank, readBy, readUpTo } from './items.js'
 
 /**
  * @typedef {import('./types.js').Conversation} Conversation
@@ -12,6 +12,22 @@ import { readBy, readUpTo } from './items.js'
  */
 
 const UNDELIVERED_MS = 30 * 86_400_000
+/** Puts a conversation above another one, but below all that happens a millisecond later. */
+const RANK_STEP = 2 ** -10
+
+/** What a review takes from the server's answer. @type {(keyof Conversation)[]} */
+const REVIEWED = [
+  'tail',
+  'read',
+  'unread',
+  'mentions',
+  'last',
+  'hidden',
+  'marked_unread',
+  'member_count',
+  'role',
+  'pins',
+]
 
 /** @param {Retention} [retention] */
 const lifetime = (retention = 'forever') =>
@@ -20,20 +36,17 @@ const lifetime = (retention = 'forever') =>
 /** @param {Retention} [a] @param {Retention} [b] */
 export const differ = (a = 'forever', b = 'forever') => JSON.stringify(a) !== JSON.stringify(b)
 
-/** Up to which message the device may hold the only copy. @param {Conversation} row */
-export const keptTo = (row) => (row.retention === 'until_delivered' ? Infinity : (row.kept_to ?? 0))
-
 /** @param {Message | null} message @param {number} now */
 export const hasExpired = (message, now) => (message?.expires_at_ms ?? Infinity) <= now
 
+/** Whether a message ends when this retention says so. @param {Message} message @param {Retention} [retention] */
+export const follows = ({ at_ms, expires_at_ms = Infinity }, retention) =>
+  expires_at_ms === at_ms + lifetime(retention)
+
 /** When a conversation needs its next review, in the server's time. @param {Conversation} row */
 export function reviewAt(row) {
-  if (row.review) return 0
-  // The device knows of no end for unread messages that it never loaded.
-  const ends = row.unread
-    ? (row.ends?.[0] ?? (row.reviewed_ms ?? 0) + Math.max(1_000, lifetime(row.retention) / 20))
-    : Infinity
-  return Math.min(ends, row.last?.expires_at_ms ?? Infinity)
+  if (row.review || (row.unread && !row.ends_known)) return 0
+  return Math.min((row.unread && row.ends?.[0]) || Infinity, row.last?.expires_at_ms ?? Infinity)
 }
 
 /**
@@ -44,31 +57,66 @@ export function reviewAt(row) {
  */
 export function reviewed(known, told, asked_ms) {
   const ends = known.ends?.filter((end) => end > asked_ms)
-  const row = { ...known, review: undefined, reviewed_ms: asked_ms, ends }
+  const row = { ...known, review: undefined, ends }
+  // There may be more than the list had room for.
+  if (known.ends?.length && !ends?.length) row.ends_known = false
   if (told && told.tail >= row.tail) {
-    if (row.read >= keptTo(row)) {
-      const { tail, read, unread, mentions, hidden } = told
-      Object.assign(row, { tail, read, unread, mentions, hidden })
-      // This device's own mark may not have arrived yet.
-      if (known.read > read) readUpTo(row, known.read)
-    }
-    const isKept = row.last && row.last.seq <= keptTo(row)
-    if (keptTo(row) < Infinity && (told.last || !isKept)) row.last = told.last
+    Object.assign(row, Object.fromEntries(REVIEWED.map((name) => [name, told[name]])))
+    // This device's own mark may not have arrived yet.
+    if (known.read > row.read) readUpTo(row, known.read)
+    row.rank_ms = rank(row)
     row.active_ms = Math.max(row.active_ms, told.active_ms)
-    row.member_count = told.member_count
     row.with = told.with ?? row.with
   }
+  row.ends_known ||= !row.unread
   if (hasExpired(row.last, asked_ms)) row.last = null
   return readBy(row, {})
 }
 
 /**
- * A stored message under another retention.
- * @param {Message} message @param {Retention | undefined} before @param {Retention | undefined} now
+ * Adds what only this device has to the server's counts and newest message.
+ * @param {Conversation} row just reviewed
+ * @param {Message[]} stored its newest messages, in order
+ * @param {string} user
+ * @param {number} now
  */
-export function retained(message, before, now) {
-  const { at_ms, expires_at_ms = Infinity } = message
-  const own = expires_at_ms === at_ms + lifetime(before) ? Infinity : expires_at_ms
-  const end = Math.min(own, at_ms + lifetime(now))
+export function addKept(row, stored, user, now) {
+  const lasting = stored.filter((message) => !hasExpired(message, now))
+  const unread = lasting.filter((message) => message.seq > row.read && counts(message, user))
+  row.unread = Math.max(row.unread, unread.length)
+  row.mentions = Math.max(row.mentions, unread.filter(({ mentions }) => mentions?.includes(user)).length)
+  row.last ??= lasting.filter(({ seq }) => seq <= keptTo(row)).pop() ?? null
+  return unread
+}
+
+/**
+ * Gives conversations the server's order, which also goes by times that it does not tell: when the
+ * user joined, and when a message was sent that is gone.
+ * @param {Conversation[]} listed as the server lists them
+ * @param {Conversation[]} changed what a transaction writes
+ * @param {Map<string, Conversation>} [others] what it would leave as it is
+ */
+export function ranked(listed, changed, others) {
+  const rows = new Map(changed.map((row) => [row.id, row]))
+  let [rank_ms, below] = [0, '']
+  for (const { id, last } of [...listed].reverse()) {
+    const row = rows.get(id) ?? others?.get(id)
+    // Those of one millisecond go by their ids.
+    rank_ms = Math.max(rank_ms + (id < below ? 0 : RANK_STEP), last?.at_ms ?? 0, row ? rank(row) : 0)
+    if (row && rank_ms > rank(row)) rows.set(id, { ...row, rank_ms })
+    below = id
+  }
+  return [...rows.values()]
+}
+
+/**
+ * A stored message under another retention; what has expired does not come back.
+ * @param {Message} message @param {Retention | undefined} before @param {Retention | undefined} after
+ * @param {number} now
+ */
+export function retained(message, before, after, now) {
+  if (hasExpired(message, now)) return message
+  const own = follows(message, before) ? Infinity : (message.expires_at_ms ?? Infinity)
+  const end = Math.min(own, message.at_ms + lifetime(after))
   return { ...message, expires_at_ms: end < Infinity ? end : undefined }
 }

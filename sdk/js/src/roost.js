@@ -53,8 +53,8 @@ import { randomId } from './random.js'
 /** How long somebody types after the last sign of it, in milliseconds. */
 const TYPING_MS = 5_000
 
-/** How long a logout waits for the cluster. */
-const LOGOUT_MS = 5_000
+/** How long a logout waits for the cluster; and how long if the last attempt to connect failed. */
+const [LOGOUT_MS, LOGOUT_OFFLINE_MS] = [5_000, 1_000]
 
 /** What few wait for need not tell them that the client is closed. @param {RoostError} error */
 const unlessClosed = (error) => {
@@ -307,9 +307,14 @@ export class Roost {
     await this.request('set_push', { token, service })
   }
 
-  /** Turns the notifications of a conversation off or on, for all devices of the user. @param {string} conversation @param {boolean} on */
-  async setNotifications(conversation, on) {
-    await this.request('set_notifications', { conversation, on })
+  /**
+   * Turns the notifications of a conversation off or on, for all devices of the user.
+   * @param {string} conversation
+   * @param {boolean} on
+   * @param {{ mentions?: boolean }} [except] while they are off, `mentions` lets those through that mention the user
+   */
+  async setNotifications(conversation, on, { mentions } = {}) {
+    await this.request('set_notifications', { conversation, on, mentions })
   }
 
   /** Has `online` tell of these users too. @param {string[]} users */
@@ -349,15 +354,14 @@ export class Roost {
     return this.#device.close()
   }
 
-  /** Ends the client in all tabs, and removes everything that this device keeps of the user; with a connection, its push token too. */
+  /** Ends the client in all tabs, and removes everything that this device keeps of the user; its push token too, if a node answers. */
   async logout() {
-    if (this.status.value.state === 'online') {
-      /** @type {ReturnType<typeof setTimeout> | undefined} */
-      let timer
-      const late = new Promise((resolve) => (timer = setTimeout(resolve, LOGOUT_MS)))
-      await Promise.race([this.setPush(null).catch(() => {}), late])
-      clearTimeout(timer)
-    }
+    const wait = this.status.value.error ? LOGOUT_OFFLINE_MS : LOGOUT_MS
+    /** @type {ReturnType<typeof setTimeout> | undefined} */
+    let timer
+    const late = new Promise((resolve) => (timer = setTimeout(resolve, wait)))
+    await Promise.race([Promise.allSettled([this.#device.ask('wake'), this.setPush(null)]), late])
+    clearTimeout(timer)
     return this.#device.logout()
   }
 
@@ -392,8 +396,11 @@ export class Roost {
       else if (entry.seq) this.#settle(entry, stored(entry))
     }
     for (const entry of answered) {
-      const found = changes.messages?.find(({ client_id }) => client_id === entry.client_id)
-      this.#settle(entry, found ?? stored(entry))
+      const item = changes.items?.find(({ message }) => message?.client_id === entry.client_id)
+      this.#settle(
+        entry,
+        item?.message ? { ...item.message, conversation: item.conversation ?? '' } : stored(entry),
+      )
     }
     for (const item of changes.items ?? []) this.#emit(item)
   }

@@ -1,5 +1,7 @@
 // What a tab knows in memory: all conversations and the outbox, but only the messages on screen.
 
+import { rank } from './items.js'
+
 /**
  * @typedef {import('./types.js').Changes} Changes
  * @typedef {import('./types.js').Conversation} Conversation
@@ -46,11 +48,14 @@ export class State {
           ...row,
           last: entry,
           active_ms: Math.max(row.active_ms, entry.at_ms),
+          rank_ms: Math.max(rank(row), entry.at_ms),
           hidden: undefined,
         })
     }
     const listed = [...rows.values()].filter(({ hidden }) => !hidden)
-    return listed.sort((a, b) => Number(b.pinned ?? 0) - Number(a.pinned ?? 0) || b.active_ms - a.active_ms)
+    return listed.sort(
+      (a, b) => Number(b.pinned ?? 0) - Number(a.pinned ?? 0) || rank(b) - rank(a) || (a.id < b.id ? -1 : 1),
+    )
   }
 
   /** The conversation that a message goes to; none before the first one to somebody. @param {Target} target */

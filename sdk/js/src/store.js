@@ -1,6 +1,6 @@
 // Where a device keeps what it has: IndexedDB, or memory where there is none.
 
-import { RoostError } from './errors.js'
+import { LOGGED_OUT, RoostError } from './errors.js'
 import { randomId } from './random.js'
 
 /**
@@ -96,16 +96,28 @@ export class MemoryStore {
   }
 }
 
+const STORES = ['state', 'conversations', 'messages', 'outbox']
+const OUTDATED = new RoostError('outdated', 'another tab has a newer version: load this page again')
+/** What browsers call the failures of a connection that they closed. */
+const DISCONNECTED = ['InvalidStateError', 'UnknownError', 'AbortError']
+
 /** The browser's own database, shared by all tabs. @implements {Store} */
 export class IndexedStore {
-  /** @param {IDBDatabase} db */
-  constructor(db) {
-    this.db = db
+  #gone
+  #closed = false
+  /** @type {Promise<void> | undefined} */
+  #reopening
+
+  /** @param {IDBDatabase} db @param {(why: RoostError) => void} gone */
+  constructor(db, gone) {
+    this.#gone = gone
+    this.db = this.#watch(db)
   }
 
   /**
    * @param {string} name
-   * @param {(outdated: boolean) => void} gone another tab logs out, or has a newer version of the SDK
+   * @param {(why: RoostError) => void} gone another tab logs out or has a newer version of the SDK, or
+   *   the browser closed the database and does not open it again
    */
   static async open(name, gone) {
     const request = indexedDB.open(name, 1)
@@ -116,116 +128,159 @@ export class IndexedStore {
       db.createObjectStore('messages', { keyPath: ['conversation', 'seq'] })
       db.createObjectStore('outbox', { keyPath: 'place', autoIncrement: true })
     }
-    const db = await done(request)
-    db.onversionchange = ({ newVersion }) => {
-      db.close()
-      gone(newVersion !== null)
-    }
-    db.onclose = () => gone(false)
-    return new IndexedStore(db)
+    return new IndexedStore(await done(request), gone)
   }
 
-  async load() {
-    const [state, conversations, outbox] = this.#begin(['state', 'conversations', 'outbox'])
-    const device = (await done(state.get('device'))) ?? randomId()
-    state.put(device, 'device')
-    const position = await done(state.get('position'))
-    return {
-      device,
-      position,
-      conversations: await done(conversations.getAll()),
-      outbox: await done(outbox.getAll()),
-    }
-  }
-
-  /** @param {string} conversation @param {number} before @param {number} limit */
-  async page(conversation, before, limit) {
-    const range = IDBKeyRange.bound([conversation, 0], [conversation, before], false, true)
-    const [messages] = this.#begin(['messages'], 'readonly')
-    /** @type {Message[]} */
-    const page = []
-    const request = messages.openCursor(range, 'prev')
-    return new Promise((resolve, reject) => {
-      request.onerror = () => reject(request.error)
-      request.onsuccess = () => {
-        const cursor = request.result
-        if (cursor) page.push(cursor.value)
-        if (cursor && page.length < limit) cursor.continue()
-        else resolve(page.reverse())
+  load() {
+    return this.#use(['state', 'conversations', 'outbox'], async (state, conversations, outbox) => {
+      const device = (await done(state.get('device'))) ?? randomId()
+      state.put(device, 'device')
+      const position = await done(state.get('position'))
+      return {
+        device,
+        position,
+        conversations: await done(conversations.getAll()),
+        outbox: await done(outbox.getAll()),
       }
     })
   }
 
+  /** @param {string} conversation @param {number} before @param {number} limit */
+  page(conversation, before, limit) {
+    const range = IDBKeyRange.bound([conversation, 0], [conversation, before], false, true)
+    /** @type {(messages: IDBObjectStore) => Promise<Message[]>} */
+    const read = (messages) =>
+      new Promise((resolve, reject) => {
+        /** @type {Message[]} */
+        const page = []
+        const request = messages.openCursor(range, 'prev')
+        request.onerror = () => reject(request.error)
+        request.onsuccess = () => {
+          const cursor = request.result
+          if (cursor) page.push(cursor.value)
+          if (cursor && page.length < limit) cursor.continue()
+          else resolve(page.reverse())
+        }
+      })
+    return this.#use(['messages'], read, 'readonly')
+  }
+
   /** @param {Changes} changes @param {number} [term] */
-  async commit(changes, term) {
-    const [state, conversations, messages, outbox] = this.#begin([
-      'state',
-      'conversations',
-      'messages',
-      'outbox',
-    ])
-    const { transaction } = state
-    const written = finished(transaction)
-    state.get('term').onsuccess = ({ target }) => {
-      // Another tab took over while this one slept.
-      if (term && /** @type {IDBRequest} */ (target).result !== term) return transaction.abort()
-      if (changes.reset) {
-        conversations.clear()
-        messages.clear()
+  commit(changes, term) {
+    return this.#use(STORES, (state, conversations, messages, outbox) => {
+      const { transaction } = state
+      state.get('term').onsuccess = ({ target }) => {
+        // Another tab took over while this one slept.
+        if (term && /** @type {IDBRequest} */ (target).result !== term) return transaction.abort()
+        if (changes.reset) {
+          conversations.clear()
+          messages.clear()
+        }
+        if (changes.position) state.put(changes.position, 'position')
+        for (const row of changes.conversations ?? []) conversations.put(row)
+        for (const message of changes.messages ?? []) messages.put(message)
+        for (const { conversation, seq } of changes.recalled ?? []) messages.delete([conversation, seq])
+        for (const id of changes.gone ?? []) {
+          conversations.delete(id)
+          messages.delete(IDBKeyRange.bound([id], [id, []]))
+        }
+        for (const entry of changes.outbox ?? []) outbox.put(entry)
+        for (const place of changes.settled ?? []) outbox.delete(place)
       }
-      if (changes.position) state.put(changes.position, 'position')
-      for (const row of changes.conversations ?? []) conversations.put(row)
-      for (const message of changes.messages ?? []) messages.put(message)
-      for (const { conversation, seq } of changes.recalled ?? []) messages.delete([conversation, seq])
-      for (const id of changes.gone ?? []) {
-        conversations.delete(id)
-        messages.delete(IDBKeyRange.bound([id], [id, []]))
-      }
-      for (const entry of changes.outbox ?? []) outbox.put(entry)
-      for (const place of changes.settled ?? []) outbox.delete(place)
-    }
-    await written
+      return finished(transaction)
+    })
   }
 
   /** @param {Omit<Outgoing, 'place'>} message @returns {Promise<Outgoing>} */
-  async enqueue(message) {
-    const [outbox] = this.#begin(['outbox'])
-    const written = finished(outbox.transaction)
-    const added = done(outbox.add(message))
-    // Without waiting for this tab, which may be closed right after.
-    outbox.transaction.commit?.()
-    const place = /** @type {number} */ (await added)
-    await written
-    return { ...message, place }
+  enqueue(message) {
+    return this.#use(['outbox'], async (outbox) => {
+      const added = outbox.add(message)
+      // Without waiting for this tab, which may be closed right after.
+      outbox.transaction.commit?.()
+      await finished(outbox.transaction)
+      return { ...message, place: /** @type {number} */ (added.result) }
+    })
   }
 
-  async lead() {
-    const [state] = this.#begin(['state'])
-    const written = finished(state.transaction)
-    const term = ((await done(state.get('term'))) ?? 0) + 1
-    state.put(term, 'term')
-    await written
-    return term
+  lead() {
+    return this.#use(['state'], async (state) => {
+      const term = ((await done(state.get('term'))) ?? 0) + 1
+      state.put(term, 'term')
+      await finished(state.transaction)
+      return /** @type {number} */ (term)
+    })
   }
 
   close() {
+    this.#closed = true
     this.db.close()
   }
 
   /** Empties the database at once, and removes it when no tab has it open any more. */
   async clear() {
-    const stores = this.#begin(['state', 'conversations', 'messages', 'outbox'])
-    const written = finished(stores[0].transaction)
-    for (const store of stores) store.clear()
-    await written
-    this.db.close()
-    indexedDB.deleteDatabase(this.db.name)
+    try {
+      await this.#use(STORES, (...stores) => {
+        for (const store of stores) store.clear()
+        return finished(stores[0].transaction)
+      })
+    } finally {
+      this.close()
+      indexedDB.deleteDatabase(this.db.name)
+    }
   }
 
-  /** @param {string[]} names @param {IDBTransactionMode} [mode] */
-  #begin(names, mode = 'readwrite') {
-    const transaction = this.db.transaction(names, mode)
-    return names.map((name) => transaction.objectStore(name))
+  /**
+   * Runs one transaction; once more on a new connection if the browser has closed this one, as some do
+   * to pages in the background.
+   * @template T
+   * @param {string[]} names
+   * @param {(...stores: IDBObjectStore[]) => Promise<T>} work
+   * @param {IDBTransactionMode} [mode]
+   */
+  async #use(names, work, mode = 'readwrite') {
+    const attempt = () => {
+      const transaction = this.db.transaction(names, mode)
+      return work(...names.map((name) => transaction.objectStore(name)))
+    }
+    const { db } = this
+    try {
+      return await attempt()
+    } catch (error) {
+      if (this.#closed || !DISCONNECTED.includes(/** @type {Error} */ (error).name)) throw error
+      await this.#reopen(db)
+      return attempt()
+    }
+  }
+
+  /** @param {IDBDatabase} db */
+  #watch(db) {
+    db.onversionchange = ({ newVersion }) => {
+      this.close()
+      this.#gone(newVersion === null ? LOGGED_OUT : OUTDATED)
+    }
+    db.onclose = () => this.#reopen(db).catch(() => {})
+    return db
+  }
+
+  /** @param {IDBDatabase} lost */
+  async #reopen(lost) {
+    const open = async () => {
+      lost.close()
+      const request = indexedDB.open(lost.name, 1)
+      // Its data was removed: what this tab has in memory does not go with an empty database.
+      request.onupgradeneeded = () => request.transaction?.abort()
+      this.db = this.#watch(await done(request))
+      if (this.#closed) this.db.close()
+      this.#reopening = undefined
+    }
+    if (lost !== this.db) return
+    this.#reopening ??= open().catch((error) => {
+      const message = `the browser's database is lost (${error.name}): load this page again`
+      const why = error.name === 'VersionError' ? OUTDATED : new RoostError('storage', message)
+      this.#gone(why)
+      throw why
+    })
+    await this.#reopening
   }
 }
 

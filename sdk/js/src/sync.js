@@ -7,11 +7,12 @@ import { pause } from './backoff.js'
 import { Calls } from './calls.js'
 import { Connection } from './connection.js'
 import { lost, RoostError } from './errors.js'
-import { readBy, readUpTo, runs, takeOver, unknown } from './items.js'
+import { isSkipped, readBy, readUpTo, runs, takeOver } from './items.js'
 import * as lookups from './lookups.js'
 import { Outbox } from './outbox.js'
 import { PATIENCE } from './pulse.js'
-import { hasExpired, reviewAt, reviewed } from './review.js'
+import { ranked } from './review.js'
+import { Reviewer } from './reviewer.js'
 
 /**
  * @typedef {import('./types.js').Changes} Changes
@@ -31,10 +32,8 @@ const READS_TOLD = 20
 const RENEWED = lost('the token is renewed')
 const RESTORED = new RoostError(
   'restored',
-  'the cluster was restored from a backup: this seq may be another message now',
+  'the cluster was restored from a backup: this may name another message or conversation now',
 )
-/** At a time. */
-const REVIEWS = 32
 
 export class Sync {
   /** @type {Status} */
@@ -46,6 +45,8 @@ export class Sync {
   #failures = 0
   /** @type {Connection | undefined} */
   #connection
+  /** The same, also before it serves. @type {Connection | undefined} */
+  #opened
   #calls = new Calls()
   /** The queue's newest item when this connection began. */
   #tail = 0
@@ -60,8 +61,7 @@ export class Sync {
   #ackTimer
   /** Conversations in the queue that this user is no longer in. @type {Set<string>} */
   #absent = new Set()
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #reviewTimer
+  #reviewer
   #wake = () => {}
   #wakeAt = 0
 
@@ -82,6 +82,7 @@ export class Sync {
     this.parts = parts
     this.state = parts.state
     this.outbox = new Outbox(parts.state, parts.commit)
+    this.#reviewer = new Reviewer(parts)
   }
 
   // What tabs ask for
@@ -95,16 +96,13 @@ export class Sync {
   async older({ conversation: id, limit }) {
     const before = this.state.conversations.get(id)?.from ?? 0
     if (before <= 1) return
-    const { messages, more } = await this.#calls.make('history', { conversation: id, before, limit })
-    const from = more && messages.length ? messages[0].seq : 0
+    const answer = await this.#calls.make('history', { conversation: id, before, limit })
+    const { messages, from } = lookups.paged(id, answer)
     await this.parts.commit(() => {
       const row = this.state.conversations.get(id)
-      // Another page, or a new beginning, was faster.
-      if (row?.from !== before) return {}
-      return {
-        conversations: [{ ...row, from }],
-        messages: messages.map((/** @type {object} */ message) => ({ ...message, conversation: id })),
-      }
+      // Another page, a new beginning, or items that may change this page were faster.
+      if (row?.from !== before || answer.applied < (this.state.position?.applied ?? 0)) return {}
+      return { conversations: [{ ...row, from }], messages }
     })
   }
 
@@ -163,6 +161,12 @@ export class Sync {
   async #sendRead(id, seq) {
     try {
       await this.#calls.make('read', { conversation: id, seq })
+    } catch (error) {
+      // The server's mark holds.
+      if (this.#running && error !== RESTORED)
+        await this.#change(id, (row) => Object.assign(row, { read: 0, review: true }))
+      this.#planReview()
+      throw error
     } finally {
       if (this.#running && this.state.conversations.get(id)?.unsent === seq)
         await this.#change(id, (row) => {
@@ -207,10 +211,10 @@ export class Sync {
   /** Another tab goes on, or none: what is not answered yet is `closed`. */
   stop() {
     this.#running = false
-    clearTimeout(this.#reviewTimer)
+    this.#reviewer.stop()
     const seq = this.state.position?.after ?? 0
     if (seq > this.#acknowledged) this.#connection?.request('ack', { seq }).catch(() => {})
-    this.#connection?.end()
+    this.#opened?.end()
     this.#calls.close()
     this.#wake()
   }
@@ -224,6 +228,9 @@ export class Sync {
     /** @type {ReturnType<typeof setTimeout> | undefined} */
     let renewal
     try {
+      // A `connect` now would replace the client that follows this one.
+      if (!this.#running) return
+      this.#opened = connection
       const position = state.position
       const answer = await connection.request('connect', {
         token,
@@ -263,6 +270,7 @@ export class Sync {
       connection.end()
       this.#inbox = []
       await this.#taking
+      this.#planReview()
       if (connection.answered > 1) this.#failures = 0
     }
     return connection.why === RENEWED ? undefined : connection.why
@@ -342,15 +350,27 @@ export class Sync {
   /** @param {Connection} connection @param {Item[]} items @param {string | undefined} mark @param {number} applied */
   async #takeRun(connection, items, mark, applied) {
     const { state, parts } = this
-    const found = await this.#find(connection, items, items.filter(isSkipped))
+    const { found, listed } = await lookups.find(connection, items, state, this.#absent)
     const shown = await lookups.shown(connection, items, state.user)
     await parts.commit(async () => {
       const expired = items.some(({ kind }) => kind === 'expired')
-      if (expired) this.outbox.expired += 1
-      const changes = takeOver(state, items, found, await this.#reacted(items), shown)
+      if (expired || items.some(({ kind, message }) => kind === 'recall' && message?.sender === state.user))
+        this.outbox.passed += 1
+      const taken = takeOver(state, items, found, await this.#reacted(items), shown)
+      const changes = await lookups.withStored(
+        taken,
+        shown,
+        state.conversations,
+        parts.page,
+        this.#reviewer.now,
+      )
+      const conversations = ranked(listed, changes.conversations ?? [], state.conversations)
       const review = expired || state.position?.review
-      const position = { after: items[items.length - 1].seq, mark, applied, review }
-      return { ...(await lookups.withStored(changes, shown, state.conversations, parts.page)), position }
+      return {
+        ...changes,
+        conversations,
+        position: { after: items[items.length - 1].seq, mark, applied, review },
+      }
     })
     for (const { kind, conversation: id } of items)
       if (kind === 'recall' && id) this.#findLast(id).catch(() => {})
@@ -374,68 +394,13 @@ export class Sync {
     const settled = this.#sent.splice(0).filter((place) => this.state.outbox.has(place))
     if (settled.length) await this.parts.commit(() => ({ settled }))
     if (connection === this.#connection) this.outbox.use(connection)
-    await this.#review(connection)
+    await this.#reviewer.review(connection)
   }
 
-  /** The server's time. */
-  get #now() {
-    return Date.now() + this.parts.tokens.ahead_ms
-  }
-
-  /** Asks for the conversations whose review is due, or for all. No item is taken over meanwhile. @param {Connection} connection */
-  async #review(connection) {
-    const { state } = this
-    const asked_ms = this.#now
-    /** @type {Map<string, Conversation | undefined>} */
-    const told = new Map()
-    const position = state.position?.review && { ...state.position, review: undefined }
-    if (position) for await (const row of lookups.list(connection, state.user)) told.set(row.id, row)
-    const due = [...state.conversations.values()].filter(
-      (row) => reviewAt(row) <= asked_ms && !told.has(row.id),
-    )
-    const ask = async (/** @type {Conversation} */ { id }) =>
-      told.set(id, await lookups.one(connection, id, state.user))
-    await Promise.all(due.slice(0, REVIEWS).map(ask))
-    if (!position && !told.size) return
-    await this.parts.commit(() => {
-      const conversations = [...told].flatMap(([id, row]) => {
-        const known = state.conversations.get(id)
-        return known ? reviewed(known, row, asked_ms) : (row ?? [])
-      })
-      const messages = conversations.flatMap(({ id, last }) =>
-        state.conversations.has(id) ? [] : (last ?? []),
-      )
-      return { conversations, messages, ...(position && { position }) }
-    })
-  }
-
-  /** Without a connection, only expiry is due. */
   #planReview() {
-    clearTimeout(this.#reviewTimer)
-    const isCaughtUp = this.#connection && (this.state.position?.after ?? 0) >= this.#tail
-    let next = Infinity
-    for (const row of this.state.conversations.values())
-      next = Math.min(next, isCaughtUp ? reviewAt(row) : (row.last?.expires_at_ms ?? Infinity))
-    if (!this.#running || next === Infinity) return
-    const review = async () => {
-      await this.#dropExpired()
-      if (this.#connection) this.#take()
-      else this.#planReview()
-    }
-    const wait = Math.min(Math.max(next - this.#now, 20), 2 ** 30)
-    this.#reviewTimer = setTimeout(() => review().catch(() => {}), wait)
-  }
-
-  /** Replaces each newest message that has expired by the stored one before it. */
-  async #dropExpired() {
-    const now = this.#now
-    for (const { id, last } of [...this.state.conversations.values()]) {
-      if (!hasExpired(last, now)) continue
-      const lasting = (await this.parts.page(id, Infinity, 50)).filter((message) => !hasExpired(message, now))
-      await this.#change(id, (row) => {
-        if (hasExpired(row.last, now)) Object.assign(row, { last: lasting.pop() ?? null, review: true })
-      })
-    }
+    if (!this.#running) return
+    const isCaughtUp = Boolean(this.#connection) && (this.state.position?.after ?? 0) >= this.#tail
+    this.#reviewer.plan(isCaughtUp, () => (this.#connection ? this.#take() : this.#planReview()))
   }
 
   /** @param {Connection} connection */
@@ -466,49 +431,42 @@ export class Sync {
    * @param {{ head: number, tail?: number, cursor: number, mark?: string, applied?: number, restored?: boolean }} answer
    */
   async #begin(connection, { head, tail = 0, cursor, mark, applied, restored }) {
-    /** @type {Conversation[]} */
-    const conversations = []
-    for await (const row of lookups.list(connection, this.state.user)) {
-      // One without a message stands where the list has it.
-      row.active_ms ||= conversations[conversations.length - 1]?.active_ms ?? Date.now()
-      conversations.push(row)
+    const { state, parts } = this
+    const listed = await lookups.all(connection, state.user)
+    // A restored cluster gives the ids of the groups that it lost to new ones.
+    const isOther = (/** @type {Conversation} */ { id, kind, name, version }) => {
+      const known = state.conversations.get(id)
+      return known && (known.kind !== kind || (!known.version && !version && known.name !== name))
     }
-    const settled = await this.outbox.stored(connection, conversations)
+    const others = new Set(restored ? listed.filter(isOther).map(({ id }) => id) : [])
+    const load = (/** @type {Conversation} */ row) => {
+      const known = others.has(row.id) ? undefined : state.conversations.get(row.id)
+      return lookups.beginning(connection, row, known, parts.page, this.#reviewer.now)
+    }
+    /** @type {import('./types.js').Message[][]} */
+    const loaded = []
+    for (let at = 0; at < listed.length; at += lookups.AT_A_TIME)
+      loaded.push(...(await Promise.all(listed.slice(at, at + lookups.AT_A_TIME).map(load))))
+    const settled = await this.outbox.stored(connection, listed)
     const after = cursor && cursor >= head - 1 ? cursor : tail
-    const messages = conversations.flatMap(({ last }) => last ?? [])
-    await this.parts.commit(() => {
+    await parts.commit(() => {
       /** @type {import('./types.js').Outgoing[]} */
       const outbox = []
-      for (const entry of this.state.outbox.values())
-        if (restored && entry.reply_to && !settled.includes(entry.place))
+      for (const entry of state.outbox.values())
+        if (restored && (entry.reply_to || others.has(entry.conversation)) && !settled.includes(entry.place))
           outbox.push({ ...entry, error: RESTORED.code, error_message: RESTORED.message })
-      for (const row of conversations) {
-        row.unsent = restored ? undefined : this.state.conversations.get(row.id)?.unsent
+      for (const [at, row] of listed.entries()) {
+        // One without a message has the time of the one above it.
+        row.active_ms ||= listed[at - 1]?.active_ms ?? Date.now()
+        row.unsent = restored ? undefined : state.conversations.get(row.id)?.unsent
         if (row.unsent) readUpTo(row, row.unsent)
       }
+      const [conversations, messages] = [ranked(listed, listed), loaded.flat()]
       return { reset: true, position: { after, mark, applied }, conversations, messages, outbox, settled }
     })
+    this.#absent.clear()
     // Not earlier: until now the screen showed the messages from before.
-    if (restored) this.#calls.dropPlaced(RESTORED)
-  }
-
-  /** Conversations that items name and the device lacks. @param {Connection} connection @param {Item[]} items @param {Item[]} skipped */
-  async #find(connection, items, skipped) {
-    for (const { user, change, conversation: id } of items) {
-      if (user === this.state.user && change === 'joined' && id) this.#absent.delete(id)
-    }
-    const wanted = unknown(this.state, items)
-    for (const id of this.#absent) wanted.delete(id)
-    for (const { conversation: id } of skipped) if (id) wanted.add(id)
-    const found = []
-    if (wanted.size) {
-      for await (const row of lookups.list(connection, this.state.user)) {
-        if (wanted.delete(row.id)) found.push(row)
-        if (!wanted.size) break
-      }
-    }
-    for (const id of wanted) this.#absent.add(id)
-    return found
+    if (restored) this.#calls.dropPlaced(RESTORED, others)
   }
 
   /** The newest message of a conversation, after that was taken back. @param {string} id */
@@ -537,6 +495,3 @@ export class Sync {
     })
   }
 }
-
-/** An item that stands for many does not say what these were: what is stored has holes from here on. @param {Item} item */
-const isSkipped = ({ kind, count = 1 }) => count > 1 && kind !== 'expired'

@@ -46,6 +46,7 @@
  * @property {number} seen up to where all others have read, as far as that is told
  * @property {Message | null} last the newest message
  * @property {false} [notifications] there, and false, if this user turned them off
+ * @property {boolean} [mentions_only] notifications are off, except for messages that mention this user
  * @property {string} [picture] where its picture is
  * @property {Record<string, string>} [data] the application's own
  * @property {number} [version] how often name, picture, data or terms were changed
@@ -64,8 +65,9 @@
  * @property {number[]} recalled for the SDK: which messages after `read` don't count, as they were taken back or are silent
  * @property {number[]} mentioned for the SDK: which messages it counted in `mentions`
  * @property {boolean} [review] for the SDK: its counts are estimates until the server is asked
- * @property {number} [reviewed_ms] for the SDK: when the server was last asked
+ * @property {number} [rank_ms] for the SDK: its place in the list
  * @property {number[]} [ends] for the SDK: when unread messages expire, ascending
+ * @property {boolean} [ends_known] for the SDK: `ends` has the next of them
  * @property {number} [unsent] for the SDK: a read mark that the cluster has not confirmed
  * @property {number} [kept_to] for the SDK: the newest message of the time when it kept them until delivered
  */

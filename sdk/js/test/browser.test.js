@@ -218,6 +218,31 @@ test('logout in one tab ends all of them and removes what was stored', async (te
   await until('no database', async () => (await first.evaluate('indexedDB.databases()')).length === 0)
 })
 
+test('a database connection that the browser closes is opened again, and removed data is no logout', async (test) => {
+  const context = await person(test)
+  await context.addInitScript({
+    content: `const { transaction } = IDBDatabase.prototype
+      IDBDatabase.prototype.transaction = function (...given) { return transaction.apply((window.db = this), given) }`,
+  })
+  const page = await open(context, 'ida')
+  await send(page, 'jon', ['before'])
+  await shows(page, 'jon', ['before'])
+  await page.evaluate("db.close(), db.dispatchEvent(new Event('close'))")
+  await send(page, 'jon', ['after the event'])
+  await shows(page, 'jon', ['before', 'after the event'])
+  await page.evaluate('db.close()')
+  await send(page, 'jon', ['without one'])
+  await shows(page, 'jon', ['before', 'after the event', 'without one'])
+
+  const tools = await context.newCDPSession(page)
+  await tools.send('Storage.clearDataForOrigin', { origin: LOCAL, storageTypes: 'indexeddb' })
+  await page.waitForFunction("roost.status.value.state === 'closed'")
+  assert.equal(await page.evaluate('roost.status.value.error.code'), 'storage')
+  await page.reload()
+  await page.evaluate('started')
+  await shows(page, 'jon', ['before', 'after the event', 'without one'])
+})
+
 test('50,000 messages arrive in order, and are all there without a network', async (test) => {
   const context = await person(test)
   const page = await open(context, 'wes', { nodes: cluster.addresses })

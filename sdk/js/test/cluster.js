@@ -4,9 +4,12 @@
 // first port.
 
 import { execFile, execFileSync, spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
+import { request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
@@ -47,19 +50,30 @@ export class Cluster {
   /** @type {string[]} */
   flags = []
 
-  /** Starts a node, which ends with this program at the latest. @param {number} id */
-  run(id) {
-    const data = join(this.folder, `node-${id}`)
-    const log = openSync(`${data}.log`, 'a')
+  #adminToken = ''
+
+  /** @param {number} id */
+  #data(id) {
+    return join(this.folder, `node-${id}`)
+  }
+
+  /** @param {number} id */
+  #settings(id) {
     const settings = {
-      data,
+      data: this.#data(id),
       keys: this.keys,
       'node-id': id,
       listen: `127.0.0.1:${this.port + 2 * id}`,
       'peer-listen': `127.0.0.1:${this.port + 2 * id + 1}`,
       peers: this.peers,
     }
-    const flags = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)])
+    return Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)])
+  }
+
+  /** Starts a node, which ends with this program at the latest. @param {number} id */
+  run(id) {
+    const log = openSync(`${this.#data(id)}.log`, 'a')
+    const flags = this.#settings(id)
     this.#nodes.set(
       id,
       spawn(BINARY, ['serve', '--stop-on-stdin-eof', ...flags, ...this.flags], { stdio: ['pipe', log, log] }),
@@ -120,6 +134,51 @@ export class Cluster {
         .split('\n')
         .pop() ?? ''
     )
+  }
+
+  /**
+   * Calls the first node's HTTP API as an administrator. A refusal is thrown with its `code`.
+   * @param {string} method @param {string} path @param {object} [body]
+   * @returns {Promise<any>}
+   */
+  async call(method, path, body) {
+    this.#adminToken ||= execFileSync(BINARY, ['token', 'ops', '--admin', '--keys', this.keys]).toString()
+    const authorization = `Bearer ${this.#adminToken.trim().split('\n').pop()}`
+    const headers = { authorization, 'content-type': 'application/json' }
+    const response = await new Promise((resolve, reject) =>
+      request(`http://${this.addresses[0]}${path}`, { method, headers }, resolve)
+        .on('error', reject)
+        .end(JSON.stringify(body)),
+    )
+    const answer = JSON.parse((await text(response)) || '{}')
+    if (answer.error) throw Object.assign(new Error(), answer.error)
+    return answer
+  }
+
+  /** Carries out an operation in a user's name, without a device. @param {string} user @param {string} operation @param {object} [fields] */
+  act(user, operation, fields) {
+    const path = `/v1/users/${user}/requests`
+    return this.call('POST', path, { [operation]: { client_id: randomUUID(), ...fields } })
+  }
+
+  /** Waits until the newest rules are in force. */
+  async upgraded() {
+    const isNewest = (/** @type {any} */ { rules, knows_rules }) => rules === knows_rules
+    await until('the newest rules', () => this.call('GET', '/v1/cluster').then(isNewest))
+  }
+
+  async backUp() {
+    const to = join(this.folder, 'backups')
+    await execute(BINARY, ['backup', to, '--keys', this.keys, '--addr', this.addresses[0]])
+  }
+
+  /** Replaces a cluster of one node by its backup. */
+  async restore() {
+    await this.kill(1)
+    rmSync(this.#data(1), { recursive: true })
+    await execute(BINARY, ['restore', join(this.folder, 'backups'), ...this.#settings(1)])
+    this.run(1)
+    await this.ready()
   }
 
   async stop() {

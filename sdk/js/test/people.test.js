@@ -34,6 +34,7 @@ test('each call asks what the protocol has, and gives what it answers', async ()
     'set_profile',
     'set_relation',
     'set_retention',
+    'set_notifications',
   ])
     node.answers[name] = () => ({ applied: 9 })
   const roost = node.client()
@@ -77,6 +78,12 @@ test('each call asks what the protocol has, and gives what it answers', async ()
       undefined,
       'set_retention',
       { conversation: 'g', retention: 'until_delivered' },
+    ],
+    [
+      () => roost.setNotifications('g', false, { mentions: true }),
+      undefined,
+      'set_notifications',
+      { conversation: 'g', on: false, mentions: true },
     ],
     [() => roost.setProfile({ name: 'Alice' }), undefined, 'set_profile', { name: 'Alice' }],
     [() => roost.profiles(people), { u7: { name: 'Seven' } }, 'profiles', { users: ['u100'] }],

@@ -25,6 +25,23 @@ test('after a hole in the queue, conversations are read anew, and what was recal
   await after.close()
 })
 
+test('after a hole in the queue, a device still has what `until_delivered` released to it', async () => {
+  const [store, more] = [new MemoryStore(), { retention: 'until_delivered', tail: 2 }]
+  const before = new ScriptedNode(withBob([message(1, 'released'), message(2, 'waiting')], more)).client({
+    store,
+  })
+  await online(before)
+  await before.close()
+  const after = new ScriptedNode({
+    ...withBob([message(2, 'waiting')], more),
+    connect: ({ after }) => ({ resumed: after === 500, head: 400, tail: 500 }),
+  }).client({ store })
+  await online(after)
+  await until('both count', () => after.conversations.value[0].unread === 2 && bodies(after).length === 2)
+  assert.deepEqual(bodies(after), ['released', 'waiting'])
+  await after.close()
+})
+
 test("where the queue has a hole, a message is looked for among one's own before it is sent again", async () => {
   const store = new MemoryStore()
   const stored = await store.enqueue({
@@ -142,10 +159,9 @@ test('the conversation where something happened last is the first, also a new gr
   const roost = node.client()
   const titles = () => roost.conversations.value.map(({ title }) => title)
   await online(roost)
-  const group = { ...(await withBob([]).conversations()).conversations[0], id: 'g-1', kind: 'group', tail: 0 }
-  Object.assign(node.answers, {
-    conversations: () => ({ conversations: [{ ...group, with: undefined, name: 'Lunch' }], more: false }),
-  })
+  const [direct] = withBob([]).conversations().conversations
+  const group = { ...direct, id: 'g-1', kind: 'group', tail: 0, with: undefined, name: 'Lunch' }
+  node.answers.conversations = () => ({ conversations: [group, direct], more: false })
   node.push({ seq: 1, kind: 'member', conversation: 'g-1', user: 'alice', change: 'joined' })
   await until('the group', () => titles().length === 2)
   assert.deepEqual(titles(), ['Lunch', 'bob'])

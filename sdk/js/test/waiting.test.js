@@ -37,6 +37,36 @@ test('after a restore, nothing that waits hits the message that has its seq now'
   await roost.close()
 })
 
+test('after a restore, nothing that waits goes to the group that has the id of a lost one', async () => {
+  const group = (/** @type {string} */ name) =>
+    withBob([], { id: 'g-1', kind: 'group', name, with: undefined })
+  const node = new ScriptedNode(group('Surprise party'))
+  const roost = node.client()
+  await online(roost)
+  const waiting = [roost.send({ conversation: 'g-1', body: 'secret' }), roost.leave('g-1')].map((call) =>
+    call.catch((error) => error.code),
+  )
+  await until('both were asked', () => node.count('send') && node.count('leave'))
+  Object.assign(node.answers, group('Work'), {
+    connect: (/** @type {{ mark?: string }} */ { mark }) =>
+      mark === 'new' ? {} : { resumed: false, restored: true, mark: 'new' },
+  })
+  node.socket.onclose({})
+  assert.deepEqual(await Promise.all(waiting), ['restored', 'restored'])
+  await online(roost)
+  assert.deepEqual([node.count('send'), node.count('leave')], [1, 1])
+  await roost.close()
+})
+
+test('a client that is closed while it opens a connection does not replace its successor', async () => {
+  const node = new ScriptedNode({})
+  const roost = node.client()
+  while (!node.socket) await Promise.resolve()
+  await roost.close()
+  await until('the socket is closed', () => node.socket.readyState === 3)
+  assert.equal(node.count('connect'), 0)
+})
+
 test('a read mark that got no answer is sent again after a restart, and then no more', async () => {
   const store = new MemoryStore()
   const first = new ScriptedNode(withBob([message(1, 'hello')]))
@@ -83,7 +113,11 @@ test('a logout removes the push token first, and works without a network too', a
   await online(roost)
   await roost.logout()
   assert.deepEqual(node.asked.find(({ operation }) => operation === 'set_push')?.fields, { token: null })
+  const early = new ScriptedNode({ ...withBob([]), set_push: () => ({}) })
+  await early.client().logout()
+  assert.equal(early.count('set_push'), 1, 'also before the first connection stands')
   const offline = new ScriptedNode({ connect: () => ({ code: 'not_available', retry: true }) }).client()
+  await until('a failed attempt', () => offline.status.value.error)
   await offline.logout()
   assert.equal(offline.status.value.error?.code, 'logged_out')
 })

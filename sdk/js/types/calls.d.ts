@@ -16,7 +16,7 @@ export declare class Calls {
     make(operation: string, fields?: object): Promise<any>;
     /** All that is open is asked here; nothing is without a connection. @param {Connection} [connection] */
     use(connection?: Connection): void;
-    /** Gives up the open calls that name a message by its `seq`. @param {Error} error */
-    dropPlaced(error: Error): void;
+    /** Gives up the open calls that name a message by its `seq`, or one of these conversations. @param {Error} error @param {Set<string>} ids */
+    dropPlaced(error: Error, ids: Set<string>): void;
     close(): void;
 }

@@ -1,6 +1,6 @@
 /**
  * A request was refused, or can no longer be answered. `code` is the protocol's (`not_a_member`,
- * `too_large`, …) or one of the SDK's own: `closed`, `lost`, `restored`.
+ * `too_large`, …) or one of the SDK's own: `closed`, `lost`, `restored`, `storage`.
  */
 export declare class RoostError extends Error {
     code: string;
@@ -28,3 +28,4 @@ export declare const refused: (error: {
 export declare const lost: (why: string) => RoostError;
 /** The client was closed. */
 export declare const closed: () => RoostError;
+export declare const LOGGED_OUT: RoostError;

@@ -5,6 +5,14 @@ export type Message = import('./types.js').Message;
 export type State = import('./state.js').State;
 /** A conversation as the nodes tell it, with what the SDK adds. @param {any} told @param {string} user */
 export declare function conversation(told: any, user: string): import("./types.js").Conversation;
+/** Its place in the list: higher is further up. @param {Conversation} row */
+export declare const rank: (row: Conversation) => number;
+/** Up to which message the device may hold the only copy. @param {Conversation} row */
+export declare const keptTo: (row: Conversation) => number;
+/** Whether a message counts while it is unread. @param {Message} message @param {string} user */
+export declare const counts: ({ sender, silent, system }: Message, user: string) => boolean;
+/** Notes when unread messages expire. @param {Conversation} row @param {Message[]} messages @param {number} [now] */
+export declare function addEnds(row: Conversation, messages: Message[], now?: number): void;
 /** Others have read so far. @param {Conversation} row @param {Record<string, number>} reads */
 export declare function readBy(row: Conversation, reads: Record<string, number>): import("./types.js").Conversation;
 /**
@@ -31,3 +39,5 @@ export declare function runs(items: Item[], user: string): import("./types.js").
 export declare function takeOver(state: State, items: Item[], found: Conversation[], reacted: Message[], shown: Map<string, object>): Changes;
 /** @param {Conversation} row @param {number} seq */
 export declare function readUpTo(row: Conversation, seq: number): void;
+/** An item that stands for many does not say what these were: what is stored has holes from here on. @param {Item} item */
+export declare const isSkipped: ({ kind, count }: Item) => boolean;

@@ -11,8 +11,8 @@ export declare class Outbox {
     #private;
     state: import("./state.js").State;
     commit: (change: () => Changes) => Promise<void>;
-    /** Counts the `expired` items: each may have stood for a message that is under way. */
-    expired: number;
+    /** Counts the `expired` items and recalls of own messages: each may have stood for one that is under way. */
+    passed: number;
     /** @param {import('./state.js').State} state @param {(change: () => Changes) => Promise<void>} commit */
     constructor(state: import('./state.js').State, commit: (change: () => Changes) => Promise<void>);
     /** Sends here, once the queue has told all that was sent before. @param {Connection} [connection] */

@@ -3,10 +3,10 @@ export type Message = import('./types.js').Message;
 export type Retention = import('./types.js').Retention;
 /** @param {Retention} [a] @param {Retention} [b] */
 export declare const differ: (a?: Retention, b?: Retention) => boolean;
-/** Up to which message the device may hold the only copy. @param {Conversation} row */
-export declare const keptTo: (row: Conversation) => number;
 /** @param {Message | null} message @param {number} now */
 export declare const hasExpired: (message: Message | null, now: number) => boolean;
+/** Whether a message ends when this retention says so. @param {Message} message @param {Retention} [retention] */
+export declare const follows: ({ at_ms, expires_at_ms }: Message, retention?: Retention) => boolean;
 /** When a conversation needs its next review, in the server's time. @param {Conversation} row */
 export declare function reviewAt(row: Conversation): number;
 /**
@@ -17,27 +17,24 @@ export declare function reviewAt(row: Conversation): number;
  */
 export declare function reviewed(known: Conversation, told: Conversation | undefined, asked_ms: number): import("./types.js").Conversation;
 /**
- * A stored message under another retention.
- * @param {Message} message @param {Retention | undefined} before @param {Retention | undefined} now
+ * Adds what only this device has to the server's counts and newest message.
+ * @param {Conversation} row just reviewed
+ * @param {Message[]} stored its newest messages, in order
+ * @param {string} user
+ * @param {number} now
  */
-export declare function retained(message: Message, before: Retention | undefined, now: Retention | undefined): {
-    conversation: string;
-    seq: number;
-    sender: string;
-    at_ms: number;
-    body?: string;
-    body_base64?: string;
-    content_type?: string;
-    client_id?: string;
-    edited_at_ms?: number;
-    reply_to?: number;
-    mentions?: string[];
-    data?: Record<string, string>;
-    silent?: boolean;
-    system?: boolean;
-    reactions?: import("./types.js").Reaction[];
-    error?: string;
-    error_message?: string;
-    place?: number;
-    expires_at_ms: number | undefined;
-};
+export declare function addKept(row: Conversation, stored: Message[], user: string, now: number): import("./types.js").Message[];
+/**
+ * Gives conversations the server's order, which also goes by times that it does not tell: when the
+ * user joined, and when a message was sent that is gone.
+ * @param {Conversation[]} listed as the server lists them
+ * @param {Conversation[]} changed what a transaction writes
+ * @param {Map<string, Conversation>} [others] what it would leave as it is
+ */
+export declare function ranked(listed: Conversation[], changed: Conversation[], others?: Map<string, Conversation>): import("./types.js").Conversation[];
+/**
+ * A stored message under another retention; what has expired does not come back.
+ * @param {Message} message @param {Retention | undefined} before @param {Retention | undefined} after
+ * @param {number} now
+ */
+export declare function retained(message: Message, before: Retention | undefined, after: Retention | undefined, now: number): import("./types.js").Message;

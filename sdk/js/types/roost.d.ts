@@ -230,8 +230,15 @@ export declare class Roost {
      * @param {string} [service]
      */
     setPush(token: string | null, service?: string): Promise<void>;
-    /** Turns the notifications of a conversation off or on, for all devices of the user. @param {string} conversation @param {boolean} on */
-    setNotifications(conversation: string, on: boolean): Promise<void>;
+    /**
+     * Turns the notifications of a conversation off or on, for all devices of the user.
+     * @param {string} conversation
+     * @param {boolean} on
+     * @param {{ mentions?: boolean }} [except] while they are off, `mentions` lets those through that mention the user
+     */
+    setNotifications(conversation: string, on: boolean, { mentions }?: {
+        mentions?: boolean;
+    }): Promise<void>;
     /** Has `online` tell of these users too. @param {string[]} users */
     watch(users: string[]): Promise<void>;
     /**
@@ -251,6 +258,6 @@ export declare class Roost {
     request(operation: string, fields?: object): Promise<any>;
     /** Ends this client. What waits in the outbox is sent by another tab, or next time. */
     close(): Promise<void>;
-    /** Ends the client in all tabs, and removes everything that this device keeps of the user; with a connection, its push token too. */
+    /** Ends the client in all tabs, and removes everything that this device keeps of the user; its push token too, if a node answers. */
     logout(): Promise<void>;
 }

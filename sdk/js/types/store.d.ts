@@ -1,3 +1,4 @@
+import { RoostError } from './errors.js';
 export type Changes = import('./types.js').Changes;
 export type Message = import('./types.js').Message;
 export type Outgoing = import('./types.js').Outgoing;
@@ -46,13 +47,14 @@ export declare class MemoryStore implements Store {
 export declare class IndexedStore implements Store {
     #private;
     db: IDBDatabase;
-    /** @param {IDBDatabase} db */
-    constructor(db: IDBDatabase);
+    /** @param {IDBDatabase} db @param {(why: RoostError) => void} gone */
+    constructor(db: IDBDatabase, gone: (why: RoostError) => void);
     /**
      * @param {string} name
-     * @param {(outdated: boolean) => void} gone another tab logs out, or has a newer version of the SDK
+     * @param {(why: RoostError) => void} gone another tab logs out or has a newer version of the SDK, or
+     *   the browser closed the database and does not open it again
      */
-    static open(name: string, gone: (outdated: boolean) => void): Promise<IndexedStore>;
+    static open(name: string, gone: (why: RoostError) => void): Promise<IndexedStore>;
     load(): Promise<{
         device: any;
         position: any;
@@ -60,12 +62,12 @@ export declare class IndexedStore implements Store {
         outbox: any[];
     }>;
     /** @param {string} conversation @param {number} before @param {number} limit */
-    page(conversation: string, before: number, limit: number): Promise<any>;
+    page(conversation: string, before: number, limit: number): Promise<import("./types.js").Message[]>;
     /** @param {Changes} changes @param {number} [term] */
     commit(changes: Changes, term?: number): Promise<void>;
     /** @param {Omit<Outgoing, 'place'>} message @returns {Promise<Outgoing>} */
     enqueue(message: Omit<Outgoing, 'place'>): Promise<Outgoing>;
-    lead(): Promise<any>;
+    lead(): Promise<number>;
     close(): void;
     /** Empties the database at once, and removes it when no tab has it open any more. */
     clear(): Promise<void>;

@@ -1,0 +1,68 @@
+// A device for tests on real nodes: its network can be cut or stalled, and it can be reloaded.
+
+import { MemoryStore, Roost } from '../src/node.js'
+import { NodeWebSocket } from '../src/node-websocket.js'
+import { until } from './cluster.js'
+
+export class Phone {
+  store = new MemoryStore()
+  /** A stalled network delivers requests, but holds back what the node says. @type {'up' | 'stalled' | 'down'} */
+  network = 'up'
+  /** Sees each request that leaves. @type {(request: Record<string, any>) => void} */
+  onrequest = () => {}
+  /** @type {Set<NodeWebSocket>} */
+  #sockets = new Set()
+  /** @type {(() => void)[]} */
+  #held = []
+
+  /** @param {import('../src/roost.js').Options} options */
+  constructor(options) {
+    const phone = this
+    /** @type {any} */
+    const WebSocket = class extends NodeWebSocket {
+      /** @param {string} url @param {string} protocol */
+      constructor(url, protocol) {
+        if (phone.network === 'down') throw new Error('no network')
+        super(url, protocol)
+        phone.#sockets.add(this)
+        /** @type {NodeWebSocket['onmessage']} */
+        let listener = null
+        const hear = (/** @type {{ data: string }} */ event) =>
+          phone.network === 'up' ? listener?.(event) : phone.#held.push(() => listener?.(event))
+        Object.defineProperty(this, 'onmessage', { get: () => hear, set: (given) => (listener = given) })
+      }
+
+      /** @override @param {string} text */
+      send(text) {
+        phone.onrequest(JSON.parse(text))
+        super.send(text)
+      }
+    }
+    this.options = { ...options, store: this.store, WebSocket }
+    this.roost = new Roost(this.options)
+  }
+
+  /** @param {Phone['network']} network */
+  use(network) {
+    this.network = network
+    if (network === 'up') for (const deliver of this.#held.splice(0)) deliver()
+    if (network !== 'down') return
+    this.#held = []
+    for (const socket of this.#sockets) socket.close()
+    this.#sockets.clear()
+  }
+
+  online() {
+    this.use('up')
+    const status = () => this.roost.status.value
+    return until('a connection', () => status().state === 'online', 60_000).catch(({ message }) => {
+      throw new Error(`${message}: ${JSON.stringify(status())}`)
+    })
+  }
+
+  /** Closes the application, and opens it again with what it had stored. */
+  async reload() {
+    await this.roost.close()
+    this.roost = new Roost(this.options)
+  }
+}

@@ -1,0 +1,301 @@
+// One seed of the property test: three users take random steps, and one device is compared with the server.
+
+import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
+import { Roost } from '../src/node.js'
+import { until } from './cluster.js'
+import { Phone } from './phone.js'
+import { assertSame, assertSameList, listOnServer, onDevice, onServer, withKept } from './views.js'
+
+/**
+ * @typedef {import('../src/types.js').Message} Message
+ * @typedef {{ conversation: string, seq: number }} Place
+ */
+
+/** What the server refuses by the state that a run has reached. */
+const REFUSALS = ['not_a_member', 'not_found', 'forbidden', 'bad_request']
+/** Lifetimes that end during a run. */
+const SHORT_MS = [1, 400, 1_500]
+const PATIENCE_MS = 60_000
+
+/** Mulberry32: a number below `end` at each call. @param {number} seed */
+const random = (seed) => (/** @type {number} */ end) => {
+  seed = (seed + 0x6d2b79f5) | 0
+  let mixed = Math.imul(seed ^ (seed >>> 15), seed | 1)
+  mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61)
+  return ((mixed ^ (mixed >>> 14)) >>> 0) % end
+}
+
+/** The message that a request names, if it changes something by it. @param {Record<string, any>} request */
+function target({ id: _, ...request }) {
+  const [[operation, { conversation, seq, cleared_to, reply_to }]] = Object.entries(request)
+  const named = seq ?? cleared_to ?? reply_to
+  return conversation && named ? `${operation} ${conversation} ${named}` : undefined
+}
+
+export class Scenario {
+  /** What was done, for the report of a failure. @type {string[]} */
+  done = []
+  /** The newest message of each conversation, as far as the steps know. @type {Map<string, number>} */
+  #tails = new Map()
+  /** Conversations that have had `until_delivered`. @type {Set<string>} */
+  #keeping = new Set()
+  /** Those in which a message may vanish in a way that a device cannot tell from a release. @type {Set<string>} */
+  #ambiguous = new Set()
+  /** @type {Set<string>} */
+  #recalled = new Set()
+  /** When the messages were sent that the phone's actions were meant for, by request. @type {Map<string, number[]>} */
+  #meant = new Map()
+  /** Requests that went out for a message that a restore had removed. @type {string[]} */
+  #misdirected = []
+  /** Messages that were sent between these times are lost. */
+  #lost = { from: Infinity, to: 0 }
+  /** When the last short lifetime ends. */
+  #quietAt = 0
+
+  /** @param {import('./cluster.js').Cluster} cluster @param {number} seed */
+  constructor(cluster, seed) {
+    this.cluster = cluster
+    this.seed = seed
+    this.below = random(seed)
+    this.ann = `ann-${seed}`
+    this.bob = `bob-${seed}`
+    this.cat = `cat-${seed}`
+  }
+
+  /** @type {Phone | undefined} */
+  #phone
+  /** Bob's device: without one, nothing counts as delivered. @type {Roost | undefined} */
+  #other
+  #token = ''
+
+  get phone() {
+    assert.ok(this.#phone)
+    return this.#phone
+  }
+
+  /** @template T @param {T[]} all */
+  #pick(all) {
+    return all[this.below(all.length)]
+  }
+
+  async begin() {
+    const token = async (/** @type {string} */ user) =>
+      (await this.cluster.call('POST', '/v1/tokens', { user })).token
+    this.#token = await token(this.ann)
+    if (this.below(4))
+      this.#other = new Roost({ nodes: this.cluster.addresses, token: await token(this.bob) })
+    await this.#group()
+    this.#newPhone()
+  }
+
+  async close() {
+    await Promise.all([this.#phone?.roost.close(), this.#other?.close()])
+  }
+
+  /** The same device without its store, or another one. @param {string} device */
+  #newPhone(device = randomUUID()) {
+    this.#phone = new Phone({ nodes: this.cluster.addresses, token: this.#token, device })
+    this.#phone.onrequest = (request) => {
+      const meant = this.#meant.get(target(request) ?? '')
+      const { from, to } = this.#lost
+      if (meant?.every((at_ms) => from < at_ms && at_ms < to)) this.#misdirected.push(JSON.stringify(request))
+    }
+  }
+
+  /** Does something without the SDK, as on another device. @param {string} user @param {string} operation @param {Record<string, any>} fields */
+  async #act(user, operation, fields) {
+    const answer = await this.cluster.act(user, operation, fields).catch((error) => {
+      if (!REFUSALS.includes(error.code)) throw error
+      this.done.push(`  ${user} ${operation}: ${error.code}`)
+    })
+    if (!answer) return
+    this.done.push(`  ${user} ${operation} ${JSON.stringify(fields)}: ${answer.seq ?? ''}`)
+    const id = answer.conversation ?? fields.conversation
+    if (answer.conversation) this.#tails.set(id, answer.seq ?? 0)
+    if (operation === 'recall') this.#recalled.add(`${id} ${fields.seq}`)
+    if (fields.retention === 'until_delivered') this.#keeping.add(id)
+    if (fields.terms || fields.retention?.ttl_ms < 60_000) this.#ambiguous.add(id)
+  }
+
+  #said() {
+    const ttl_ms = this.#short()
+    return {
+      body: `m${this.done.length}`,
+      ...this.#pick([{}, {}, {}, { mentions: [this.ann] }, { silent: true }, { ttl_ms }]),
+    }
+  }
+
+  #short() {
+    this.#quietAt = Date.now() + Math.max(...SHORT_MS)
+    return this.#pick(SHORT_MS)
+  }
+
+  #retention() {
+    const ttl_ms = this.#short()
+    return this.#pick(['forever', 'forever', 'until_delivered', { ttl_ms }, { ttl_ms: 3_600_000 }])
+  }
+
+  #group() {
+    const [owner, member] = this.below(3) ? [this.bob, this.ann] : [this.ann, this.bob]
+    const wish = { kind: 'group', name: `group ${this.done.length}`, members: [member] }
+    return this.#act(owner, 'create_conversation', { ...wish, retention: this.#retention() })
+  }
+
+  /** What happens elsewhere. @returns {Record<string, (place: Place) => unknown>} */
+  #elsewhere() {
+    const { ann, bob, cat } = this
+    const either = () => this.#pick([bob, bob, ann])
+    return {
+      group: () => this.#group(),
+      send: ({ conversation }) => this.#act(bob, 'send', { conversation, ...this.#said() }),
+      direct: () => this.#act(bob, 'send', { to: ann, ...this.#said() }),
+      own: ({ conversation }) => this.#act(ann, 'send', { conversation, ...this.#said() }),
+      edit: (place) => this.#act(bob, 'edit', { ...place, body: `edit ${this.done.length}` }),
+      recall: (place) => this.#act(either(), 'recall', place),
+      react: (place) =>
+        this.#act(either(), 'react', { ...place, reaction: this.#pick(['a', 'b']), on: this.below(4) > 0 }),
+      read: (place) => this.#act(ann, 'read', place),
+      clear: ({ conversation, seq }) => this.#act(ann, 'arrange', { conversation, cleared_to: seq }),
+      arrange: ({ conversation }) =>
+        this.#act(ann, 'arrange', {
+          conversation,
+          [this.#pick(['pinned', 'hidden', 'unread'])]: this.below(3) > 0,
+        }),
+      leave: ({ conversation }) => this.#act(this.#pick([ann, ann, bob]), 'leave', { conversation }),
+      remove: ({ conversation }) =>
+        this.#act(bob, 'remove_members', { conversation, members: [this.#pick([ann, cat])] }),
+      add: ({ conversation }) =>
+        this.#act(either(), 'add_members', { conversation, members: [ann, this.#pick([bob, bob, cat])] }),
+      retain: ({ conversation }) =>
+        this.#act(either(), 'set_retention', { conversation, retention: this.#retention() }),
+      terms: ({ conversation }) =>
+        this.#act(bob, 'change_conversation', {
+          conversation,
+          terms: { history: this.#pick(['all', 'joined']) },
+        }),
+    }
+  }
+
+  /** What happens on the phone, which waits for no answer. @returns {Record<string, (place: Place) => unknown>} */
+  #onPhone() {
+    const { phone } = this
+    const { roost } = phone
+    /** An action on a message on the screen. @param {string} operation @param {(message: Message) => Promise<unknown>} act */
+    const on =
+      (operation, act) =>
+      (/** @type {Place} */ { conversation }) => {
+        const shown = roost.history({ conversation }).value.filter(({ seq }) => seq)
+        const message = shown[Math.max(0, shown.length - 1 - this.below(3))]
+        if (!message) return
+        const key = `${operation} ${conversation} ${message.seq}`
+        this.done.push(`  ${key}`)
+        this.#meant.set(key, [...(this.#meant.get(key) ?? []), message.at_ms])
+        act(message).catch(() => {})
+      }
+    return {
+      writes: ({ conversation }) => void roost.send({ conversation, ...this.#said() }),
+      replies: on('send', ({ conversation, seq }) =>
+        roost.send({ conversation, body: 'reply', reply_to: seq }),
+      ),
+      reads: on('read', (message) => roost.read(message)),
+      edits: on('edit', (message) => roost.edit({ ...message, body: 'changed' })),
+      recalls: on('recall', (message) => roost.recall(message)),
+      reacts: on('react', ({ conversation, seq }) => roost.react(conversation, seq, 'a')),
+      clears: on('arrange', ({ conversation, seq }) => roost.arrange(conversation, { cleared_to: seq })),
+      looks: ({ conversation }) => void roost.history({ conversation }),
+      connects: () => phone.use('up'),
+      stalls: () => phone.network === 'up' && phone.use('stalled'),
+      disconnects: () => phone.use('down'),
+      reloads: () => phone.reload(),
+    }
+  }
+
+  /** @param {number} count @param {boolean} [nodeIsUp] */
+  async steps(count, nodeIsUp = true) {
+    for (let step = 0; step < count; step++) {
+      /** @type {Record<string, (place: Place) => unknown>} */
+      const steps = { ...this.#onPhone(), ...(nodeIsUp && { ...this.#elsewhere(), ...this.#pauses() }) }
+      const often = nodeIsUp ? [...Array(12).fill('send'), 'add', 'add', 'add', 'looks', 'connects'] : []
+      const name = this.#pick([...Object.keys(steps), ...often])
+      const [conversation, tail] = this.#pick([...this.#tails].slice(-3))
+      this.done.push(`${name} ${conversation}`)
+      await steps[name]({ conversation, seq: Math.max(1, tail - this.below(4)) })
+    }
+  }
+
+  #pauses() {
+    return {
+      waits: () => this.phone.network === 'down' || this.phone.online(),
+      replaced: async () => {
+        if (this.below(2)) return
+        const { roost, options } = this.phone
+        await roost.close()
+        if (this.below(2)) return this.#newPhone(options.device)
+        await this.#forget(options.device ?? '')
+        this.#newPhone()
+      },
+    }
+  }
+
+  /** A device that stays registered would hold back `until_delivered`. @param {string} device */
+  #forget(device) {
+    return this.cluster.call('DELETE', `/v1/users/${this.ann}/devices/${device}`).catch((error) => {
+      if (error.code !== 'not_found') throw error
+    })
+  }
+
+  /** The cluster lost what happened between these times. @param {number} from @param {number} to */
+  restored(from, to) {
+    this.done.push('RESTORED')
+    this.#lost = { from, to }
+    this.#recalled.clear()
+    for (const id of this.#tails.keys()) this.#ambiguous.add(id)
+  }
+
+  /** Waits until the phone shows what the server answers, and with `fresh` a new device does too. */
+  async compare({ fresh = false } = {}) {
+    this.done.push('COMPARE')
+    await this.phone.online()
+    await until('the short lifetimes have ended', () => Date.now() > this.#quietAt)
+    await this.#agrees(this.phone.roost)
+    assert.deepEqual(this.#misdirected, [])
+    if (!fresh) return
+    this.done.push('COMPARE A NEW DEVICE')
+    const roost = new Roost({ nodes: this.cluster.addresses, token: this.#token })
+    await this.#agrees(roost).finally(() => roost.close())
+  }
+
+  /** @param {Roost} roost */
+  async #agrees(roost) {
+    const ask = (/** @type {string} */ operation, /** @type {object} */ fields) =>
+      this.cluster.act(this.ann, operation, fields)
+    const plain = (/** @type {{ id: string }} */ { id }) => !this.#keeping.has(id)
+    const mayKeep = (/** @type {Message} */ { conversation: id, seq, expires_at_ms = Infinity }) =>
+      this.#keeping.has(id) &&
+      expires_at_ms > Date.now() &&
+      (this.#ambiguous.has(id) || !this.#recalled.has(`${id} ${seq}`))
+    // The list must be right before any history is opened, which asks the server too.
+    await eventually(async () => {
+      const expected = await listOnServer(ask)
+      assertSameList(roost.conversations.value.filter(plain), expected.filter(plain))
+    })
+    await eventually(async () => {
+      const [server, device] = await Promise.all([onServer(ask), onDevice(roost)])
+      assertSame(device, withKept(server, device, this.ann, mayKeep))
+    })
+  }
+}
+
+/** Repeats a check until it passes; throws its last failure. @param {() => Promise<void>} check */
+export async function eventually(check) {
+  const end = Date.now() + PATIENCE_MS
+  for (let pause = 20; ; pause = Math.min(2 * pause, 2_000)) {
+    try {
+      return await check()
+    } catch (error) {
+      if (Date.now() > end) throw error
+    }
+    await new Promise((resolve) => setTimeout(resolve, pause))
+  }
+}

@@ -1,0 +1,41 @@
+export type Connection = import('./connection.js').Connection;
+export type Changes = import('./types.js').Changes;
+export type Conversation = import('./types.js').Conversation;
+export type Message = import('./types.js').Message;
+export type Answers = {
+    told?: Conversation;
+    /**
+     * the oldest unread messages
+     */
+    unread?: Message[];
+    /**
+     * messages that the device is about to have the only copy of
+     */
+    older?: import('./lookups.js').Page;
+};
+export declare class Reviewer {
+    #private;
+    parts: Pick<{
+        nodes: string[];
+        tokens: import('./token.js').Tokens;
+        state: import('./state.js').State;
+        kind: string;
+        Socket: typeof WebSocket;
+        page: import('./types.js').Store['page'];
+        commit: (change: () => import("./sync.js").Changes | Promise<import("./sync.js").Changes>) => Promise<void>;
+        tell: (notice: object) => void;
+        refused: (error: import("./errors.js").RoostError) => Promise<void>;
+    }, "commit" | "page" | "state" | "tokens">;
+    /** @param {Pick<import('./sync.js').Sync['parts'], 'state' | 'tokens' | 'page' | 'commit'>} parts */
+    constructor(parts: Pick<import('./sync.js').Sync['parts'], 'state' | 'tokens' | 'page' | 'commit'>);
+    /** The server's time. */
+    get now(): number;
+    /** Asks for the conversations whose review is due, or for all. No item may be taken over meanwhile. @param {Connection} connection */
+    review(connection: Connection): Promise<void>;
+    /**
+     * Calls `due` at the next review. Without a connection, only expiry is due.
+     * @param {boolean} isCaughtUp @param {() => void} due
+     */
+    plan(isCaughtUp: boolean, due: () => void): void;
+    stop(): void;
+}
