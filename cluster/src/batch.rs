@@ -32,6 +32,7 @@ impl Size {
             Reach::Members(_) => 1,
             Reach::Changes(_, changes) => changes,
             Reach::Answers(answers) => answers.len(),
+            Reach::FullAnswers(answers) => answers.len(),
         };
         let (bytes, references) = (command.encoded_len(), fan_out(replica, command));
         Self { commands: 1, bytes, references, joining, per_member }

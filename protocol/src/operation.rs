@@ -17,9 +17,10 @@ use crate::reply::{
 };
 use crate::request::{
     Ack, Arrange, Ban, ChangeConversation, ChangeMembers, Connect, Conversations,
-    CreateConversation, Edit, History, Leave, MarkRead, Members, Mute, OneConversation, Pin, Ping,
-    Profile, Pull, QueryPresence, QueryProfiles, React, Reactions, Recall, Relations, SendMessage,
-    SetNotifications, SetPush, SetRelation, SetRetention, SetRole, Typing, Unread,
+    CreateConversation, Edit, History, Leave, MarkRead, Members, Mute, NotifyOfMentions,
+    OneConversation, Pin, Ping, Profile, Pull, QueryPresence, QueryProfiles, React, Reactions,
+    Recall, Relations, SendMessage, SetNotifications, SetPush, SetRelation, SetRetention, SetRole,
+    Typing, Unread,
 };
 use crate::value::Value;
 
@@ -77,6 +78,9 @@ macro_rules! operations {
                 let mut fields = Fields::new(kind.as_str(), value)?;
                 if kind == OperationKind::Send {
                     return Post::from_fields(&mut fields).map(Post::into_operation);
+                }
+                if kind == OperationKind::SetNotifications {
+                    return NotifyOfMentions::read(&mut fields);
                 }
                 Ok(match kind {
                     $(OperationKind::$variant => Self::$variant($body::from_fields(&mut fields)?),)*
@@ -232,4 +236,6 @@ operations! {
     Pin(Pin) = "pin", Logged at seq => Noted(Noted);
     /// Lists who reacts to a message.
     Reactions(Reactions) = "reactions", Nothing => Reactions(ReactionsPage);
+    /// Turns the notifications of a conversation off except for mentions, for all devices of the user.
+    NotifyOfMentions(NotifyOfMentions) = "set_notifications", Logged => Noted(Noted);
 }

@@ -1,11 +1,11 @@
-//! `roost user`: accounts that end, and what they leave.
+//! `roost user`: accounts that are signed out, suspended or deleted, and what they leave.
 
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use reqwest::Method;
-use roost_storage::model::UserId;
+use roost_storage::model::{DeviceId, UserId};
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::sleep;
@@ -18,10 +18,13 @@ use super::webhook::ask;
 /// Between two looks at how far a deletion is.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Delete users, and export what they have
+/// Sign users out, suspend or delete them, and export what they have
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
+  roost user sign-out alice --device phone   a lost phone
+  roost user sign-out alice                  on all devices
+  roost user suspend alice                   until `roost user unsuspend alice`
   roost user export alice > alice.jsonl      all that alice has or wrote
   roost user delete alice                    her messages stay, without her name
   roost user delete alice --messages remove
@@ -36,6 +39,35 @@ enum UserCommand {
     Delete(Delete),
     Restore(Restore),
     Export(Export),
+    SignOut(SignOut),
+    /// Keep a user from connecting
+    ///
+    /// Its connections end, and it is not notified. Messages to it are kept.
+    Suspend(Named),
+    /// End a user's suspension
+    Unsuspend(Named),
+}
+
+#[derive(Debug, Args)]
+struct Named {
+    /// Whom
+    user: UserId,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// Revoke a user's tokens, on all devices or on one
+///
+/// Connections end and push tokens are removed. Tokens that are issued afterwards are valid.
+#[derive(Debug, Args)]
+struct SignOut {
+    /// Whom
+    user: UserId,
+    /// Only this device, which is removed
+    #[arg(long)]
+    device: Option<DeviceId>,
+    #[command(flatten)]
+    target: Target,
 }
 
 /// Delete a user
@@ -90,6 +122,9 @@ impl User {
             UserCommand::Delete(delete) => delete.run().await,
             UserCommand::Restore(restore) => restore.run().await,
             UserCommand::Export(export) => export.run().await,
+            UserCommand::SignOut(sign_out) => sign_out.run().await,
+            UserCommand::Suspend(named) => named.suspension(Method::PUT, "is suspended").await,
+            UserCommand::Unsuspend(named) => named.suspension(Method::DELETE, "may connect").await,
         }
     }
 }
@@ -130,6 +165,28 @@ impl Delete {
             answer = ask(&api, Method::GET, &path, None).await?;
         }
         say!("{} is deleted", name(self.user.as_str()));
+        Ok(())
+    }
+}
+
+impl SignOut {
+    async fn run(self) -> anyhow::Result<()> {
+        let (method, rest, place) = match self.device.as_ref().map(DeviceId::as_str) {
+            Some(id) => {
+                (Method::DELETE, format!("devices/{}?revoke=true", path_segment(id)), name(id))
+            }
+            None => (Method::POST, "sign-out".to_owned(), "all devices".into()),
+        };
+        ask(&self.target.api()?, method, &format!("{}/{rest}", path(&self.user)), None).await?;
+        say!("{} is signed out on {place}", name(self.user.as_str()));
+        Ok(())
+    }
+}
+
+impl Named {
+    async fn suspension(self, method: Method, result: &str) -> anyhow::Result<()> {
+        ask(&self.target.api()?, method, &format!("{}/suspension", path(&self.user)), None).await?;
+        say!("{} {result}", name(self.user.as_str()));
         Ok(())
     }
 }

@@ -1,5 +1,7 @@
 //! `roost webhook`: who is called with what happens, and how that goes.
 
+use std::time::Duration;
+
 use anyhow::Context as _;
 use bytes::Bytes;
 use clap::{Args, Subcommand};
@@ -48,6 +50,10 @@ enum Wish {
         /// Send nothing to it until it is set again without this
         #[arg(long)]
         paused: bool,
+        /// Drop this bot's replies to other bots once a chain of them is so long; 0 for no limit [default: unchanged,
+        /// at first 100]
+        #[arg(long, value_name = "COUNT")]
+        max_bot_chain: Option<u32>,
         #[command(flatten)]
         target: Target,
     },
@@ -101,8 +107,12 @@ impl Webhook {
     /// Does what is wished.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         match self.wish {
-            Wish::Set { id, url, user, kinds, paused, target } => {
-                let wanted = json!({ "url": url, "user": user, "kinds": kinds, "paused": paused });
+            Wish::Set { id, url, user, kinds, paused, max_bot_chain, target } => {
+                let mut wanted =
+                    json!({ "url": url, "user": user, "kinds": kinds, "paused": paused });
+                if let Some(limit) = max_bot_chain {
+                    wanted["max_bot_chain"] = limit.into();
+                }
                 let made = ask(&target.api()?, Method::PUT, &path(&id, ""), Some(wanted)).await?;
                 tell(&made)
             }
@@ -177,6 +187,12 @@ async fn status(target: &Target, as_json: bool) -> anyhow::Result<()> {
             _ => behind,
         };
         say!("{}  {}  {state}", text("id").unwrap_or_default(), text("url").unwrap_or_default());
+        if let Some(last) = hook["dropped"]["last"].as_str() {
+            let ago_s =
+                unix_ms().saturating_sub(hook["dropped"]["at_ms"].as_u64().unwrap_or(0)) / 1_000;
+            let ago = humantime::format_duration(Duration::from_secs(ago_s));
+            say!("  {} dropped; the last {ago} ago: {last}", hook["dropped"]["count"]);
+        }
     }
     Ok(())
 }

@@ -43,6 +43,7 @@ fn acting_user(command: &Command) -> Option<UserId> {
         | Command::Leave { user, .. }
         | Command::Relate { user, .. }
         | Command::Wish { user, .. }
+        | Command::NotifyOfMentions { user, .. }
         | Command::AddMembers { actor: Actor::User(user), .. }
         | Command::RemoveMembers { actor: Actor::User(user), .. }
         | Command::Describe { actor: Actor::User(user), .. }

@@ -107,6 +107,8 @@ pub(crate) fn work(
             conversation_id(&conversation)
                 .map(|conversation| set_notifications(conversation, user, on))
         }
+        Operation::NotifyOfMentions(wanted) => conversation_id(&wanted.conversation)
+            .map(|conversation| Command::NotifyOfMentions { user, conversation }),
         Operation::SetRelation(wanted) => relate(user, wanted),
         Operation::Arrange(wanted) => arrange(user, &wanted),
         Operation::Mute(wanted) => mute(Actor::User(user), &wanted),

@@ -11,6 +11,7 @@
 //! What clients saw elsewhere, and whether that was this cluster, is in [`lives`].
 
 pub(crate) mod answer;
+mod access;
 mod lives;
 mod people;
 mod pieces;

@@ -23,7 +23,7 @@ pub use self::parts::{
     Wanting,
 };
 use crate::eviction::EvictStep;
-use crate::feed::{Answer, FeedKept, WebhookSettings};
+use crate::feed::{Answer, FeedKept, FullAnswer, WebhookSettings};
 use crate::model::{
     ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, Retention, Role, Trace,
     UserId, WebhookId,
@@ -410,5 +410,48 @@ pub enum Command {
         found: Vec<(UserId, Trace)>,
         /// Whether these are the last ones.
         done: bool,
+    },
+    /// Revokes tokens and ends the connections that use them. Since the seventh rules, like the next four.
+    SignOut {
+        /// Whose.
+        user: UserId,
+        /// The device, which is removed; `None` for all devices, which only lose their push tokens.
+        device: Option<DeviceId>,
+        /// Tokens issued up to this time are revoked, in milliseconds since the Unix epoch.
+        at_ms: u64,
+    },
+    /// Keeps a user from connecting, or lets it connect again.
+    Suspend {
+        /// Whom.
+        user: UserId,
+        /// Whether the user is suspended from now on.
+        on: bool,
+    },
+    /// Turns a member's notifications off, except for mentions, until a [`Command::Wish`] sets them again.
+    NotifyOfMentions {
+        /// Who.
+        user: UserId,
+        /// Where.
+        conversation: ConversationId,
+    },
+    /// [`Command::Deliver`] with replies that have all fields of a send.
+    DeliverFull {
+        /// The webhook.
+        id: WebhookId,
+        /// The last event that was taken.
+        taken: u64,
+        /// The last one of the next call; `taken` if there is none yet.
+        next: u64,
+        /// What it answered.
+        answers: Vec<FullAnswer>,
+    },
+    /// Makes a webhook's call under way end sooner, because it was too large for the receiver.
+    ShortenCall {
+        /// The webhook.
+        id: WebhookId,
+        /// The call's last event so far.
+        next: u64,
+        /// Its last event from now on.
+        to: u64,
     },
 }

@@ -6,7 +6,7 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Target, copied};
-use crate::model::{ClientId, UserId, WebhookId};
+use crate::model::{ClientId, Extras, UserId, WebhookId};
 
 /// How much of the feed is kept: what is older than this, or further back, is let go of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +60,21 @@ pub struct Answer {
     pub content_type: Option<CompactString>,
     /// How long it is shown, in milliseconds.
     pub ttl_ms: Option<u64>,
+}
+
+/// An [`Answer`] with the other fields of a send.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FullAnswer {
+    /// The message.
+    pub answer: Answer,
+    /// What it replies to, whom it mentions, its data and its tone.
+    pub extras: Extras,
+}
+
+impl From<Answer> for FullAnswer {
+    fn from(answer: Answer) -> Self {
+        Self { answer, extras: Extras::default() }
+    }
 }
 
 /// A webhook, and how far its receiver is.

@@ -20,6 +20,7 @@ pub mod limits;
 pub mod model;
 pub mod eviction;
 pub mod feed;
+pub mod access;
 pub mod note;
 pub mod command;
 pub mod codec;

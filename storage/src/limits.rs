@@ -98,6 +98,8 @@ pub const MAX_NOTE_BYTES: usize = 4 * 1024;
 pub const MAX_SETTINGS: usize = 64;
 /// Most messages that a webhook's receiver answers a call with.
 pub const MAX_ANSWERS: usize = 16;
+/// Separate ranges of events that a bot is remembered to have replied to; beyond that the two oldest are joined.
+pub const MAX_ANSWERED_RANGES: usize = 128;
 /// References that a queue, or the feed, lets go of at a time.
 pub const TRIM_STEP: u64 = 4_096;
 /// Most commands that one step of the search for long queues finds.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::codec;
 use crate::limits::MAX_NOTE_BYTES;
-use crate::model::{DeviceId, SettingId, UserId};
+use crate::model::{DeviceId, SettingId, UserId, WebhookId};
 
 /// What a note is about. Only one that is there has notes, and they go with it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -22,6 +22,12 @@ pub enum About {
     Queue(UserId),
     /// Messages and queues: whether the [oldest](Oldest) goes where a disk has no room. Since the fifth rules.
     Oldest,
+    /// A webhook: settings that its record has no place for. Since the seventh rules, like those below.
+    Webhook(WebhookId),
+    /// A webhook: the events and replies that it dropped.
+    WebhookDrops(WebhookId),
+    /// A device: the badge and the notifications that this webhook was told to show there.
+    Badge(UserId, DeviceId, WebhookId),
 }
 
 /// What becomes of the oldest messages, and the oldest items of queues, where a disk has no room.

@@ -16,6 +16,7 @@ mod bench;
 mod commands;
 mod dev;
 mod tail;
+mod user;
 mod webhook;
 mod backup;
 mod policy;

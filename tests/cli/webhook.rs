@@ -13,7 +13,10 @@ fn a_webhook_is_made_looked_at_and_removed() {
     let url = format!("http://{nobody}/hook");
     let secret = node.lines(&["webhook", "set", "shop", &url]);
     assert!(secret[0].starts_with("whsec_"), "{secret:?}");
-    assert!(node.lines(&["webhook", "set", "shop", &url]).is_empty());
+    assert!(node.lines(&["webhook", "set", "shop", &url, "--max-bot-chain", "7"]).is_empty());
+    assert!(
+        node.lines(&["webhook", "status", "--json"]).concat().contains(r#""max_bot_chain": 7"#)
+    );
     node.lines(&["send", "--as", "alice", "--to", "bob", "hi"]);
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {

@@ -33,6 +33,8 @@ mod presence;
 mod events;
 mod filter;
 mod push;
+mod bots;
+mod sign_out;
 mod pages;
 mod queues;
 mod retention;

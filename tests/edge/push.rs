@@ -1,106 +1,152 @@
-//! Push notifications: who is told what when its devices are away.
+//! Push notifications: who is told what when its devices do not acknowledge, and when a badge falls.
 
-use std::sync::Arc;
-use std::time::Duration;
-
-use axum::extract::State;
-use axum::routing::post;
-use axum::{Json, Router};
-use parking_lot::Mutex;
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
-use tokio::time::{Instant, sleep};
 
+use crate::bots::{Hook, ask, upgraded};
+use crate::cluster::Cluster;
 use crate::events::until_taken;
-use crate::support::{JsonClient, PATIENCE, TestNode, code};
+use crate::support::{JsonClient, NEVER, TestNode, code, eventually};
 
-type Heard = Arc<Mutex<Vec<Value>>>;
-
-async fn hear(State(heard): State<Heard>, Json(call): Json<Value>) {
-    heard.lock().extend(call["events"].as_array().unwrap().iter().cloned());
-}
-
-async fn listen() -> (String, Heard) {
-    let heard = Heard::default();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}/push", listener.local_addr().unwrap());
-    let routes = Router::new().route("/push", post(hear)).with_state(Arc::clone(&heard));
-    tokio::spawn(async move { axum::serve(listener, routes).await });
-    (url, heard)
-}
-
-async fn reachable(node: &TestNode, user: &str, device: &str) -> JsonClient {
+async fn reachable(node: &TestNode, user: &str, device: &str, token: &str) -> JsonClient {
     let mut client = node.client(user, device).await;
-    let push = json!({ "token": format!("{user}-{device}"), "service": "apns" });
-    let deadline = Instant::now() + PATIENCE;
-    // The rules of a young cluster know no notes yet.
-    while client.ask(2, "set_push", push.clone()).await["ok"].is_null() {
-        assert!(Instant::now() < deadline);
-        sleep(Duration::from_millis(50)).await;
-    }
+    let set = client.ask(2, "set_push", json!({ "token": token, "service": "apns" })).await;
+    assert!(set["ok"].is_object(), "{set}");
     client
 }
 
-async fn until(heard: &Heard, count: usize) -> Vec<Value> {
-    let deadline = Instant::now() + 2 * PATIENCE;
-    while heard.lock().len() < count {
-        assert!(Instant::now() < deadline, "{:?}", heard.lock());
-        sleep(Duration::from_millis(50)).await;
-    }
-    heard.lock().clone()
+async fn group(node: &TestNode, members: &[&str]) -> Value {
+    let group =
+        json!({ "kind": "group", "name": "Lunch", "members": members, "client_id": members[0] });
+    ask(node, "alice", "create_conversation", group).await["conversation"].take()
+}
+
+async fn say(node: &TestNode, user: &str, conversation: &Value, mut more: Value) {
+    more["conversation"] = conversation.clone();
+    more["client_id"] = rand::random::<u64>().to_string().into();
+    more["body"] = "lunch?".into();
+    ask(node, user, "send", more).await;
+}
+
+/// One field of each event for a user.
+fn told(hook: &Hook, user: &str, field: &str) -> Vec<Value> {
+    let events = hook.events().into_iter().filter(|event| event["user"] == user);
+    events.map(|event| event[field].clone()).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn devices_that_are_away_are_notified_and_no_others() {
-    let node = TestNode::start().await;
-    let (url, heard) = listen().await;
-    drop(reachable(&node, "bob", "phone").await);
-    let mut tablet = reachable(&node, "bob", "tablet").await;
-    let mut carol = reachable(&node, "carol", "phone").await;
-    let mut alice = reachable(&node, "alice", "phone").await;
-    drop(reachable(&node, "alice", "web").await);
-    let wanted = json!({ "url": url, "kinds": ["push", "preview"] });
-    let (status, made) =
-        node.http("PUT", "/v1/webhooks/push", Some(&node.admin()), Some(wanted)).await;
-    assert_eq!(status, 201, "{made}");
-    for kinds in [json!(["preview"]), json!(["push", "message"])] {
-        let wrong = Some(json!({ "url": url, "kinds": kinds }));
+async fn a_notification_reaches_the_right_devices_and_no_others() {
+    let node = TestNode::start_with(|options| options.idle_timeout = NEVER).await;
+    upgraded(&node).await;
+    let policies = json!({ "push_tokens": "exclusive", "blocks": "strict" });
+    node.administer("PUT", "/v1/policies", Some(policies)).await;
+    let _sleeping = reachable(&node, "bob", "phone", "bob").await;
+    let mut tablet = reachable(&node, "bob", "tablet", "tablet").await;
+    let members = ["bob", "quiet", "named", "blocker", "suspended", "former", "present", "gone"];
+    for user in members.iter().skip(1).chain(&["alice"]) {
+        let token = if *user == "present" { "former" } else { user };
+        drop(reachable(&node, user, "phone", token).await);
+    }
+    let group = group(&node, &members).await;
+    let off = |mentions| json!({ "conversation": group, "on": false, "mentions": mentions });
+    for (user, mentions) in [("quiet", true), ("quiet", false), ("named", true)] {
+        ask(&node, user, "set_notifications", off(mentions)).await;
+        let own = &ask(&node, user, "conversations", json!({})).await["conversations"][0];
+        assert_eq!(
+            (&own["notifications"], own["mentions_only"] == true),
+            (&json!(false), mentions)
+        );
+    }
+    ask(&node, "alice", "set_profile", json!({ "name": "Alice" })).await;
+    ask(&node, "blocker", "set_relation", json!({ "user": "alice", "blocked": true })).await;
+    node.administer("PUT", "/v1/users/suspended/suspension", None).await;
+    // The push service knows the token no more.
+    node.administer("DELETE", "/v1/users/gone/devices/phone/push", None).await;
+    for (user, token) in [("gone", None), ("former", None), ("present", Some("former"))] {
+        let shown = node.administer("GET", &format!("/v1/users/{user}/devices"), None).await;
+        assert_eq!(shown["devices"][0]["push"]["token"].as_str(), token, "{user}");
+    }
+    // This receiver takes two notifications at a time.
+    let limit = |events: &[Value]| (if events.len() > 2 { 413 } else { 200 }, String::new());
+    let hook = Hook::set(&node, "push", json!({ "kinds": ["push", "preview"] }), limit).await;
+    let plain = Hook::set(&node, "plain", json!({ "kinds": ["push"] }), limit).await;
+    for kinds in [json!(["preview"]), json!(["context"]), json!(["push", "message"])] {
+        let wrong = Some(json!({ "url": hook.url, "kinds": kinds }));
         let refused = node.http("PUT", "/v1/webhooks/push", Some(&node.admin()), wrong).await;
         assert_eq!((refused.0, code(&refused.1)), (400, "bad_request"));
     }
 
-    let group = json!({ "kind": "group", "members": ["bob", "carol"], "client_id": "g" });
-    let group = alice.ask(3, "create_conversation", group).await["ok"]["conversation"].take();
-    let off = json!({ "conversation": group, "on": false });
-    assert!(carol.ask(3, "set_notifications", off).await["ok"].is_object());
-    let listed = carol.ask(4, "conversations", json!({})).await;
-    assert_eq!(listed["ok"]["conversations"][0]["notifications"], false);
-    drop(carol);
-    let message = json!({ "conversation": group, "client_id": "1", "body": "lunch?" });
-    assert_eq!(alice.ask(5, "send", message).await["ok"]["seq"], 1);
-
-    let [push] = &until(&heard, 1).await[..] else { panic!("{:?}", heard.lock()) };
-    let expected = json!({
-        "id": push["id"], "kind": "push", "user": "bob", "device": "phone", "token": "bob-phone",
-        "service": "apns", "conversation": group, "seq": 1, "sender": "alice",
-        "at_ms": push["at_ms"], "badge": 1, "preview": "lunch?",
-    });
-    assert_eq!(*push, expected);
-    let read = json!({ "conversation": group, "seq": 1 });
-    assert!(tablet.ask(3, "read", read).await["ok"].is_object());
-    let withdrawn = until(&heard, 2).await[1].clone();
-    assert_eq!((&withdrawn["device"], &withdrawn["withdrawn"]), (&json!("phone"), &json!(1)));
-    assert_eq!(withdrawn["badge"], 0);
-
-    // The push service knows the token no more.
-    let phone = "/v1/users/bob/devices/phone/push";
-    assert_eq!(node.http("DELETE", phone, Some(&node.back_end()), None).await.0, 200);
-    let (_, shown) = node.http("GET", "/v1/users/bob/devices", Some(&node.back_end()), None).await;
-    assert_eq!(shown["devices"][0].get("push"), None);
-    assert_eq!(shown["devices"][1]["push"]["token"], "bob-tablet");
-    let message = json!({ "conversation": group, "client_id": "2", "body": "now?" });
-    assert!(alice.ask(6, "send", message).await["ok"].is_object());
+    for more in [json!({}), json!({ "mentions": ["quiet", "named"] })] {
+        say(&node, "alice", &group, more).await;
+    }
+    let tail = node.node.cluster().store().queue_bounds(&"bob".parse().unwrap()).unwrap().tail;
+    assert!(tablet.ask(3, "ack", json!({ "seq": tail })).await["ok"].is_object());
     until_taken(&node).await;
-    assert_eq!(heard.lock().len(), 2, "{:?}", heard.lock());
+    let events = hook.events();
+    let all = events.iter().map(|it| format!("{} {} {}", it["user"], it["seq"], it["mentioned"]));
+    assert_eq!(
+        all.collect::<Vec<_>>().join(", ").replace('"', ""),
+        "bob 1 false, present 1 false, bob 2 false, named 2 true, present 2 false"
+    );
+    let expected = json!({
+        "id": events[0]["id"], "kind": "push", "user": "bob", "device": "phone", "token": "bob",
+        "service": "apns", "conversation": group, "seq": 1, "sender": "alice",
+        "at_ms": events[0]["at_ms"], "badge": 2, "preview": "lunch?", "sender_name": "Alice",
+        "conversation_name": "Lunch", "conversation_kind": "group", "mentioned": false,
+    });
+    assert_eq!(events[0], expected);
+    assert_eq!(told(&plain, "named", "sender_name"), [Value::Null]);
     node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_notified_device_is_told_when_its_badge_falls_whoever_leads() {
+    let mut cluster = Cluster::start(3).await;
+    let place = cluster.follower();
+    let node = cluster.node(place);
+    upgraded(node).await;
+    let taken = |_: &[Value]| (200, String::new());
+    let hook = Hook::set(node, "push", json!({ "kinds": ["push"] }), taken).await;
+    let ways = ["read", "answer", "recall", "leave", "clear", "expire", "delete"];
+    let mut groups = Vec::new();
+    for way in ways {
+        drop(reachable(node, way, "phone", way).await);
+        groups.push(group(node, &[way]).await);
+        say(node, "alice", groups.last().unwrap(), json!({})).await;
+    }
+    say(node, "alice", &groups[0], json!({})).await;
+    // A device that was not notified has nothing to withdraw.
+    drop(reachable(node, "prompt", "phone", "prompt").await);
+    let prompt = group(node, &["prompt"]).await;
+    say(node, "alice", &prompt, json!({})).await;
+    ask(node, "prompt", "read", json!({ "conversation": prompt, "seq": 1 })).await;
+    until_taken(node).await;
+    assert_eq!(told(&hook, "read", "badge"), [2, 2]);
+
+    let leader = node.node.cluster().status().leader.unwrap();
+    cluster.kill(leader as usize - 1);
+    let node = cluster.node(place);
+    eventually("another node leads", async || {
+        node.node.cluster().status().leader.is_some_and(|other| other != leader)
+    })
+    .await;
+    let at = |way: usize, mut fields: Value| {
+        fields["conversation"] = groups[way].clone();
+        fields
+    };
+    ask(node, "read", "read", at(0, json!({ "seq": 1 }))).await;
+    say(node, "answer", &groups[1], json!({})).await;
+    ask(node, "alice", "recall", at(2, json!({ "seq": 1, "client_id": "r" }))).await;
+    ask(node, "leave", "leave", at(3, json!({}))).await;
+    ask(node, "clear", "arrange", at(4, json!({ "cleared_to": 1 }))).await;
+    ask(node, "alice", "set_retention", at(5, json!({ "retention": { "ttl_ms": 1 } }))).await;
+    node.administer("DELETE", &format!("/v1/conversations/{}", groups[6].as_str().unwrap()), None)
+        .await;
+    for (way, group) in ways.into_iter().zip(&groups) {
+        eventually(way, async || told(&hook, way, "withdrawn").last() == Some(&json!(1))).await;
+        assert_eq!(told(&hook, way, "badge").pop().unwrap(), u64::from(way == "read"), "{way}");
+        assert_eq!(told(&hook, way, "conversation").last(), Some(group));
+    }
+    ask(node, "read", "read", at(0, json!({ "seq": 2 }))).await;
+    eventually("all is read", async || told(&hook, "read", "badge") == [2, 2, 1, 0]).await;
+    assert_eq!(hook.events().len(), 2 * ways.len() + 2, "{:?}", hook.events());
 }

@@ -57,6 +57,7 @@ fn table(kind: Kind, conversation: &str) -> (Value, Row) {
         Kind::Typing => (json!({}), WRITE),
         Kind::History | Kind::Members | Kind::Conversation | Kind::Arrange => (json!({}), READ),
         Kind::SetNotifications => (json!({ "on": false }), READ),
+        Kind::NotifyOfMentions => (json!({ "on": false, "mentions": true }), READ),
         Kind::Read | Kind::Reactions => (json!({ "seq": 1 }), READ),
         Kind::Recall => (json!({ "seq": 1, "client_id": "r" }), READ),
         Kind::AddMembers | Kind::RemoveMembers => (json!({ "members": ["zoe"] }), RUN),

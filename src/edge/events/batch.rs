@@ -2,11 +2,11 @@
 
 use roost_storage::Fault;
 use roost_storage::feed::{FeedStatus, Webhook, event_id};
-use roost_storage::model::{ConversationChange, Item, ItemContent, UserChange, UserId};
+use roost_storage::model::{ConversationChange, Item, ItemContent, UserChange, UserId, WebhookId};
 use roost_storage::store::View;
 use serde_json::{Value, json};
 
-use super::Filter;
+use super::{Filter, digest};
 use crate::edge::convert::{item_out, relation_out};
 
 /// What events are called.
@@ -36,14 +36,20 @@ pub(super) enum Source {
     /// All that happens.
     Feed(FeedStatus),
     /// What a user gets, but for its own messages: an echo must not answer itself.
-    Queue { user: UserId, life: u64 },
+    Queue {
+        user: UserId,
+        life: u64,
+        /// Tells this webhook's events from those of others. There is none while older nodes may repeat a call.
+        salt: Option<u64>,
+    },
 }
 
 impl Source {
     /// What a webhook reads.
-    pub(super) fn of(hook: &Webhook, status: FeedStatus) -> Self {
-        let user = hook.settings.user.clone();
-        user.map_or(Self::Feed(status), |user| Self::Queue { user, life: hook.life })
+    pub(super) fn of(id: &WebhookId, hook: &Webhook, status: FeedStatus, rules: u32) -> Self {
+        let Some(user) = hook.settings.user.clone() else { return Self::Feed(status) };
+        let salt = digest(&[id.as_str(), user.as_str(), &hook.created_at_ms.to_string()]);
+        Self::Queue { user, life: hook.life, salt: (rules >= 7).then_some(salt) }
     }
 
     pub(super) fn is_feed(&self) -> bool {
@@ -57,11 +63,42 @@ impl Source {
         }
     }
 
+    /// Names a position.
     pub(super) fn event_id(&self, seq: u64) -> String {
         match self {
             Self::Feed(status) => status.event_id(seq),
-            Self::Queue { life, .. } => event_id(*life, seq),
+            Self::Queue { life, salt, .. } => event_id(life ^ salt.unwrap_or(0), seq),
         }
+    }
+
+    /// Names an item. A user's queue does not record which life of the cluster wrote it, so its subject is in the id
+    /// instead: a replay gives the same id, and another item at that position after a restore gets another one.
+    fn item_id(&self, item: &Item) -> String {
+        let Self::Queue { salt: Some(salt), .. } = self else { return self.event_id(item.seq) };
+        let subject = match &item.content {
+            ItemContent::Message { conversation, message }
+            | ItemContent::Edited { conversation, message }
+            | ItemContent::Recalled { conversation, message } => {
+                format!("message {conversation} {} {}", message.seq, message.at_ms)
+            }
+            ItemContent::Member { conversation, user, change } => {
+                format!("member {conversation} {} {user}", *change as u8)
+            }
+            ItemContent::Read { conversation, user, seq } => {
+                format!("read {conversation} {seq} {user}")
+            }
+            ItemContent::Reaction { conversation, message, user, on, .. } => {
+                format!("reaction {conversation} {message} {on} {user}")
+            }
+            ItemContent::Conversation { conversation, .. } => {
+                format!("conversation {conversation}")
+            }
+            ItemContent::Relation { other: user, .. } | ItemContent::User { user, .. } => {
+                format!("user {user}")
+            }
+            ItemContent::Expired => String::new(),
+        };
+        event_id(salt ^ digest(&[&subject]), item.seq)
     }
 
     fn tells(&self, item: &Item) -> bool {
@@ -116,7 +153,7 @@ pub(super) fn batch(
         let Some(newest) = page.items.last().map(|item| item.seq) else { break };
         for item in page.items.into_iter().filter(|item| item.seq <= end && source.tells(item)) {
             bytes += message_bytes(&item);
-            let id = source.event_id(item.seq);
+            let id = source.item_id(&item);
             batch.events.extend(event(view, id, item)?.filter(|event| filter.wants(event)));
         }
         batch.last = newest.min(end);

@@ -6,7 +6,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,7 +14,7 @@ use futures_util::future::BoxFuture;
 use hmac::{Hmac, Mac as _};
 use ipnet::IpNet;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use reqwest::header::CONTENT_TYPE;
+use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{Certificate, Client, ClientBuilder, Response, StatusCode, Url, redirect};
 use roost_cluster::host::unix_ms;
 use sha2::Sha256;
@@ -29,6 +29,8 @@ const MAX_ANSWER: usize = 2 * 1024 * 1024;
 /// Time for a connection, and for a whole call.
 const CONNECT: Duration = Duration::from_secs(5);
 const CALL: Duration = Duration::from_secs(20);
+/// The longest pause that a receiver can ask for.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(60 * 60);
 
 /// A new secret.
 pub(crate) fn new_secret() -> String {
@@ -127,6 +129,39 @@ pub(crate) enum Outcome {
     Failed(String),
 }
 
+/// Why a call was not taken, or its answer cannot be used.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Failure {
+    #[error("it answered 410 Gone")]
+    Gone,
+    #[error("it answered 413 Payload Too Large")]
+    TooLarge,
+    /// The call was taken.
+    #[error("its answer is longer than {MAX_ANSWER} bytes")]
+    LongAnswer,
+    /// It may work later, and not before `retry_after`.
+    #[error("{why}")]
+    Other { why: String, retry_after: Duration },
+}
+
+impl From<String> for Failure {
+    fn from(why: String) -> Self {
+        Self::Other { why, retry_after: Duration::ZERO }
+    }
+}
+
+/// The pause that a `Retry-After` header asks for, in seconds or as a date, within its cap.
+fn retry_after(header: &str, now_ms: u64) -> Option<Duration> {
+    let header = header.trim();
+    let pause = if !header.is_empty() && header.bytes().all(|byte| byte.is_ascii_digit()) {
+        Duration::from_secs(header.parse().unwrap_or(u64::MAX))
+    } else {
+        let date = httpdate::parse_http_date(header).ok()?.duration_since(UNIX_EPOCH).ok()?;
+        date.saturating_sub(Duration::from_millis(now_ms))
+    };
+    Some(pause.min(MAX_RETRY_AFTER))
+}
+
 /// A client that trusts the system's authorities, or those that come with this program where there are none, as in
 /// the container image.
 pub(crate) fn public_client() -> ClientBuilder {
@@ -163,20 +198,25 @@ impl Caller {
         Ok(Self::Http { http, networks })
     }
 
-    /// Calls a webhook.
+    /// Makes a call that is not repeated.
     pub(crate) async fn call(&self, call: Call<'_>) -> Outcome {
+        match self.attempt(call).await {
+            Ok(answer) => Outcome::Taken { answer },
+            Err(Failure::Gone) => Outcome::Gone,
+            Err(why) => Outcome::Failed(why.to_string()),
+        }
+    }
+
+    /// Calls a webhook; returns what it answered, if it was asked.
+    pub(super) async fn attempt(&self, call: Call<'_>) -> Result<Vec<u8>, Failure> {
         let (http, networks) = match self {
             Self::Http { http, networks } => (http, networks),
             Self::Local(receiver) => {
-                return match receiver(call.url, call.id, &call.body).await {
-                    Some(answer) => Outcome::Taken { answer },
-                    None => Outcome::Failed("no response".to_owned()),
-                };
+                let answer = receiver(call.url, call.id, &call.body).await;
+                return answer.ok_or_else(|| "no response".to_owned().into());
             }
         };
-        if let Err(why) = check(call.url, networks) {
-            return Outcome::Failed(why);
-        }
+        check(call.url, networks)?;
         let seconds = unix_ms() / 1_000;
         let signature = signatures(call.secrets, call.id, seconds, &call.body);
         let request = http
@@ -186,28 +226,28 @@ impl Caller {
             .header("webhook-timestamp", seconds)
             .header("webhook-signature", signature)
             .body(call.body);
-        let answer = match request.send().await {
-            Ok(answer) => answer,
-            Err(why) => return Outcome::Failed(in_words(&why)),
-        };
+        let answer = request.send().await.map_err(|why| in_words(&why))?;
         match answer.status() {
-            StatusCode::GONE => Outcome::Gone,
-            status if !status.is_success() => Outcome::Failed(format!("it answered {status}")),
-            _ if !call.is_asked => Outcome::Taken { answer: Vec::new() },
-            _ => match read(answer).await {
-                Ok(answer) => Outcome::Taken { answer },
-                Err(why) => Outcome::Failed(why),
-            },
+            StatusCode::GONE => Err(Failure::Gone),
+            StatusCode::PAYLOAD_TOO_LARGE => Err(Failure::TooLarge),
+            status if !status.is_success() => {
+                let header = answer.headers().get(RETRY_AFTER).and_then(|it| it.to_str().ok());
+                let pause = header.and_then(|header| retry_after(header, unix_ms()));
+                let why = format!("it answered {status}");
+                Err(Failure::Other { why, retry_after: pause.unwrap_or_default() })
+            }
+            _ if !call.is_asked => Ok(Vec::new()),
+            _ => read(answer).await,
         }
     }
 }
 
 /// Reads an answer, up to a bound.
-async fn read(mut answer: Response) -> Result<Vec<u8>, String> {
+async fn read(mut answer: Response) -> Result<Vec<u8>, Failure> {
     let mut read = Vec::new();
     while let Some(piece) = answer.chunk().await.map_err(|why| in_words(&why))? {
         if read.len() + piece.len() > MAX_ANSWER {
-            return Err(format!("its answer is longer than {MAX_ANSWER} bytes"));
+            return Err(Failure::LongAnswer);
         }
         read.extend_from_slice(&piece);
     }
@@ -256,6 +296,16 @@ mod tests {
             "{\"test\": 2432232314}",
         );
         assert_eq!(found, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
+    }
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date_and_has_a_cap() {
+        let seconds = |header| retry_after(header, 784_111_770_000).map(|pause| pause.as_secs());
+        assert_eq!(seconds(" 120 "), Some(120));
+        assert_eq!(seconds("Sun, 06 Nov 1994 08:49:37 GMT"), Some(7));
+        assert_eq!(seconds("Sat, 05 Nov 1994 08:49:37 GMT"), Some(0));
+        assert_eq!(seconds("99999999999999999999999"), Some(3_600));
+        assert_eq!([seconds(""), seconds("-1"), seconds("soon")], [None; 3]);
     }
 
     #[test]

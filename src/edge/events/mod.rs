@@ -2,8 +2,11 @@
 //! ([`live`]), and webhooks that are called with it ([`webhooks`]).
 
 mod answer;
+mod badges;
 mod batch;
+mod chain;
 mod notify;
+pub(crate) mod receiver;
 pub(crate) mod call;
 pub(crate) mod live;
 pub(crate) mod push;
@@ -21,6 +24,7 @@ use roost_storage::feed::FeedKept;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{Mark, View};
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, timeout_at};
 
 use super::Context;
@@ -117,6 +121,14 @@ async fn next(context: &Context, question: Question, wait: Duration) -> Result<P
 
 fn answer(Page { batch: Batch { events, more, .. }, place }: Page) -> Value {
     json!({ "events": events, "next": place.to_text(), "more": more })
+}
+
+/// A hash of some texts that is the same at every node, for ids.
+fn digest(parts: &[&str]) -> u64 {
+    let hash = parts.iter().fold(Sha256::new(), |hash, part| {
+        hash.chain_update((part.len() as u64).to_be_bytes()).chain_update(part)
+    });
+    hash.finalize().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
 /// Hands in a command whose answer says nothing.

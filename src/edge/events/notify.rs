@@ -1,19 +1,17 @@
 //! Calling a webhook with push notifications: one feed event may make none, or thousands.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use roost_storage::Gather as _;
+use roost_protocol::ErrorBody;
 use roost_storage::feed::{Webhook, WebhookSettings};
-use roost_storage::model::{DeviceId, UserId, WebhookId};
-use serde_json::{Value, json};
+use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use tokio::time::sleep;
 
+use super::badges::{self, Badges};
 use super::batch::Source;
-use super::call::{Call, Caller, Outcome};
-use super::push::{self, KINDS, Notice, Notices, RETURN};
-use crate::edge::Context;
-use crate::edge::signals::presence;
+use super::call::Failure;
+use super::push::{self, KINDS, Notices, RETURN, Style};
+use super::receiver::Receiver;
+use crate::edge::settings::active;
 
 /// Notifications of one call.
 const PIECE: usize = 200;
@@ -23,52 +21,61 @@ pub(super) fn is_wanted(settings: &WebhookSettings) -> bool {
     settings.kinds.iter().any(|kind| kind == KINDS[0])
 }
 
+impl From<ErrorBody> for Failure {
+    fn from(why: ErrorBody) -> Self {
+        why.message.into()
+    }
+}
+
 /// Calls a webhook with all notifications that the events up to its `next` make, in pieces; repeated, each has the same id.
-/// Returns how many calls that took.
 pub(super) async fn notify(
-    context: &Context,
-    caller: &Caller,
+    to: &Receiver<'_>,
     source: &Source,
-    id: &WebhookId,
     hook: &Webhook,
-) -> Result<u64, Outcome> {
-    // Those who were here before this node began are not away.
+    badges: &mut Badges,
+) -> Result<(), Failure> {
+    let context = to.context;
+    // Those who were here before this node began need time to come back and acknowledge.
     sleep(RETURN.saturating_sub(context.began.elapsed())).await;
-    let preview = hook.settings.kinds.iter().any(|kind| kind == KINDS[1]);
-    let (mut calls, mut waiting) = (0, Vec::new());
+    let style = Style::new(&to.settings.kinds, &active::load(context)?.policies, to.is_upgraded());
+    let mut waiting = Vec::new();
     let mut place = Some((hook.taken + 1, None));
     while let Some((seq, after)) = place {
         let (source, now_ms) = (source.clone(), context.cluster.unix_ms());
         let look = context
             .reads
-            .view(move |view| push::look(view, &source, seq, after.as_ref(), preview, now_ms));
-        let Notices { found, next } = look.await.map_err(|why| Outcome::Failed(why.message))?;
+            .view(move |view| push::look(view, &source, seq, after.as_ref(), style, now_ms));
+        let Notices { found, lowered, next } = look.await?;
         waiting.extend(found);
-        place = next.or_else(|| (seq < hook.next).then_some((seq + 1, None)));
-        if waiting.len() < PIECE && place.is_some() {
-            continue;
-        }
-        for events in away(context, std::mem::take(&mut waiting)).await.chunks(PIECE) {
-            let body = json!({ "webhook": id, "events": events, "missed": false }).to_string();
-            let WebhookSettings { url, secrets, .. } = &hook.settings;
-            let call = Call { url, secrets, id: &name(events), body, is_asked: false };
-            match caller.call(call).await {
-                Outcome::Taken { .. } => calls += 1,
-                other => return Err(other),
-            }
+        lowered.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
+        place = match next {
+            Some(member) => Some((seq, Some(member))),
+            None => (seq < hook.next).then_some((seq + 1, None)),
+        };
+        if waiting.len() >= PIECE || place.is_none() && !waiting.is_empty() {
+            send(to, &badges::show(to, std::mem::take(&mut waiting)).await?).await?;
         }
     }
-    Ok(calls)
+    Ok(())
 }
 
-/// Those for devices that are away.
-async fn away(context: &Context, notices: Vec<Notice>) -> Vec<Value> {
-    let users: BTreeSet<UserId> = notices.iter().map(|notice| notice.user.clone()).collect();
-    let online = presence::online(context, &users).await.into_iter();
-    let online: BTreeMap<UserId, BTreeSet<DeviceId>> = online
-        .map(|user| (user.user, user.devices.into_iter().map(|device| device.device).gather()))
-        .gather();
-    push::without(&online, notices)
+/// Calls a webhook with events, in order, and in pieces that its receiver takes.
+pub(super) async fn send(to: &Receiver<'_>, mut events: &[Value]) -> Result<(), Failure> {
+    let mut most = PIECE;
+    while !events.is_empty() {
+        let (piece, rest) = events.split_at(most.min(events.len()));
+        match (to.post(&name(piece), piece, false).await, piece) {
+            (Ok(_), _) => {}
+            (Err(Failure::TooLarge), [event]) => to.drop_event(event).await,
+            (Err(Failure::TooLarge), _) => {
+                most = piece.len() / 2;
+                continue;
+            }
+            (Err(why), _) => return Err(why),
+        }
+        events = rest;
+    }
+    Ok(())
 }
 
 /// A call's name, by what it says: who takes it for the same must find the same in it.

@@ -4,6 +4,8 @@
 //! the call under way ends, is in the log before the call is made: whoever leads next repeats that very call, by the
 //! same id. So each event arrives at least once, and in order. What a receiver answers in a user's name is in the entry
 //! that says how far it is, and so sent once.
+//!
+//! What cannot be delivered or sent is dropped and [recorded](super::receiver), so that it holds up nothing else.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -13,16 +15,20 @@ use parking_lot::Mutex;
 use roost_cluster::host::unix_ms;
 use roost_cluster::{Committed, SubmitError, host};
 use roost_storage::command::{Command, Condition, Rejection, Reply};
-use roost_storage::feed::{Answer, FeedStatus, Webhook, WebhookSettings};
+use roost_storage::feed::{FeedStatus, FullAnswer, Webhook, WebhookSettings};
 use roost_storage::limits::MAX_ANSWERS;
-use roost_storage::model::{UserId, WebhookId};
+use roost_storage::model::{Extras, UserId, WebhookId};
 use roost_storage::store::Store;
-use serde_json::json;
+use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::answer::{self, Answered};
+use super::badges::Badges;
 use super::batch::{Batch, Source, batch};
-use super::call::{Call, Outcome};
-use super::{Filter, answer, notify, push};
+use super::call::Failure;
+use super::chain::Chains;
+use super::receiver::{Options, Receiver};
+use super::{Filter, notify, push};
 use crate::edge::Context;
 use crate::edge::settings::change::guarded;
 
@@ -32,6 +38,8 @@ pub(crate) use super::call::{Caller, Networks, check, new_secret};
 const BATCH: usize = 100;
 /// Most of one that is answered: each may have some replies.
 const ANSWERED_BATCH: usize = MAX_ANSWERS / 4;
+/// Calls that a receiver takes before they may be twice as long again, after one was too large.
+const CALLS_TO_GROW: u32 = 32;
 /// Between two looks at which webhooks there are, and who leads.
 const LOOK: Duration = Duration::from_millis(500);
 /// Between two attempts to submit a bot's replies.
@@ -61,7 +69,7 @@ impl Standings {
         self.0.lock().get(id).cloned()
     }
 
-    fn note(&self, id: &WebhookId, change: impl FnOnce(&mut Standing)) {
+    pub(super) fn note(&self, id: &WebhookId, change: impl FnOnce(&mut Standing)) {
         change(self.0.lock().entry(id.clone()).or_default());
     }
 }
@@ -92,38 +100,51 @@ fn leads(context: &Context) -> bool {
 
 /// Calls one webhook as long as it is there and this node leads.
 async fn serve(context: Arc<Context>, caller: Caller, id: WebhookId) {
-    let mut pause = PAUSES.0;
+    let (mut backoff, mut memory) = (PAUSES.0, Memory::default());
     while let Some((hook, status)) = current(&context, &id) {
         let mut grown = context.hub.queue_grew(&hook.settings.queue());
-        let source = Source::of(&hook, status);
-        let done = if hook.next == hook.taken {
-            claim(&context, source, &id, &hook).await
-        } else {
-            call(&context, &caller, source, &id, hook).await
-        };
-        match done {
-            Step::Done => pause = PAUSES.0,
-            Step::Nothing => drop(timeout(LOOK, grown.changed()).await),
-            Step::Failed(why) => {
-                let next_try_ms = unix_ms() + u64::try_from(pause.as_millis()).unwrap_or(u64::MAX);
+        let source = Source::of(&id, &hook, status, context.cluster.store().rules());
+        let to = Receiver { context: &context, caller: &caller, id: &id, settings: &hook.settings };
+        match (Turn { to, hook: &hook, source, memory: &mut memory }).take().await {
+            Ok(Step::Done) => backoff = PAUSES.0,
+            Ok(Step::Nothing) => drop(timeout(LOOK, grown.changed()).await),
+            Err(Failure::Gone) => {
+                pause(&context, &id, hook).await;
+                sleep(LOOK).await;
+            }
+            Err(why) => {
+                let delay = match why {
+                    Failure::Other { retry_after, .. } => backoff.max(retry_after),
+                    _ => backoff,
+                };
+                let next_try_ms = unix_ms() + u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
                 context.metrics.webhook_called(&id, "failed");
                 context.webhooks.note(&id, |standing| {
                     standing.failed += 1;
-                    (standing.error, standing.next_try_ms) = (Some(why), Some(next_try_ms));
+                    standing.error = Some(why.to_string());
+                    standing.next_try_ms = Some(next_try_ms);
                 });
-                wait(&context, &id, pause).await;
-                pause = (pause * 2).min(PAUSES.1);
+                wait(&context, &id, delay).await;
+                backoff = (backoff * 2).min(PAUSES.1);
             }
         }
     }
 }
 
-/// What came of one step.
+/// What came of one step that did not fail.
 enum Step {
     Done,
     /// There is nothing to do, or it could not be done now.
     Nothing,
-    Failed(String),
+}
+
+/// What the task of a webhook keeps between calls. The next leader does without it.
+#[derive(Default)]
+struct Memory {
+    /// The most events of a call since one was too large, and the calls taken since that changed.
+    shortened: Option<(u64, u32)>,
+    chains: Chains,
+    badges: Badges,
 }
 
 /// The webhook, if this node is to call it.
@@ -142,68 +163,164 @@ async fn wait(context: &Context, id: &WebhookId, pause: Duration) {
     }
 }
 
-/// Notes in the log which events the next call has.
-async fn claim(context: &Context, source: Source, id: &WebhookId, hook: &Webhook) -> Step {
-    let next = match end_of_call(context, source, &hook.settings, hook.taken).await {
-        Some(next) if next > hook.taken => next,
-        _ => return Step::Nothing,
-    };
-    deliver(context, id, hook, (hook.taken, next), Vec::new()).await
-}
-
-/// The last event of the call after this one.
-async fn end_of_call(
-    context: &Context,
+/// One step of a webhook.
+struct Turn<'a> {
+    to: Receiver<'a>,
+    hook: &'a Webhook,
     source: Source,
-    settings: &WebhookSettings,
-    after: u64,
-) -> Option<u64> {
-    if notify::is_wanted(settings) {
-        let now_ms = context.cluster.unix_ms();
-        let due = context.reads.view(move |view| push::due(view, after, BATCH, now_ms));
-        return due.await.ok();
-    }
-    read(context, source, after, u64::MAX, Filter::default()).await.map(|batch| batch.last)
+    memory: &'a mut Memory,
 }
 
-async fn read(
-    context: &Context,
-    source: Source,
-    after: u64,
-    last: u64,
-    filter: Filter,
-) -> Option<Batch> {
-    let now_ms = context.cluster.unix_ms();
-    let most = if source.is_feed() { BATCH } else { ANSWERED_BATCH };
-    let read =
-        context.reads.view(move |view| batch(view, &source, after, last, most, &filter, now_ms));
-    read.await.ok()
-}
-
-async fn deliver(
-    context: &Context,
-    id: &WebhookId,
-    hook: &Webhook,
-    (taken, next): (u64, u64),
-    answers: Vec<Answer>,
-) -> Step {
-    let bot = hook.settings.user.as_ref().filter(|_| !answers.is_empty());
-    let command = Command::Deliver { id: id.clone(), taken, next, answers };
-    let done = match bot {
-        Some(bot) => reply(context, id, bot, &command).await,
-        None => context.cluster.submit(command, context.deadline()).await,
-    };
-    match done.map(|done| done.reply) {
-        Ok(Reply::Refused(refused)) => {
-            let why = refused.first().map(|why| format!("a reply was not sent: {why}"));
-            context.webhooks.note(id, |standing| standing.error = why);
-            Step::Done
+impl Turn<'_> {
+    /// Makes the call that the log says is next, or notes there which events it has.
+    async fn take(mut self) -> Result<Step, Failure> {
+        let Webhook { taken, next, .. } = *self.hook;
+        let is_push = notify::is_wanted(self.to.settings);
+        if is_push {
+            self.memory.badges.update(&self.to).await?;
         }
-        Ok(_) => Step::Done,
-        // Somebody else calls by now, or nobody can: the next look says.
-        Err(_) => {
-            sleep(LOOK).await;
-            Step::Nothing
+        if next == taken {
+            return Ok(match self.end_of_call(taken).await {
+                Some(next) if next > taken => self.deliver(taken, next, Vec::new()).await,
+                _ => Step::Nothing,
+            });
+        }
+        if !is_push {
+            return self.call().await;
+        }
+        notify::notify(&self.to, &self.source, self.hook, &mut self.memory.badges).await?;
+        Ok(self.go_on(Vec::new()).await)
+    }
+
+    /// The last event of the call that begins after this one.
+    async fn end_of_call(&self, after: u64) -> Option<u64> {
+        let context = self.to.context;
+        if notify::is_wanted(self.to.settings) {
+            let now_ms = context.cluster.unix_ms();
+            let due = context.reads.view(move |view| push::due(view, after, BATCH, now_ms));
+            return due.await.ok();
+        }
+        let end = self.read(after, u64::MAX, Filter::default()).await?.last;
+        let shortened = self.memory.shortened.map(|(most, _)| after.saturating_add(most));
+        // In a replay, no call mixes events that have their replies with events that have none.
+        let borders = self.answered().await?.into_iter().flat_map(<[u64; 2]>::from);
+        Some(borders.filter(|border| *border > after).chain(shortened).fold(end, u64::min))
+    }
+
+    /// The ranges of events that a bot has replied to.
+    async fn answered(&self) -> Option<Vec<(u64, u64)>> {
+        let Some(bot) = self.to.settings.user.clone() else { return Some(Vec::new()) };
+        let id = self.to.id.clone();
+        self.to.context.reads.view(move |view| view.answered(&bot, &id)).await.ok()
+    }
+
+    async fn read(&self, after: u64, last: u64, filter: Filter) -> Option<Batch> {
+        let (context, source) = (self.to.context, self.source.clone());
+        let now_ms = context.cluster.unix_ms();
+        let most = if source.is_feed() { BATCH } else { ANSWERED_BATCH };
+        let read = context
+            .reads
+            .view(move |view| batch(view, &source, after, last, most, &filter, now_ms));
+        read.await.ok()
+    }
+
+    async fn call(&mut self) -> Result<Step, Failure> {
+        let Webhook { taken, next, .. } = *self.hook;
+        let kinds = self.to.settings.kinds.iter().map(|kind| kind.as_str().into()).collect();
+        let filter = Filter { kinds, conversation: None };
+        let Some(Batch { events, missed, .. }) = self.read(taken, next, filter).await else {
+            return Ok(Step::Nothing);
+        };
+        if events.is_empty() && !missed {
+            return Ok(self.go_on(Vec::new()).await);
+        }
+        let name = format!("{}-{next:x}", self.source.event_id(taken + 1).replace("evt_", "msg_"));
+        match (self.to.post(&name, &events, missed).await, &events[..]) {
+            (Ok(answer), _) => {
+                if let Some((most, calls)) = &mut self.memory.shortened {
+                    *calls = (*calls + 1) % CALLS_TO_GROW;
+                    *most = most.saturating_mul(if *calls == 0 { 2 } else { 1 });
+                }
+                let Some(replies) = self.replies(&events, &answer).await else {
+                    return Ok(Step::Nothing);
+                };
+                return Ok(self.go_on(replies).await);
+            }
+            (Err(why @ Failure::LongAnswer), _) => self.to.record(vec![why.to_string()]).await,
+            (Err(Failure::TooLarge), [event]) => self.to.drop_event(event).await,
+            (Err(Failure::TooLarge), [_, _, ..]) if self.to.is_upgraded() => {
+                let most = (next - taken) / 2;
+                self.memory.shortened = Some((most, 0));
+                let command =
+                    Command::ShortenCall { id: self.to.id.clone(), next, to: taken + most };
+                let context = self.to.context;
+                let done = context.cluster.submit(command, context.deadline()).await;
+                return Ok(self.settle(done).await);
+            }
+            (Err(why), _) => return Err(why),
+        }
+        Ok(self.go_on(Vec::new()).await)
+    }
+
+    /// The replies in a bot's answer that are to be sent; `None` if the store cannot be read now.
+    async fn replies(&mut self, events: &[Value], answer: &[u8]) -> Option<Vec<FullAnswer>> {
+        let Receiver { context, id, settings, .. } = self.to;
+        let Webhook { taken, next, .. } = *self.hook;
+        let Some(bot) = &settings.user else { return Some(Vec::new()) };
+        if self.answered().await?.iter().any(|&(from, to)| from < next && taken < to) {
+            return Some(Vec::new());
+        }
+        let Options { max_bot_chain } = Options::of(context, id).await.ok()?;
+        let hooks = context.cluster.store().feed().webhooks;
+        let bots = hooks.iter().filter_map(|(_, hook)| hook.settings.user.as_ref());
+        let link =
+            self.memory.chains.link(events, |user| bots.clone().any(|it| it.as_str() == user));
+        let Answered { mut replies, mut unusable } =
+            answer::read(answer, bot, |place| link.client_id(id, next, place));
+        if !self.memory.chains.admit(link, replies.len(), max_bot_chain) {
+            let why = format!("a reply to a bot was not sent: `max_bot_chain` is {max_bot_chain}");
+            unusable.extend(replies.drain(..).map(|_| why.clone()));
+        }
+        self.to.record(unusable).await;
+        Some(replies)
+    }
+
+    /// Says in the log that the call was taken, and which events the next one has.
+    async fn go_on(&self, replies: Vec<FullAnswer>) -> Step {
+        let taken = self.hook.next;
+        self.deliver(taken, self.end_of_call(taken).await.unwrap_or(taken), replies).await
+    }
+
+    async fn deliver(&self, taken: u64, next: u64, answers: Vec<FullAnswer>) -> Step {
+        let Receiver { context, id, settings, .. } = self.to;
+        let bot = settings.user.as_ref().filter(|_| !answers.is_empty());
+        let has_extras = answers.iter().any(|full| full.extras != Extras::default());
+        let command = if has_extras && self.to.is_upgraded() {
+            Command::DeliverFull { id: id.clone(), taken, next, answers }
+        } else {
+            let answers = answers.into_iter().map(|full| full.answer).collect();
+            Command::Deliver { id: id.clone(), taken, next, answers }
+        };
+        let done = match bot {
+            Some(bot) => reply(context, id, bot, &command).await,
+            None => context.cluster.submit(command, context.deadline()).await,
+        };
+        self.settle(done).await
+    }
+
+    async fn settle(&self, done: Result<Committed, SubmitError>) -> Step {
+        match done.map(|done| done.reply) {
+            Ok(Reply::Refused(refused)) => {
+                let reasons = refused.iter().map(|why| format!("a reply was not sent: {why}"));
+                self.to.record(reasons.collect()).await;
+                Step::Done
+            }
+            Ok(_) => Step::Done,
+            // Somebody else calls by now, or nobody can: the next look says.
+            Err(_) => {
+                sleep(LOOK).await;
+                Step::Nothing
+            }
         }
     }
 }
@@ -240,81 +357,8 @@ async fn reply(
     }
 }
 
-/// Makes the call that the log says is next.
-async fn call(
-    context: &Context,
-    caller: &Caller,
-    source: Source,
-    id: &WebhookId,
-    hook: Webhook,
-) -> Step {
-    if notify::is_wanted(&hook.settings) {
-        return match notify::notify(context, caller, &source, id, &hook).await {
-            Ok(calls) => {
-                taken(context, id, calls);
-                go_on(context, source, id, &hook, Vec::new()).await
-            }
-            Err(Outcome::Gone) => pause(context, id, hook).await,
-            Err(Outcome::Failed(why)) => Step::Failed(why),
-            Err(Outcome::Taken { .. }) => Step::Nothing,
-        };
-    }
-    let Webhook { settings, taken: before, next, .. } = &hook;
-    let WebhookSettings { user, url, secrets, kinds, .. } = settings;
-    let kinds = kinds.iter().map(|kind| kind.as_str().into()).collect();
-    let filter = Filter { kinds, conversation: None };
-    let Some(Batch { events, missed, .. }) =
-        read(context, source.clone(), *before, *next, filter).await
-    else {
-        return Step::Nothing;
-    };
-    let mut answers = Vec::new();
-    if !events.is_empty() || missed {
-        let name = format!("{}-{next:x}", source.event_id(before + 1).replace("evt_", "msg_"));
-        let body = json!({ "webhook": id, "events": events, "missed": missed }).to_string();
-        let call = Call { url, secrets, id: &name, body, is_asked: user.is_some() };
-        match caller.call(call).await {
-            Outcome::Taken { answer } => {
-                if let Some(user) = user {
-                    match answer::read(&answer, id, user, *next) {
-                        Ok(read) => answers = read,
-                        Err(why) => return Step::Failed(why),
-                    }
-                }
-                taken(context, id, 1);
-            }
-            Outcome::Gone => return pause(context, id, hook).await,
-            Outcome::Failed(why) => return Step::Failed(why),
-        }
-    }
-    go_on(context, source, id, &hook, answers).await
-}
-
-/// Notes calls that were taken.
-fn taken(context: &Context, id: &WebhookId, calls: u64) {
-    if calls > 0 {
-        context.metrics.webhook_called(id, "taken");
-        context.webhooks.note(id, |standing| {
-            standing.taken += calls;
-            (standing.error, standing.next_try_ms) = (None, None);
-        });
-    }
-}
-
-/// Says in the log that the call was taken, and which events the next one has.
-async fn go_on(
-    context: &Context,
-    source: Source,
-    id: &WebhookId,
-    hook: &Webhook,
-    answers: Vec<Answer>,
-) -> Step {
-    let after = end_of_call(context, source, &hook.settings, hook.next).await;
-    deliver(context, id, hook, (hook.next, after.unwrap_or(hook.next)), answers).await
-}
-
 /// Pauses a webhook whose receiver wants no more.
-async fn pause(context: &Context, id: &WebhookId, hook: Webhook) -> Step {
+async fn pause(context: &Context, id: &WebhookId, hook: Webhook) {
     let paused = Some("its receiver answered 410 Gone".to_owned());
     let settings = WebhookSettings { paused, ..hook.settings.clone() };
     // A webhook that was changed or removed during the call stays as it is.
@@ -323,7 +367,6 @@ async fn pause(context: &Context, id: &WebhookId, hook: Webhook) -> Step {
     let command = guarded(context, command, called);
     // If that is not heard, the next call says the same.
     let _ = context.cluster.submit(command, context.deadline()).await;
-    Step::Nothing
 }
 
 /// How many events a webhook has not been called with yet; `None` while a snapshot is installed.

@@ -237,16 +237,22 @@ pub(super) async fn unban(
 pub(super) struct Notifications {
     /// Whether the member is notified of messages while away.
     on: bool,
+    /// Whether it is still notified of mentions where they are off.
+    mentions: Option<bool>,
 }
 
 /// `PUT /v1/conversations/{id}/members/{user}/notifications`.
 pub(super) async fn set_notifications(
     State(context): State<Arc<Context>>,
     Path((conversation, user)): Path<(CompactString, CompactString)>,
-    JsonBody(Notifications { on }): JsonBody<Notifications>,
+    JsonBody(Notifications { on, mentions }): JsonBody<Notifications>,
 ) -> Result<Json<Value>, ApiError> {
     let (conversation, user) = (conversation_id(&conversation)?, user_id(&user)?);
-    note(&context, commands::set_notifications(conversation, user, on)).await
+    let command = match (on, mentions) {
+        (false, Some(true)) => Command::NotifyOfMentions { user, conversation },
+        _ => commands::set_notifications(conversation, user, on),
+    };
+    note(&context, command).await
 }
 
 /// Hands a command in; 201 for what is new, 200 for the rest.

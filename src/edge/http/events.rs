@@ -8,10 +8,12 @@ use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
 use axum::http::header::UPGRADE;
 use axum::response::{IntoResponse as _, Response};
+use roost_cluster::SubmitError;
 use roost_protocol::{CompactString, ErrorCode};
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Rejection};
 use roost_storage::feed::{FeedKept, Webhook, WebhookSettings};
 use roost_storage::model::WebhookId;
+use roost_storage::note::About;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -19,13 +21,14 @@ use super::ApiError;
 use super::conversations::carry_out_deletion;
 use super::input::{JsonBody, Params, field};
 use super::unknown::NoBody;
-use crate::edge::Context;
 use crate::edge::convert::{conversation_id, user_id};
 use crate::edge::errors::bad_request;
+use crate::edge::events::receiver::{Drops, Options};
 use crate::edge::events::webhooks::{Networks, check, lag, new_secret};
 use crate::edge::events::{self, Filter, KINDS, Place, Question, push, submit};
 use crate::edge::reads::page_limit;
 use crate::edge::settings::change::change_webhook;
+use crate::edge::{Context, settings};
 
 /// Secrets that a webhook's calls are signed with at a time: the newest, and the one before it.
 const SECRETS: usize = 2;
@@ -81,7 +84,7 @@ fn check_kinds_called_with(kinds: &[String]) -> Result<(), ApiError> {
     {
         return Ok(());
     }
-    Err(bad_request("`kinds`: `push` comes alone or with `preview`, which says nothing alone")
+    Err(bad_request("`kinds`: `push` comes alone, or with `preview` and `context`, which need it")
         .into())
 }
 
@@ -115,9 +118,15 @@ pub(super) async fn end(
 pub(super) async fn webhooks(State(context): State<Arc<Context>>) -> Result<Json<Value>, ApiError> {
     context.refreshed(false).await?;
     let webhooks = context.cluster.store().feed().webhooks;
-    let shown: Vec<Value> = webhooks.iter().map(|(id, hook)| shown(&context, id, hook)).collect();
+    let mut all = Vec::with_capacity(webhooks.len());
+    for (id, hook) in &webhooks {
+        let mut one = shown(&context, id, hook);
+        one["max_bot_chain"] = Options::of(&context, id).await?.max_bot_chain.into();
+        one["dropped"] = json!(Drops::of(&context, id).await?);
+        all.push(one);
+    }
     let status = context.cluster.status();
-    Ok(Json(json!({ "webhooks": shown, "node": status.node, "called_by": status.leader })))
+    Ok(Json(json!({ "webhooks": all, "node": status.node, "called_by": status.leader })))
 }
 
 /// A webhook without its secrets. How its calls go, the node knows that makes them.
@@ -146,13 +155,15 @@ pub(super) struct NewWebhook {
     kinds: Vec<String>,
     #[serde(default)]
     paused: bool,
+    /// Where a chain of bots' replies ends; without it, it stays as it is.
+    max_bot_chain: Option<u32>,
 }
 
 /// `PUT /v1/webhooks/{id}`: makes a webhook, or changes it. Its secret is told once.
 pub(super) async fn set(
     State(context): State<Arc<Context>>,
     Path(id): Path<CompactString>,
-    JsonBody(NewWebhook { url, user, kinds, paused }): JsonBody<NewWebhook>,
+    JsonBody(NewWebhook { url, user, kinds, paused, max_bot_chain }): JsonBody<NewWebhook>,
 ) -> Result<(StatusCode, Json<Value>), ApiError> {
     let id = webhook_id(&id)?;
     check_kinds_called_with(&kinds)?;
@@ -161,12 +172,22 @@ pub(super) async fn set(
     field("url", check(&url, &networks).map_err(bad_request))?;
     let paused = paused.then(|| "an administrator paused it".to_owned());
     let wanted = WebhookSettings { user, url: url.clone(), secrets: Vec::new(), kinds, paused };
+    let options = max_bot_chain.map(|max_bot_chain| Options { max_bot_chain });
+    if options.is_some() {
+        context.refreshed(false).await?;
+        if context.cluster.store().rules() < 7 {
+            return Err(SubmitError::Rejected(Rejection::NotYet(7)).into());
+        }
+    }
     let new = change_webhook(&context, &id, |known| {
         let new = known.is_none().then(new_secret);
         let secrets = known.map_or_else(|| new.iter().cloned().collect(), |known| known.secrets);
         Ok::<_, ApiError>((WebhookSettings { secrets, ..wanted.clone() }, None, new))
     })
     .await?;
+    if let Some(options) = options {
+        settings::keep(&context, About::Webhook(id.clone()), Some(&options)).await?;
+    }
     let status = if new.is_some() { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, Json(json!({ "id": id, "url": url, "secret": new }))))
 }

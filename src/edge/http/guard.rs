@@ -70,6 +70,12 @@ fn check(context: &Context, needed: Rights, request: &Request) -> Result<Identit
         {
             return Err(refusal.into());
         }
+        if !identity.is_command_line()
+            && let Err(refusal) = context.reads.check_token(&identity, None)
+            && refusal.code == ErrorCode::Unauthorized
+        {
+            return Err(refusal.into());
+        }
         return Ok(identity);
     }
     let message = match identity.rights {

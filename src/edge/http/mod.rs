@@ -20,6 +20,7 @@ mod tokens;
 mod conversations;
 mod users;
 mod accounts;
+mod access;
 mod disk;
 mod dry_runs;
 mod requests;
@@ -162,6 +163,10 @@ fn routes() -> Vec<Route> {
         route(Method::PUT, "/v1/users/{user}", Some(Backend), accounts::restore),
         route(Method::DELETE, "/v1/users/{user}", Some(Backend), accounts::delete),
         route(Method::GET, "/v1/users/{user}/deletion", Some(Backend), accounts::show),
+        route(Method::POST, "/v1/users/{user}/sign-out", Some(Backend), access::sign_out),
+        route(Method::GET, "/v1/users/{user}/suspension", Some(Backend), access::suspension),
+        route(Method::PUT, "/v1/users/{user}/suspension", Some(Backend), access::suspend),
+        route(Method::DELETE, "/v1/users/{user}/suspension", Some(Backend), access::unsuspend),
         route(Method::GET, "/v1/users/{user}/export", Some(Backend), accounts::export),
         route(Method::POST, "/v1/users/{user}/requests", Some(Backend), requests::carry_out),
         route(Method::GET, "/v1/users/{user}/queue", Some(Backend), users::queue),

@@ -15,14 +15,15 @@ use roost_storage::note::About;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::ApiError;
 use super::conversations::carry_out_deletion;
 use super::input::{Freshness, JsonBody, Params};
 use super::unknown::NoBody;
+use super::{ApiError, access};
 use crate::auth::Identity;
 use crate::edge::convert::{device_id, device_kind_out, user_id};
 use crate::edge::errors::bad_request;
 use crate::edge::events::push::PushToken;
+use crate::edge::settings::active;
 use crate::edge::{Context, commands};
 
 #[derive(Deserialize)]
@@ -82,10 +83,15 @@ pub(super) async fn devices(
 ) -> Result<Json<Value>, ApiError> {
     let user = user_id(&user)?;
     context.refreshed(freshness.local).await?;
-    let look =
-        context.reads.view(move |view| Ok((view.devices(&user)?, view.notes_of_devices(&user)?)));
-    let (devices, notes) = look.await?;
-    let notes: BTreeMap<DeviceId, _> = notes.into_iter().collect();
+    let policy = active::load(&context)?.policies.push_tokens;
+    let look = context.reads.view(move |view| {
+        let mut tokens: BTreeMap<DeviceId, PushToken> = BTreeMap::new();
+        for (id, note) in view.notes_of_devices(&user)? {
+            tokens.extend(PushToken::read(view, policy, (&user, &id), &note)?.map(|it| (id, it)));
+        }
+        Ok((view.devices(&user)?, tokens))
+    });
+    let (devices, tokens) = look.await?;
     let devices: Vec<Value> = devices
         .iter()
         .map(|(id, device)| {
@@ -95,7 +101,7 @@ pub(super) async fn devices(
                 "cursor": device.cursor,
                 "registered_at_ms": device.registered_at_ms,
             });
-            if let Some(push) = notes.get(id).and_then(|note| PushToken::read(note)) {
+            if let Some(push) = tokens.get(id) {
                 shown["push"] = json!(push);
             }
             shown
@@ -104,18 +110,31 @@ pub(super) async fn devices(
     Ok(Json(json!({ "devices": devices })))
 }
 
+#[derive(Deserialize)]
+pub(super) struct Removal {
+    #[serde(default)]
+    revoke: bool,
+}
+
 /// `DELETE /v1/users/{user}/devices/{id}`: its cursor is gone and its connection ends. A token that is
-/// still good lets it in again, as a new device.
+/// still good lets it in again, as a new device, unless it is revoked too.
 pub(super) async fn remove_device(
     State(context): State<Arc<Context>>,
     Extension(by): Extension<Identity>,
     Path((user, device)): Path<(CompactString, CompactString)>,
+    Params(Removal { revoke }): Params<Removal>,
     _: NoBody,
 ) -> Result<Json<Value>, ApiError> {
-    let command = Command::RemoveDevice { user: user_id(&user)?, device: device_id(&device)? };
-    let removed = carry_out_deletion(&context, command).await?;
+    let (user, device) = (user_id(&user)?, device_id(&device)?);
+    let removed = if revoke {
+        let (_, applied) = access::revoke(&context, user.clone(), Some(device.clone())).await?;
+        Json(json!({ "deleted": true, "applied": applied }))
+    } else {
+        let command = Command::RemoveDevice { user: user.clone(), device: device.clone() };
+        carry_out_deletion(&context, command).await?
+    };
     let (by, user, device) = (by.user.as_str(), user.as_str(), device.as_str());
-    tracing::info!(by, user, device, "removed a device");
+    tracing::info!(by, user, device, revoke, "removed a device");
     Ok(removed)
 }
 

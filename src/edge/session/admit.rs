@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use super::event::Admission;
 use super::resume::{Claim, MAX_AFTER, Numbers, Start};
-use super::terminal::Terminal;
+use super::terminal::{Grant, Terminal};
 use crate::auth::Identity;
 use crate::edge::Context;
 use crate::edge::convert::{device_id, device_kind};
@@ -37,6 +37,8 @@ pub(crate) struct Admitted {
     pub(crate) seat: Registration,
     /// When the token ends, in milliseconds since the Unix epoch.
     pub(crate) expires_at_ms: u64,
+    /// What a later sign-out is compared with.
+    pub(super) grant: Grant,
 }
 
 /// Lets a client in, or says why not.
@@ -68,10 +70,17 @@ pub(crate) async fn admit(
     if let Some(refusal) = context.reads.deleted_token(&identity)? {
         return Err(refusal);
     }
-    let Identity { user, expires_at_ms, .. } = identity;
+    context.reads.check_token(&identity, Some(&device))?;
+    let Identity { user, expires_at_ms, issued_at_ms, .. } = identity;
     let kind = device_kind(connect.device.kind);
-    let terminal =
-        Terminal { user: user.clone(), device: device.clone(), kind, pace: Mutex::default() };
+    let grant = Grant { issued_at_ms, checked_at: version.unwrap_or(0).into() };
+    let terminal = Terminal {
+        user: user.clone(),
+        device: device.clone(),
+        kind,
+        pace: Mutex::default(),
+        grant,
+    };
     terminal.register(context, deadline).await?;
 
     let seat = context.hub.register(&user, (&device, kind), (arrival, since), signal);
@@ -79,6 +88,8 @@ pub(crate) async fn admit(
         Some(since) => context.cluster.claim_device(&user, &device, since),
         None => claim_later(context, seat.undated(), &user, &device),
     }
+    // A sign-out since the check above found no seat to end.
+    context.reads.check_access(&user, Some(&device), issued_at_ms)?;
     // From here on the hub's hints arrive: what grew before is in these bounds.
     let applied = context.cluster.applied();
     let (bounds, mark) = context.reads.marked_bounds(&user)?;
@@ -123,7 +134,7 @@ pub(crate) async fn admit(
         limits: Limits { window, ..Limits::default() },
     };
     let admission = Admission { id, user, device, connected, start, cursor, window, numbers };
-    Ok(Admitted { admission, seat, expires_at_ms })
+    Ok(Admitted { admission, seat, expires_at_ms, grant: terminal.grant })
 }
 
 fn authorize(

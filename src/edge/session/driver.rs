@@ -246,7 +246,7 @@ impl<L: Link> Driver<L> {
                 Event::Nothing
             }
             Done::Admitted(admitted) => {
-                let Admitted { admission, seat, expires_at_ms } = *admitted;
+                let Admitted { admission, seat, expires_at_ms, grant } = *admitted;
                 match admission.window {
                     0 => self.signal.be_quiet(),
                     _ => self.signal.be_attentive(),
@@ -257,6 +257,7 @@ impl<L: Link> Driver<L> {
                     device: admission.device.clone(),
                     kind: device_kind(admission.connected.device.kind),
                     pace: Mutex::default(),
+                    grant,
                 }));
                 self.expires_at_ms = expires_at_ms;
                 if !self.stopping {
@@ -350,9 +351,9 @@ impl<L: Link> Driver<L> {
     /// A look at the queue; before it one at the device, if the state was replaced since the last.
     fn look(&mut self) -> Event {
         if self.doubted
-            && let Some(seat) = &self.seat
+            && let Some(terminal) = &self.terminal
             // Where the store can't be asked now, the next look does.
-            && let Ok(removed) = self.context.reads.was_removed(seat.user(), seat.device())
+            && let Ok(removed) = terminal.has_ended(&self.context)
         {
             self.doubted = false;
             if removed {

@@ -69,6 +69,7 @@ impl Submitter<'_> {
         let rates = known.policies.rates();
         let paced = context.paces.take(rates, &terminal.user, &terminal.pace, now);
         let passes = paced.is_ok()
+            && terminal.check(context, known.version).is_ok()
             && !policies::concern(&known.policies, &command)
             && filter::concerned(&known, &command, By::User).is_none();
         let Some(version) = known.version.filter(|version| passes && turns.lets_go(*version))
@@ -165,6 +166,7 @@ async fn pass(
     deadline: Instant,
 ) -> Result<Command, ErrorBody> {
     let fresh = active::fresh_for(context, &command, deadline).await?;
+    terminal.check(context, fresh.version)?;
     match fresh.policies.rates() {
         same if same == rates => paced?,
         other => context.paces.take(other, &terminal.user, &terminal.pace, Instant::now())?,

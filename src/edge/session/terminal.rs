@@ -4,10 +4,11 @@
 //! room for another one. One that is connected all the same comes back with its next acknowledgement.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use roost_cluster::{Committed, Pending, SubmitError};
-use roost_protocol::ErrorBody;
+use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::limits::DEVICE_USE_MS;
 use roost_storage::model::{DeviceId, DeviceKind, UserId};
@@ -26,9 +27,37 @@ pub(super) struct Terminal {
     pub(super) kind: DeviceKind,
     /// The connection's rate limit.
     pub(super) pace: Mutex<Pace>,
+    pub(super) grant: Grant,
+}
+
+/// The token that a connection came with.
+#[derive(Debug)]
+pub(super) struct Grant {
+    pub(super) issued_at_ms: Option<u64>,
+    /// The settings version at which it was last found valid. Each sign-out and suspension raises that.
+    pub(super) checked_at: AtomicU64,
 }
 
 impl Terminal {
+    /// Checks that the connection was neither signed out nor suspended up to this settings version.
+    pub(super) fn check(&self, context: &Context, version: Option<u64>) -> Result<(), ErrorBody> {
+        let Grant { issued_at_ms, checked_at } = &self.grant;
+        if let Some(version) = version.filter(|it| *it != checked_at.load(Ordering::Relaxed)) {
+            context.reads.check_access(&self.user, Some(&self.device), *issued_at_ms)?;
+            checked_at.store(version, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    /// Whether the device was removed or signed out, or its user suspended.
+    pub(super) fn has_ended(&self, context: &Context) -> Result<bool, ErrorBody> {
+        match context.reads.check_access(&self.user, Some(&self.device), self.grant.issued_at_ms) {
+            Ok(()) => context.reads.was_removed(&self.user, &self.device),
+            Err(why) if why.code == ErrorCode::Unauthorized => Ok(true),
+            Err(why) => Err(why),
+        }
+    }
+
     /// Makes the device known with its kind, and notes that it is in use, where that is not so already.
     pub(super) async fn register(
         &self,

@@ -155,7 +155,7 @@ impl Hub {
             signal.mark(STOPPED);
         }
         self.presence.moved(user);
-        Registration { hub: Arc::clone(self), user: user.clone(), device: device.clone(), signal }
+        Registration { hub: Arc::clone(self), user: user.clone(), signal }
     }
 
     /// Says when a seat was taken that was taken without a leader. `false` if nobody has it now.
@@ -218,6 +218,13 @@ impl Observer for Hub {
                         .filter(|seat| seat.device == *device)
                         .for_each(|seat| seat.signal.mark(REMOVED));
                 }
+                Effect::SignedOut { user } => {
+                    users
+                        .get(user)
+                        .into_iter()
+                        .flatten()
+                        .for_each(|seat| seat.signal.mark(REMOVED));
+                }
                 Effect::Barred { user, by } => {
                     let seats = users.get(user).into_iter().flatten();
                     barred.extend(seats.map(|seat| (Arc::clone(&seat.signal), by)));
@@ -278,21 +285,10 @@ impl Observer for Hub {
 pub(crate) struct Registration {
     hub: Arc<Hub>,
     user: UserId,
-    device: DeviceId,
     signal: Arc<Signal>,
 }
 
 impl Registration {
-    /// Whose seat it is.
-    pub(crate) fn user(&self) -> &UserId {
-        &self.user
-    }
-
-    /// Which device's.
-    pub(crate) fn device(&self) -> &DeviceId {
-        &self.device
-    }
-
     /// What dates this seat later, without holding it.
     pub(crate) fn undated(&self) -> Undated {
         Undated {

@@ -15,7 +15,8 @@ use crate::note::About;
 /// What a [`Command::If`] expects of the state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
-    /// No [setting](About::Setting) has changed since this [version](crate::store::Store::settings_version).
+    /// No [setting](About::Setting) has changed, and nobody was signed out or suspended, since this
+    /// [version](crate::store::Store::settings_version).
     Settings(u64),
     /// A note has exactly this value.
     Note {

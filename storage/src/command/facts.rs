@@ -2,7 +2,7 @@
 
 use super::{Command, Fingerprint, Revision, Target, Wanted};
 use crate::codec;
-use crate::feed::Answer;
+use crate::feed::{Answer, FullAnswer};
 use crate::limits::{ERASE_WORK, MAX_FAN_OUT, MAX_MEMBERS_TOLD_OF_READS};
 use crate::model::{ConversationId, Retention};
 use crate::note::About;
@@ -19,6 +19,8 @@ pub enum Reach<'a> {
     Changes(&'a ConversationId, usize),
     /// Those of everybody who gets one of these messages.
     Answers(&'a [Answer]),
+    /// The same.
+    FullAnswers(&'a [FullAnswer]),
 }
 
 impl Command {
@@ -31,6 +33,15 @@ impl Command {
     pub fn rules(&self) -> u32 {
         match self {
             Self::If { then, .. } => then.as_ref().rules().max(6),
+            Self::SignOut { .. }
+            | Self::Suspend { .. }
+            | Self::NotifyOfMentions { .. }
+            | Self::DeliverFull { .. }
+            | Self::ShortenCall { .. }
+            | Self::Note {
+                about: About::Webhook(_) | About::WebhookDrops(_) | About::Badge(..),
+                ..
+            } => 7,
             Self::EraseSteps { .. } | Self::IndexUsers { .. } => 6,
             Self::Retain { .. }
             | Self::Release { .. }
@@ -94,6 +105,9 @@ impl Command {
             Self::Relate { .. } => Reach::Users(2),
             Self::Read { .. } | Self::Wish { .. } => Reach::Users(MAX_MEMBERS_TOLD_OF_READS),
             Self::Deliver { answers, .. } => Reach::Answers(answers),
+            Self::DeliverFull { answers, .. } => Reach::FullAnswers(answers),
+            Self::NotifyOfMentions { .. } => Reach::Users(1),
+            Self::SignOut { .. } | Self::Suspend { .. } | Self::ShortenCall { .. } => Reach::Users(0),
             Self::RegisterDevice { .. }
             | Self::Acknowledge { .. }
             | Self::RemoveDevice { .. }

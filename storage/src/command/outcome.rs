@@ -126,6 +126,11 @@ pub enum Effect {
         /// Which.
         device: DeviceId,
     },
+    /// A user was signed out on all devices, or suspended.
+    SignedOut {
+        /// Who.
+        user: UserId,
+    },
     /// A user takes nothing from another any more.
     Barred {
         /// From whom.

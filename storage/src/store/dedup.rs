@@ -28,7 +28,7 @@ use crate::codec;
 use crate::command::{Attempt, Fingerprint, Rejection, Reply};
 use crate::limits::DEDUP_WINDOW_MS;
 use crate::model::{
-    ClientId, ConversationId, ConversationKind, Extras, Members, Retention, UserId,
+    ClientId, ConversationId, ConversationKind, DeviceId, Extras, Members, Retention, UserId,
 };
 use crate::planted::{self, Bug};
 
@@ -222,6 +222,17 @@ pub(crate) fn revision_fingerprint(
         .field(&seq.to_le_bytes())
         .optional(body)
         .finish()
+}
+
+/// The fingerprints of a device's push token, given as its note, and of that device.
+pub(super) fn push_fingerprints(
+    note: &[u8],
+    user: &UserId,
+    device: &DeviceId,
+) -> (Fingerprint, Fingerprint) {
+    let token = Print::of(b"push token").field(note).finish();
+    let owner = Print::of(b"push owner").field(&token).field(user.as_str().as_bytes());
+    (token, owner.field(device.as_str().as_bytes()).finish())
 }
 
 /// The fingerprint of a creation; `members` has the owner too.

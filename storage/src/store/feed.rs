@@ -194,22 +194,25 @@ pub(super) fn remove_webhook(tx: &mut Tx<'_>, id: &WebhookId) -> Result<Reply, R
     Ok(Reply::Deleted)
 }
 
-/// Removes the webhooks that read a user's queue.
-pub(super) fn forget_reader(tx: &mut Tx<'_>, user: &UserId) {
-    let reads = |hook: &Webhook| hook.settings.user.as_ref() == Some(user);
-    if tx.ledger.state.feed.webhooks.values().any(reads) {
-        tx.ledger.state.feed_mut().webhooks.retain(|_, hook| !reads(hook));
+/// Removes the webhooks that read a user's queue; returns their names.
+pub(super) fn forget_reader(tx: &mut Tx<'_>, user: &UserId) -> Vec<WebhookId> {
+    let all = tx.ledger.state.feed.webhooks.iter();
+    let readers = all.filter(|(_, hook)| hook.settings.user.as_ref() == Some(user));
+    let gone: Vec<WebhookId> = readers.map(|(id, _)| id.clone()).collect();
+    for id in &gone {
+        tx.ledger.state.feed_mut().webhooks.remove(id);
     }
+    gone
 }
 
 /// Notes that a receiver took all events up to `taken`, and that its next call has those up to `next`. Tells in whose
-/// name its answers are sent, if they are due.
+/// name its answers are sent, if they are due, and after which event the call that they answer began.
 pub(super) fn deliver(
     tx: &mut Tx<'_>,
     id: &WebhookId,
     taken: u64,
     next: u64,
-) -> Result<Option<UserId>, Refusal> {
+) -> Result<Option<(UserId, u64)>, Refusal> {
     tx.ledger.state.require(3)?;
     let not_found = || Rejection::NotFound("webhook".to_owned());
     let hook = tx.ledger.state.feed.webhooks.get(id).ok_or_else(not_found)?;
@@ -219,12 +222,29 @@ pub(super) fn deliver(
     if !(is_repeated || taken == hook.next) || next < taken || next > tail {
         return Err(Rejection::BadRequest("the webhook is elsewhere".to_owned()).into());
     }
-    let answering = hook.settings.user.clone().filter(|_| taken > hook.taken);
+    let answering = hook.settings.user.clone().zip((taken > hook.taken).then_some(hook.taken));
     let life = tx.ledger.state.mark().map_or(0, |mark| mark.life);
     if let Some(hook) = tx.ledger.state.feed_mut().webhooks.get_mut(id).filter(|_| !is_repeated) {
         (hook.taken, hook.next, hook.life) = (taken, next, life);
     }
     Ok(answering)
+}
+
+/// Makes the call under way, which ends at `next`, end at an earlier event.
+pub(super) fn shorten(
+    tx: &mut Tx<'_>,
+    id: &WebhookId,
+    next: u64,
+    to: u64,
+) -> Result<Reply, Refusal> {
+    tx.ledger.state.require(7)?;
+    let hook = tx.ledger.state.feed_mut().webhooks.get_mut(id);
+    let hook = hook.ok_or_else(|| Rejection::NotFound("webhook".to_owned()))?;
+    if hook.next != next || to <= hook.taken || to >= next {
+        return Err(Rejection::BadRequest("the webhook is elsewhere".to_owned()).into());
+    }
+    hook.next = to;
+    Ok(Reply::Done)
 }
 
 fn queue(tx: &Tx<'_>, owner: &UserId) -> Result<UserRecord, Fault> {

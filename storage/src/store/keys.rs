@@ -9,6 +9,12 @@
 //! them, so a reader that meets a half-written checkpoint finds a record's older value or the whole
 //! of what the newer one promises.
 
+mod reach;
+
+pub(super) use self::reach::{
+    access, all_badges, answered, answered_by, badges_of, badges_on, mentions_only, push_owner,
+    signed_out, signed_out_of,
+};
 use super::dedup::DedupHash;
 use crate::Fault;
 use crate::limits::{MAX_ID_BYTES, MAX_KEY_BYTES};
@@ -134,6 +140,11 @@ pub(super) fn note(about: &About) -> Vec<u8> {
         About::Queues => noted(13, "", ""),
         About::Queue(user) => noted(14, "", user.as_str()),
         About::Oldest => noted(15, "", ""),
+        About::Webhook(id) => noted(45, "", id.as_str()),
+        About::WebhookDrops(id) => noted(46, "", id.as_str()),
+        About::Badge(user, device, id) => {
+            [&badges_on(user, device), id.as_str().as_bytes()].concat()
+        }
     }
 }
 

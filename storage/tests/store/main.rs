@@ -23,6 +23,8 @@ mod expiry;
 #[cfg(test)]
 mod devices;
 #[cfg(test)]
+mod reach;
+#[cfg(test)]
 mod feed;
 #[cfg(test)]
 mod trimming;

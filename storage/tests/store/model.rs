@@ -17,6 +17,7 @@ mod messages;
 mod notes;
 mod people;
 mod queries;
+mod reach;
 mod releasing;
 mod retries;
 mod webhooks;
@@ -141,6 +142,7 @@ pub(crate) struct Model {
     relations: BTreeMap<(UserId, UserId), Relation>,
     deletions: Deletions,
     due: due::Due,
+    reach: reach::Reach,
 }
 
 /// One conversation in a list, as the model knows it.
@@ -196,6 +198,7 @@ impl Model {
             let outcome = self.command(command);
             self.end_events();
             self.forget_notes();
+            self.forget_reach();
             self.clocks.begun(self.now_ms);
             outcome
         };
@@ -338,6 +341,7 @@ impl Model {
                 self.lets_go |= version >= 5;
                 self.due.is_known |= version >= 6;
                 self.raise_for_deletions(version);
+                self.raise_for_reach(version);
                 if version >= 2 { self.second_rules() } else { Ok(Reply::Done) }
             }
             Command::Clock { shared, ran_ms } => self.hear_clock(shared, ran_ms),
@@ -346,7 +350,17 @@ impl Model {
             Command::SetWebhook { id, settings, after } => self.set_webhook(id, settings, after),
             Command::RemoveWebhook { id } => self.remove_webhook(&id),
             Command::Deliver { id, taken, next, answers } => {
+                self.deliver(&id, (taken, next), answers.into_iter().map(Into::into).collect())
+            }
+            Command::DeliverFull { id, taken, next, answers } => {
+                self.reach.known()?;
                 self.deliver(&id, (taken, next), answers)
+            }
+            Command::ShortenCall { id, next, to } => self.shorten_call(&id, next, to),
+            Command::SignOut { user, device, at_ms } => self.sign_out(&user, device, at_ms),
+            Command::Suspend { user, on } => self.suspend(&user, on),
+            Command::NotifyOfMentions { user, conversation } => {
+                self.notify_of_mentions(&user, &conversation)
             }
             Command::Trim { user, head } => {
                 self.notes.known()?;

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use roost_storage::command::{
-    Command, Condition, Description, Relating, Restraint, Revision, Target, Wanted, Wanting,
+    Command, Condition, Description, Relating, Restraint, Revision, Wanted, Wanting,
 };
 use roost_storage::eviction::EvictStep;
-use roost_storage::feed::{Answer, FeedKept, WebhookSettings};
+use roost_storage::feed::{FeedKept, WebhookSettings};
 use roost_storage::limits::{
-    DEDUP_WINDOW_MS, ERASE_WORK, MAX_ANSWERS, MAX_EXPIRED_PER_COMMAND, MAX_GREETING_BYTES,
-    MAX_NAME_BYTES, MAX_NOTE_BYTES, MAX_PICTURE_BYTES, MAX_REACTION_BYTES, MAX_TRACES,
-    MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS,
+    DEDUP_WINDOW_MS, ERASE_WORK, MAX_EXPIRED_PER_COMMAND, MAX_GREETING_BYTES, MAX_NAME_BYTES,
+    MAX_NOTE_BYTES, MAX_PICTURE_BYTES, MAX_REACTION_BYTES, MAX_TRACES, MAX_URL_BYTES,
+    MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS,
 };
 use roost_storage::model::{ConversationKind, DeviceKind, Role, Terms, Trace, UserId, Who};
 use roost_storage::note::{About, Kept, Oldest};
@@ -174,6 +174,14 @@ impl Generator {
             }
             Kind::RemoveWebhook => Command::RemoveWebhook { id: self.webhook() },
             Kind::Deliver => self.delivery(),
+            Kind::DeliverFull => self.full_delivery(),
+            Kind::ShortenCall => self.shortening(),
+            Kind::SignOut => self.sign_out(now_ms),
+            Kind::Suspend => Command::Suspend { user: self.user(), on: self.rng.chance(35) },
+            Kind::NotifyOfMentions => {
+                let conversation = self.conversation();
+                Command::NotifyOfMentions { user: self.member(&conversation), conversation }
+            }
             Kind::Note => {
                 let about = self.about();
                 Command::Note { value: self.note(&about, now_ms), about }
@@ -340,31 +348,6 @@ impl Generator {
         }
     }
 
-    fn delivery(&mut self) -> Command {
-        let id = self.webhook();
-        let hook = self.known.webhooks.get(&id).cloned();
-        let (queue, was_taken, was_next) = hook
-            .map_or((UserId::feed(), 0, 0), |hook| (hook.settings.queue(), hook.taken, hook.next));
-        let tail = self.known.tail(&queue);
-        let (taken, next) = match self.rng.below(10) {
-            0 => (was_taken, was_next),
-            1 => (self.place(tail), self.place(tail)),
-            _ => (was_next, self.place(tail).max(was_next)),
-        };
-        let count = self.maybe(70, |this| this.length(2, MAX_ANSWERS)).unwrap_or(0);
-        let answer = |_| Answer {
-            target: match self.rng.chance(40) {
-                true => Target::User(self.user()),
-                false => Target::Conversation(self.conversation()),
-            },
-            client_id: self.client_id(),
-            body: self.body(),
-            content_type: self.content_type(),
-            ttl_ms: self.ttl_ms(),
-        };
-        Command::Deliver { id, taken, next, answers: (0..count).map(answer).collect() }
-    }
-
     fn feed_kept(&mut self) -> Option<FeedKept> {
         self.maybe(80, |this| match this.rng.chance(50) {
             true => FeedKept::default(),
@@ -398,6 +381,14 @@ impl Generator {
     }
 
     fn about(&mut self) -> About {
+        if self.known.rules >= 7 && self.rng.chance(25) || self.errs(2) {
+            let ((user, device), id) = (self.device(), self.webhook());
+            return match self.rng.below(4) {
+                0 => About::Webhook(id),
+                1 => About::WebhookDrops(id),
+                _ => About::Badge(user, device, id),
+            };
+        }
         match self.rng.below(if self.options.shared { 7 } else { 4 }) {
             0 | 1 => {
                 let (user, device) = self.device();
@@ -428,7 +419,12 @@ impl Generator {
                 let before_ms = self.maybe(40, |this| now_ms.saturating_sub(this.number(5_000)));
                 Oldest { goes: self.rng.chance(70), before_ms: before_ms.unwrap_or(0) }.note()
             }
+            // Several devices register the same push token.
+            About::Device(..) if self.rng.chance(40) => Bytes::from_static(b"token"),
             About::Setting(_)
+            | About::Webhook(_)
+            | About::WebhookDrops(_)
+            | About::Badge(..)
             | About::Device(..)
             | About::User(_)
             | About::Queues

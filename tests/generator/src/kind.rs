@@ -90,6 +90,11 @@ kinds! {
     Evict: Node, 6;
     EraseSteps: Node, 2;
     IndexUsers: Node, 3;
+    SignOut: BackEnd, 4;
+    Suspend: BackEnd, 3;
+    NotifyOfMentions: User, 4;
+    DeliverFull: Node, 10;
+    ShortenCall: Node, 3;
 }
 
 impl Kind {

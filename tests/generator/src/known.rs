@@ -145,7 +145,11 @@ impl Known {
             (Command::RegisterDevice { user, device, .. }, _) => {
                 self.devices.insert((user.clone(), device.clone()));
             }
-            (Command::RemoveDevice { user, device }, _) => {
+            (
+                Command::RemoveDevice { user, device }
+                | Command::SignOut { user, device: Some(device), .. },
+                _,
+            ) => {
                 self.devices.remove(&(user.clone(), device.clone()));
             }
             (Command::SetEviction { .. } | Command::Evict { .. }, _) => self.eviction_version += 1,
@@ -164,7 +168,11 @@ impl Known {
                 None => drop(self.notes.remove(about)),
             },
             (Command::RemoveWebhook { id }, _) => drop(self.webhooks.remove(id)),
-            (Command::Deliver { id, taken, next, .. }, _) => {
+            (
+                Command::Deliver { id, taken, next, .. }
+                | Command::DeliverFull { id, taken, next, .. },
+                _,
+            ) => {
                 if let Some(hook) = self.webhooks.get_mut(id) {
                     (hook.taken, hook.next) = (*taken, *next);
                 }

@@ -7,13 +7,14 @@
 //! A new command does not compile until it has a [`Kind`] and an arm in `commands`, and a new field until it is drawn
 //! there. `tests/coverage` then checks that it takes all of its values.
 //!
-//! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `burst`.
+//! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `reach`, `burst`.
 
 mod rng;
 mod kind;
 mod known;
 mod values;
 mod commands;
+mod reach;
 mod burst;
 
 use std::collections::VecDeque;

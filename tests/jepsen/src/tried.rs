@@ -83,7 +83,8 @@ impl Tried {
     pub(crate) fn gaps(&self, selected: &[Kind], made: &[Kind]) -> Vec<Gap> {
         let issued = self.0.lock();
         let mut all: Vec<&str> = OperationKind::ALL.iter().map(|kind| kind.as_str()).collect();
-        all.dedup();
+        let mut seen = std::collections::BTreeSet::new();
+        all.retain(|name| seen.insert(*name));
         all.extend(FORMS.iter().map(|(name, _)| *name).chain(BACK_END));
         let operations = |successes: Option<&u64>| {
             let names = all.iter().filter(|name| issued.get(**name) == successes);

@@ -7,6 +7,7 @@ use crate::command::{Effect, Rejection, Reply};
 use crate::limits::{DEVICE_USE_MS, MAX_DEVICES_PER_USER};
 use crate::model::{DeviceId, DeviceKind, DeviceRecord, UserId};
 use crate::note::About;
+use crate::store::keys;
 use crate::store::lookup::Lookup;
 use crate::store::tx::{Refusal, Tx};
 
@@ -43,11 +44,19 @@ fn make_room(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
     let devices = tx.devices(user)?;
     let unused = devices.into_iter().min_by_key(|(_, record)| record.used_at_ms);
     if let Some((device, record)) = unused {
-        note::forget(tx, &About::Device(user.clone(), device.clone()))?;
+        forget_notes(tx, user, &device)?;
         let place = tx.user_slot(user)?;
         tx.write(|to| to.set_device(place, &device, Some(record), None));
     }
     Ok(())
+}
+
+/// Removes the push token and the badges of a device that goes.
+fn forget_notes(tx: &mut Tx<'_>, user: &UserId, device: &DeviceId) -> Result<(), Fault> {
+    if tx.ledger.state.since(7) {
+        note::forget_all(tx, keys::badges_on(user, device))?;
+    }
+    note::forget(tx, &About::Device(user.clone(), device.clone()))
 }
 
 /// When a device that is in use now was last noted to be so.
@@ -84,7 +93,7 @@ pub(super) fn acknowledge(
 
 pub(super) fn remove(tx: &mut Tx<'_>, user: &UserId, device: &DeviceId) -> Result<Reply, Refusal> {
     let old = tx.device(user, device)?.ok_or(Rejection::NotFound("device".to_owned()))?;
-    note::forget(tx, &About::Device(user.clone(), device.clone()))?;
+    forget_notes(tx, user, device)?;
     let place = tx.user_slot(user)?;
     tx.write(|to| {
         to.set_device(place, device, Some(old), None);

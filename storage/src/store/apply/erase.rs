@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::describe::tell;
 use super::members::{self, Told, check_told, part};
 use super::relate::{NO_RELATION, relate};
-use super::{devices, disown, note, traces, trim};
+use super::{access, bots, devices, disown, note, traces, trim};
 use crate::command::{Rejection, Reply};
 use crate::limits::{ERASE_STEP_WORK, ERASE_WORK, ERASED_RELATIONS, TRIM_STEP};
 use crate::model::{
@@ -87,7 +87,13 @@ pub(super) fn delete(
     for (device, _) in tx.devices(user)? {
         devices::remove(tx, user, &device)?;
     }
-    feed::forget_reader(tx, user);
+    for id in feed::forget_reader(tx, user) {
+        bots::forget_webhook(tx, id)?;
+    }
+    if tx.ledger.state.since(7) {
+        note::forget_all(tx, keys::answered_by(user))?;
+        access::revoke_everywhere(tx, user, None)?;
+    }
     let deletion = Deletion { at_ms: tx.now_ms(), keeps_messages, successor };
     let value = codec::encode(&deletion).into();
     for gone in [user, &deletion.successor] {

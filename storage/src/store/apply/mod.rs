@@ -5,6 +5,8 @@
 //! so a refusal leaves no trace. Nothing here reads a clock or a random number: time is the
 //! batch's, made monotone.
 
+mod access;
+mod bots;
 mod condition;
 mod create;
 mod describe;
@@ -31,7 +33,7 @@ use super::rules::NEWEST_RULES;
 use super::tx::{Refusal, Stamped, Tx};
 use super::{Applied, Payload};
 use crate::command::{Batch, Command, Outcome, Rejection, Reply, Revision, Wanted};
-use crate::limits::{MAX_ANSWERS, MAX_TTL_MS};
+use crate::limits::MAX_TTL_MS;
 use crate::model::LogPosition;
 use crate::{Fault, codec};
 
@@ -148,6 +150,7 @@ fn handle(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
         .into()),
         Command::Rules { version } => {
             traces::before_rules(tx, version)?;
+            bots::before_rules(tx, version)?;
             let before_ms = tx.ledger.stamped.before_ms;
             Ok(tx.ledger.state.raise_rules(version, before_ms))
         }
@@ -163,13 +166,25 @@ fn handle(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
         Command::RetireNode { node } => Ok(tx.ledger.state.retire_node(node)?),
         Command::Feed { kept } => feed::keep(tx, kept),
         Command::SetWebhook { id, settings, after } => feed::set_webhook(tx, id, settings, after),
-        Command::RemoveWebhook { id } => feed::remove_webhook(tx, &id),
+        Command::RemoveWebhook { id } => {
+            let reply = feed::remove_webhook(tx, &id)?;
+            bots::forget_webhook(tx, id)?;
+            Ok(reply)
+        }
         Command::Deliver { id, taken, next, answers } => {
-            check_size("answers", answers.len(), MAX_ANSWERS)?;
-            match feed::deliver(tx, &id, taken, next)? {
-                Some(user) => Ok(send::answer(tx, &user, answers)?),
-                None => Ok(Reply::Done),
-            }
+            bots::deliver(tx, &id, (taken, next), answers.into_iter().map(Into::into).collect())
+        }
+        Command::DeliverFull { id, taken, next, answers } => {
+            tx.ledger.state.require(7)?;
+            bots::deliver(tx, &id, (taken, next), answers)
+        }
+        Command::ShortenCall { id, next, to } => feed::shorten(tx, &id, next, to),
+        Command::SignOut { user, device, at_ms } => {
+            access::sign_out(tx, &user, device.as_ref(), at_ms)
+        }
+        Command::Suspend { user, on } => access::suspend(tx, &user, on),
+        Command::NotifyOfMentions { user, conversation } => {
+            wish::notify_of_mentions(tx, &user, &conversation)
         }
         Command::If { condition, then } => {
             condition::check(tx, &condition)?;

@@ -8,6 +8,7 @@ use crate::command::{Effect, Rejection, Reply};
 use crate::limits::{MAX_NOTE_BYTES, MAX_SETTINGS};
 use crate::model::{ConversationId, Message, Role, Stay, UserId};
 use crate::note::About;
+use crate::store::dedup::push_fingerprints;
 use crate::store::keys;
 use crate::store::lookup::Lookup;
 use crate::store::query::notes::Noted;
@@ -31,6 +32,20 @@ pub(super) fn set(tx: &mut Tx<'_>, about: About, value: Option<Bytes>) -> Result
         }
         About::Device(user, device) => {
             tx.device(user, device)?.ok_or(Rejection::NotFound("device".to_owned()))?;
+            // It outlasts the token, which must not fall back to a device that registered it earlier.
+            if let Some(note) = value.as_ref().filter(|_| tx.ledger.state.since(7)) {
+                let (token, owner) = push_fingerprints(note, user, device);
+                put(tx, keys::push_owner(&token), Some(codec::encode(&Some(owner)).into()))?;
+            }
+        }
+        About::Badge(user, device, _) => {
+            tx.ledger.state.require(7)?;
+            tx.device(user, device)?.ok_or(Rejection::NotFound("device".to_owned()))?;
+        }
+        About::Webhook(id) | About::WebhookDrops(id) => {
+            tx.ledger.state.require(7)?;
+            let known = tx.ledger.state.feed.settings_of(id);
+            known.ok_or(Rejection::NotFound("webhook".to_owned()))?;
         }
         About::Queues => {}
         About::Oldest => tx.ledger.state.require(5)?,
@@ -99,6 +114,9 @@ pub(super) fn forget_member(
         return Ok(());
     }
     put(tx, keys::wishes(conversation, user), None)?;
+    if tx.ledger.state.since(7) {
+        put(tx, keys::mentions_only(conversation, user), None)?;
+    }
     put(tx, keys::mentions(user, conversation), None)
 }
 
@@ -117,7 +135,7 @@ pub(super) fn forget_conversation(
 }
 
 /// Removes all notes whose keys begin so.
-fn forget_all(tx: &mut Tx<'_>, prefix: Vec<u8>) -> Result<(), Fault> {
+pub(super) fn forget_all(tx: &mut Tx<'_>, prefix: Vec<u8>) -> Result<(), Fault> {
     let notes = tx.notes_after(prefix, &[], usize::MAX)?;
     notes.into_iter().try_for_each(|(key, _)| put(tx, key, None))
 }

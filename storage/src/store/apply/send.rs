@@ -10,10 +10,7 @@ use super::relate::judged;
 use super::restrain::check_muted;
 use super::{check_size, check_ttl, erase, note};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply, Target};
-use crate::feed::Answer;
-use crate::limits::{
-    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_FAN_OUT, MAX_MENTIONS, MAX_MENTIONS_KEPT,
-};
+use crate::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_MENTIONS_KEPT};
 use crate::model::{ClientId, ConversationId, Extras, Message, More, Retention, Role, UserId};
 use crate::store::dedup::{self, DedupKeyRef, DedupOutcome};
 use crate::store::endings::NEVER_COUNTED;
@@ -123,28 +120,6 @@ pub(super) fn send(
         to.remember(ticket, DedupOutcome::Sent { conversation: conversation.clone(), seq });
         Reply::Sent { conversation, seq, at_ms, duplicate: false }
     }))
-}
-
-/// Sends what a webhook's receiver answered in a user's name. What can't be sent is left out.
-pub(super) fn answer(tx: &mut Tx<'_>, user: &UserId, answers: Vec<Answer>) -> Result<Reply, Fault> {
-    let mut refused = Vec::new();
-    let mut references = 0;
-    for Answer { target, client_id, body, content_type, ttl_ms } in answers {
-        if let Target::Conversation(conversation) = &target {
-            references += tx.crowd(conversation)?.len();
-        }
-        if let Err(why) = check_size("references", references, MAX_FAN_OUT) {
-            refused.push(why);
-            continue;
-        }
-        let content = Content::plain(body, content_type, ttl_ms);
-        match send(tx, user, target, &client_id, Attempt(0), content) {
-            Ok(_) => tx.expire_dedup()?,
-            Err(Refusal::Rejected(why)) => refused.push(why),
-            Err(Refusal::Fault(fault)) => return Err(fault),
-        }
-    }
-    Ok(if refused.is_empty() { Reply::Done } else { Reply::Refused(refused) })
 }
 
 /// Notes a message with each member whom it mentions.

@@ -6,6 +6,7 @@ use crate::model::{ConversationChange, ConversationId, UserId, Wishes};
 use crate::store::hot::slot;
 use crate::store::keys;
 use crate::store::query::notes::Noted;
+use crate::store::query::reach::Reached as _;
 use crate::store::spans::HotContent;
 use crate::store::tx::{Refusal, Tx};
 use crate::{Fault, codec};
@@ -40,7 +41,39 @@ pub(super) fn wish(
         wishes.unread_at = on.then_some(read);
     }
     set(tx, user, conversation, &known, &wishes)?;
+    if notifications.is_some() && tx.ledger.state.since(7) {
+        set_mentions_only(tx, user, conversation, false, wishes != known)?;
+    }
     Ok(Reply::Done)
+}
+
+pub(super) fn notify_of_mentions(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    conversation: &ConversationId,
+) -> Result<Reply, Refusal> {
+    tx.ledger.state.require(7)?;
+    tx.live(conversation)?;
+    tx.require_membership(user, conversation)?;
+    let known = tx.wishes(conversation, user)?;
+    set(tx, user, conversation, &known, &Wishes { is_quiet: true, ..known.clone() })?;
+    set_mentions_only(tx, user, conversation, true, !known.is_quiet)?;
+    Ok(Reply::Done)
+}
+
+/// Notes whether mentions still notify. A change is told to the member's devices, unless they were just told of one.
+fn set_mentions_only(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    conversation: &ConversationId,
+    on: bool,
+    is_told: bool,
+) -> Result<(), Fault> {
+    if tx.mentions_only(conversation, user)? == on {
+        return Ok(());
+    }
+    note::put(tx, keys::mentions_only(conversation, user), on.then(|| codec::encode(&on).into()))?;
+    if is_told { Ok(()) } else { tell(tx, user, conversation) }
 }
 
 /// What was marked as unread is read.
@@ -69,6 +102,10 @@ fn set(
     }
     let value = (*wishes != Wishes::default()).then(|| codec::encode(wishes).into());
     note::put(tx, keys::wishes(conversation, user), value)?;
+    tell(tx, user, conversation)
+}
+
+fn tell(tx: &mut Tx<'_>, user: &UserId, conversation: &ConversationId) -> Result<(), Fault> {
     let (place, user) = (tx.conversation_slot(conversation)?, tx.user_slot(user)?);
     tx.write(|to| {
         let (conversation, change) = (slot(place), ConversationChange::Changed);

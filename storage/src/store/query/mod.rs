@@ -16,6 +16,7 @@ pub(super) mod lists;
 pub(super) mod messages;
 pub(super) mod notes;
 pub(super) mod queue;
+pub(super) mod reach;
 pub(super) mod requests;
 pub(super) mod unseen;
 pub(super) mod weight;

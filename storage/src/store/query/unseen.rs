@@ -19,6 +19,17 @@ impl View<'_> {
         Ok(self.membership(user, id)?.map(|membership| membership.read))
     }
 
+    /// How many messages of a conversation a user has not read; none unless it is a member.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn unread_in(&self, user: &UserId, id: &ConversationId, now_ms: u64) -> Result<u64, Fault> {
+        match self.read_up_to(user, id)?.zip(self.conversation(id)?) {
+            Some((read, record)) => self.unread(id, &record, read, now_ms),
+            None => Ok(0),
+        }
+    }
+
     /// How many messages a user has not read, in all conversations together.
     ///
     /// # Errors

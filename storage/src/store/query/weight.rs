@@ -7,6 +7,7 @@
 use super::View;
 use crate::Fault;
 use crate::command::{Command, Reach, Target};
+use crate::feed::Answer;
 use crate::limits::{MAX_FAN_OUT, MAX_MEMBERS_TOLD_OF_CHANGES};
 
 impl View<'_> {
@@ -30,14 +31,16 @@ impl View<'_> {
                     _ => all,
                 }
             }
-            Reach::Answers(answers) => answers.iter().try_fold(0, |all, answer| {
-                Ok::<_, Fault>(
-                    all + match &answer.target {
-                        Target::User(_) => 2,
-                        Target::Conversation(conversation) => self.member_count(conversation)?,
-                    },
-                )
-            })?,
+            Reach::Answers(answers) => self.recipients(answers.iter())?,
+            Reach::FullAnswers(all) => self.recipients(all.iter().map(|full| &full.answer))?,
         })
+    }
+
+    fn recipients<'a>(&self, answers: impl Iterator<Item = &'a Answer>) -> Result<usize, Fault> {
+        let counts = answers.map(|answer| match &answer.target {
+            Target::User(_) => Ok(2),
+            Target::Conversation(conversation) => self.member_count(conversation),
+        });
+        counts.sum()
     }
 }

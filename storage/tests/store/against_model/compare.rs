@@ -104,10 +104,41 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
         same(&format!("note: {about:?}"), &[found.as_ref()], &[model.notes().get(&about)]);
     }
     assert_eq!(store.view(|view| view.eviction()).unwrap(), model.eviction());
+    users.iter().for_each(|who| reach(store, model, who));
     feed(store, model, 0);
     let counts = store.counts();
     let main = (counts.users, counts.conversations, counts.messages, counts.references);
     assert_eq!(main, model.counts(), "users, conversations, messages and references");
+}
+
+/// Compares a user's sign-outs, push tokens and badges, and what it replied to as a bot.
+fn reach(store: &Store, model: &Model, who: &UserId) {
+    let due = model.reach();
+    let access = store.view(|view| view.access(who)).unwrap();
+    assert_eq!(access, due.access.get(who).copied().unwrap_or_default(), "access of {who}");
+    let signed_out = due.signed_out.keys().filter(|(user, _)| user == who);
+    let registered = model.devices(who).into_iter().map(|(device, ..)| device);
+    for device in registered.chain(signed_out.map(|(_, device)| device.clone())) {
+        let own = (who.clone(), device.clone());
+        let found = store.view(|view| view.signed_out_ms(who, &device)).unwrap();
+        assert_eq!(found.as_ref(), due.signed_out.get(&own), "sign-out of {own:?}");
+        if let Some(note) = model.notes().get(&About::Device(who.clone(), device.clone())) {
+            let found = store.view(|view| view.is_push_token_taken(who, &device, note)).unwrap();
+            assert_eq!(found, due.push_owners.get(note).is_some_and(|last| *last != own));
+        }
+    }
+    for (id, ..) in model.webhooks() {
+        let found = store.view(|view| view.answered(who, &id)).unwrap();
+        assert_eq!(found, due.ranges(who, &id), "what {id} replied to as {who}");
+        let found = store.view(|view| view.badges(who, &id)).unwrap();
+        let badges = model.notes().iter().filter_map(|(about, note)| match about {
+            About::Badge(user, device, hook) if (user, hook) == (who, &id) => {
+                Some((device.clone(), note.clone()))
+            }
+            _ => None,
+        });
+        assert!(BTreeMap::from_iter(found) == badges.collect(), "badges of {who}");
+    }
 }
 
 /// The items of a queue after this one.
@@ -183,6 +214,8 @@ fn own_view(store: &Store, model: &Model, who: &UserId, id: &ConversationId) {
     assert_eq!(found.is_some(), model.is_member(who, id), "{who} in {id}");
     let Some(found) = found else { return };
     assert_eq!(found.wishes, model.wishes(who, id), "wishes of {who} in {id}");
+    let mentions_only = model.reach().mentions_only.contains(&(who.clone(), id.clone()));
+    assert_eq!(found.mentions_only, mentions_only, "mentions only of {who} in {id}");
     let past = model.past(who, id);
     let page = store.view(|view| view.history(id, Some(who), HistoryRange::Newest, 100, now_ms));
     let seqs: Vec<u64> = page.unwrap().messages.iter().map(|message| message.seq).collect();

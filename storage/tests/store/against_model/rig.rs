@@ -192,6 +192,7 @@ impl Rig {
             Effect::CursorMoved { .. }
             | Effect::DeviceRemoved { .. }
             | Effect::Barred { .. }
+            | Effect::SignedOut { .. }
             | Effect::Noted { .. } => None,
         });
         let mut grown: Vec<(UserId, u64)> = grown.collect();

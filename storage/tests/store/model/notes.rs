@@ -44,8 +44,18 @@ impl Model {
         if about == About::Oldest && !self.lets_go {
             return Err(not_yet());
         }
+        let is_of_webhook = matches!(about, About::Webhook(_) | About::WebhookDrops(_));
+        if is_of_webhook || matches!(about, About::Badge(..)) {
+            self.reach.known()?;
+        }
         if !self.is_there(&about) {
-            return Err(Rejection::NotFound("device".to_owned()));
+            let what = if is_of_webhook { "webhook" } else { "device" };
+            return Err(Rejection::NotFound(what.to_owned()));
+        }
+        if let (About::Device(user, device), Some(token)) = (&about, &value)
+            && self.reach.is_known
+        {
+            self.reach.push_owners.insert(token.clone(), (user.clone(), device.clone()));
         }
         if let About::User(user) | About::Queue(user) = &about {
             self.check_there([user])?;
@@ -68,7 +78,8 @@ impl Model {
             | About::Queues
             | About::Queue(_)
             | About::Oldest => true,
-            About::Device(user, device) => {
+            About::Webhook(id) | About::WebhookDrops(id) => self.feed.webhooks.contains_key(id),
+            About::Device(user, device) | About::Badge(user, device, _) => {
                 self.users.get(user).is_some_and(|user| user.devices.contains_key(device))
             }
         }

@@ -227,6 +227,9 @@ impl Model {
         wishes.hidden_at = hidden.map_or(wishes.hidden_at, |on| on.then_some(tail));
         wishes.unread_at = unread.map_or(wishes.unread_at, |on| on.then_some(read));
         wishes.cleared_to = wishes.cleared_to.max(cleared_to.unwrap_or(0));
+        if notifications.is_some() {
+            self.set_mentions_only(user, id, false, &wishes);
+        }
         self.set_wishes(user, id, wishes);
         Ok(Reply::Done)
     }

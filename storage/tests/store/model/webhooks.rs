@@ -1,15 +1,15 @@
 //! The model's webhooks: where each stands in the queue that it reads, and what its receiver answers.
 
 use roost_storage::command::{Attempt, Outcome, Rejection, Reply};
-use roost_storage::feed::{Answer, FeedKept, Webhook, WebhookSettings};
+use roost_storage::feed::{Answer, FeedKept, FullAnswer, Webhook, WebhookSettings};
 use roost_storage::limits::{
     MAX_ANSWERS, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, MAX_WEBHOOKS,
 };
-use roost_storage::model::{Extras, UserId, WebhookId};
+use roost_storage::model::{UserId, WebhookId};
 
 use super::feed::Event;
 use super::messages::Said;
-use super::{Model, Reference, bad, not_yet, too_large};
+use super::{Model, Reference, bad, forbidden, not_yet, too_large};
 
 fn no_webhook() -> Rejection {
     Rejection::NotFound("webhook".to_owned())
@@ -65,7 +65,7 @@ impl Model {
         &mut self,
         id: &WebhookId,
         (taken, next): (u64, u64),
-        answers: Vec<Answer>,
+        answers: Vec<FullAnswer>,
     ) -> Outcome {
         if answers.len() > MAX_ANSWERS {
             return Err(too_large());
@@ -81,13 +81,35 @@ impl Model {
         let Some(user) = known.settings.user.filter(|_| taken > known.taken) else {
             return Ok(Reply::Done);
         };
-        let mut refused = Vec::new();
-        for Answer { target, client_id, body, content_type, ttl_ms } in answers {
-            let said = Said { target, body, content_type, ttl_ms, extras: Extras::default() };
+        let answered = self.reach.answered.get(&(user.clone(), id.clone()));
+        if answered.is_some_and(|all| all.range(known.taken + 1..=taken).next().is_some()) {
+            return Ok(Reply::Done);
+        }
+        let (mut refused, count) = (Vec::new(), answers.len());
+        for FullAnswer { answer, extras } in answers {
+            if self.reach.is_suspended(&user) {
+                refused.push(forbidden());
+                continue;
+            }
+            let Answer { target, client_id, body, content_type, ttl_ms } = answer;
+            let said = Said { target, body, content_type, ttl_ms, extras };
             refused.extend(self.send(user.clone(), client_id, Attempt(0), said, None).err());
             self.end_events();
         }
+        if self.reach.is_known && refused.len() < count {
+            self.reach.note_answered(&user, id, known.taken, taken);
+        }
         Ok(if refused.is_empty() { Reply::Done } else { Reply::Refused(refused) })
+    }
+
+    pub(super) fn shorten_call(&mut self, id: &WebhookId, next: u64, to: u64) -> Outcome {
+        self.reach.known()?;
+        let hook = self.feed.webhooks.get_mut(id).ok_or_else(no_webhook)?;
+        if hook.next != next || !(hook.taken + 1..next).contains(&to) {
+            return Err(bad());
+        }
+        hook.next = to;
+        Ok(Reply::Done)
     }
 
     /// How far the webhooks have come that read a user's queue.

@@ -10,7 +10,7 @@ use roost_storage::command::{
     Revision, Target, Wanted, Wanting,
 };
 use roost_storage::eviction::EvictStep;
-use roost_storage::feed::{Answer, FeedKept, WebhookSettings};
+use roost_storage::feed::{FeedKept, WebhookSettings};
 use roost_storage::limits::*;
 use roost_storage::model::{
     ConversationId, ConversationKind, DeviceKind, Extras, Retention, Role, Terms, Tone, Trace,
@@ -47,6 +47,8 @@ macro_rules! variant {
         }
     }};
 }
+
+mod reach;
 
 impl Seen {
     pub(crate) fn missing(&self) -> Vec<String> {
@@ -212,6 +214,9 @@ impl Seen {
             About::Queues,
             About::Queue(user) => self.user("queue", user),
             About::Oldest,
+            About::Webhook(_),
+            About::WebhookDrops(_),
+            About::Badge(..),
         );
     }
 
@@ -258,7 +263,8 @@ impl Seen {
                 self.actor(actor, conversation);
                 self.size("members", members.len(), MAX_MEMBERS_PER_COMMAND);
             }
-            Command::Leave { user, conversation } => {
+            Command::Leave { user, conversation }
+            | Command::NotifyOfMentions { user, conversation } => {
                 self.user("user", user);
                 self.conversation(conversation);
             }
@@ -329,16 +335,18 @@ impl Seen {
             }
             Command::RemoveWebhook { id } => self.id("id", id.as_str()),
             Command::Deliver { id, taken, next, answers } => {
-                self.id("id", id.as_str());
-                self.number("taken", *taken);
-                self.number("next", *next);
-                self.size("answers", answers.len(), MAX_ANSWERS);
-                for Answer { target, client_id, body, content_type, ttl_ms } in answers {
-                    self.target(target);
-                    self.id("client_id", client_id.as_str());
-                    let names = ["answer.body", "answer.content_type", "answer.ttl_ms"];
-                    self.content(names, body, content_type.as_ref(), *ttl_ms);
-                }
+                self.delivery(id, (*taken, *next), answers.iter());
+            }
+            Command::DeliverFull { id, taken, next, answers } => {
+                self.full_delivery(id, (*taken, *next), answers);
+            }
+            Command::ShortenCall { id, next, to } => self.shortening(id, *next, *to),
+            Command::SignOut { user, device, at_ms } => {
+                self.sign_out(user, device.as_ref(), *at_ms)
+            }
+            Command::Suspend { user, on } => {
+                self.user("user", user);
+                self.flag("on", *on);
             }
             Command::Note { about, value } => {
                 self.about(about);

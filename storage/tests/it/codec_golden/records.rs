@@ -1,0 +1,102 @@
+//! The vectors of stored records and notes.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use roost_storage::access::Access;
+use roost_storage::model::{
+    Card, Contact, ConversationId, ConversationKind, ConversationRecord, Deletion, DeviceKind,
+    DeviceRecord, Existence, Extras, LetGo, LogPosition, Member, Members, MembershipRecord,
+    Message, More, Reaction, Relation, Retention, Reuse, Role, ShardId, Stay, Terms, UserRecord,
+    Wishes,
+};
+use roost_storage::note::{Kept, Oldest};
+
+use super::Vectors;
+use crate::samples::{client_id, group, members, terms, user};
+
+pub(super) fn records(vectors: &mut Vectors) {
+    vectors.add("ShardId", &ShardId(258));
+    vectors.add("Kept", &Kept { items: Some(300), ms: None });
+    vectors.add("Oldest", &Oldest { goes: true, before_ms: 1_760_000_000_000 });
+    let (at_ms, successor) = (1_760_000_000_000, user("deleted-1"));
+    let reuse = Reuse { deleted_at_ms: at_ms, successor: user("deleted-1"), first_request: 300 };
+    vectors.add("Reuse", &reuse);
+    vectors.add("Deletion", &Deletion { at_ms, keeps_messages: true, successor });
+    vectors.add("LogPosition", &LogPosition { term: 3, index: 1_000_000 });
+    vectors.add("ConversationId::direct", &ConversationId::direct(&user("bob"), &user("alice")));
+    vectors.add("ConversationId::assigned", &group());
+    let conversation = ConversationRecord {
+        kind: ConversationKind::Group,
+        name: None,
+        retention: Retention::Forever,
+        created_at_ms: 1_760_000_000_000,
+        tail: 9,
+        existence: Existence::Lasting,
+        terms: Terms::default(),
+        let_go: LetGo::default(),
+    };
+    vectors.add("ConversationRecord", &conversation);
+    let member = Member { role: Role::Admin, joined_at_ms: 1_760_000_000_000 };
+    vectors.add("Member", &member);
+    let members: Members = members().into_iter().map(|user| (user, member.clone())).collect();
+    vectors.add("Members", &members);
+    let membership =
+        MembershipRecord { role: Role::Member, joined_at_ms: 1_760_000_000_000, read: 251 };
+    vectors.add("MembershipRecord", &membership);
+    let message = Message {
+        seq: 7,
+        sender: user("alice"),
+        at_ms: 1_760_000_000_000,
+        body: Bytes::from_static(b"hi"),
+        content_type: None,
+        client_id: client_id(),
+        expires_at_ms: Some(1_760_000_060_000),
+        changed: None,
+        more: None,
+    };
+    vectors.add("Message", &message);
+    let more = More {
+        extras: Extras::default(),
+        edited_at_ms: Some(1_760_000_000_000),
+        reactions: vec![Reaction { text: "+1".into(), count: 2 }],
+    };
+    let message = Message { more: Some(Box::new(more)), ..message };
+    vectors.add("Message with more", &message);
+    vectors.add("UserRecord", &UserRecord { head: 1, tail: 250, devices: 2 });
+    let device = DeviceRecord {
+        kind: DeviceKind::Web,
+        cursor: 65_536,
+        registered_at_ms: 1_760_000_000_000,
+        used_at_ms: 1_760_000_000_000,
+    };
+    vectors.add("DeviceRecord", &device);
+    vectors.add("DeviceRecord in use", &DeviceRecord { used_at_ms: 1_770_000_000_000, ..device });
+    let renewed = ConversationRecord { existence: Existence::Renewed { after: 9 }, ..conversation };
+    vectors.add("ConversationRecord anew", &renewed);
+    let under = ConversationRecord { terms: terms(), ..renewed };
+    vectors.add("ConversationRecord under terms", &under);
+    let let_go = LetGo { places: 7, to: 8, former: Some((9, 60_000)) };
+    vectors.add("ConversationRecord reduced", &ConversationRecord { let_go, ..under });
+    let relation = Relation {
+        contact: Contact::Wanted,
+        text: Some("hi".into()),
+        remark: Some("Bobby".into()),
+        blocks: false,
+    };
+    vectors.add("Relation", &relation);
+    let wishes = Wishes {
+        is_quiet: true,
+        is_pinned: false,
+        hidden_at: Some(300),
+        unread_at: None,
+        cleared_to: 251,
+    };
+    vectors.add("Wishes", &wishes);
+    vectors.add("Stay", &Stay { after: 7, to: Some(251) });
+    let card = Card { version: 3, picture: None, data: BTreeMap::new(), pinned: vec![7, 251] };
+    vectors.add("Card", &card);
+    let access =
+        Access { suspended_at_ms: Some(300), signed_out_ms: Some(7), device_signed_out_ms: None };
+    vectors.add("Access", &access);
+}

@@ -1,0 +1,147 @@
+//! The model's sign-outs, suspensions, owners of push tokens, mentions-only members, and what bots replied to.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use roost_storage::access::Access;
+use roost_storage::command::{Outcome, Rejection, Reply};
+use roost_storage::limits::MAX_ANSWERED_RANGES;
+use roost_storage::model::{ConversationId, DeviceId, UserId, WebhookId, Wishes};
+use roost_storage::note::About;
+
+use super::{Model, Reference, not_yet};
+
+#[derive(Debug, Default)]
+pub(crate) struct Reach {
+    /// Whether the seventh rules are in force.
+    pub(super) is_known: bool,
+    pub(crate) access: BTreeMap<UserId, Access>,
+    pub(crate) signed_out: BTreeMap<(UserId, DeviceId), u64>,
+    pub(crate) push_owners: BTreeMap<Bytes, (UserId, DeviceId)>,
+    pub(crate) mentions_only: BTreeSet<(UserId, ConversationId)>,
+    /// Each event that a bot replied to.
+    pub(super) answered: BTreeMap<(UserId, WebhookId), BTreeSet<u64>>,
+}
+
+impl Reach {
+    pub(super) fn known(&self) -> Result<(), Rejection> {
+        if self.is_known { Ok(()) } else { Err(not_yet()) }
+    }
+
+    pub(super) fn is_suspended(&self, user: &UserId) -> bool {
+        self.access.get(user).is_some_and(|access| access.suspended_at_ms.is_some())
+    }
+
+    pub(crate) fn ranges(&self, user: &UserId, id: &WebhookId) -> Vec<(u64, u64)> {
+        let Some(all) = self.answered.get(&(user.clone(), id.clone())) else { return Vec::new() };
+        let starts = all.iter().map(|seq| seq - 1).filter(|before| !all.contains(before));
+        starts.zip(all.iter().copied().filter(|seq| !all.contains(&(seq + 1)))).collect()
+    }
+
+    pub(super) fn note_answered(&mut self, user: &UserId, id: &WebhookId, after: u64, to: u64) {
+        self.answered.entry((user.clone(), id.clone())).or_default().extend(after + 1..=to);
+        let ranges = self.ranges(user, id);
+        if ranges.len() > MAX_ANSWERED_RANGES {
+            self.note_answered(user, id, ranges[0].1, ranges[1].0);
+        }
+    }
+
+    fn revoke_everywhere(&mut self, user: &UserId, at_ms: Option<u64>) {
+        let access = self.access.entry(user.clone()).or_default();
+        access.signed_out_ms =
+            access.signed_out_ms.max(access.device_signed_out_ms.take()).max(at_ms);
+        self.signed_out.retain(|(owner, _), _| owner != user);
+    }
+}
+
+impl Model {
+    pub(crate) fn reach(&self) -> &Reach {
+        &self.reach
+    }
+
+    pub(super) fn raise_for_reach(&mut self, version: u32) {
+        if version >= 7 && !std::mem::replace(&mut self.reach.is_known, true) {
+            for (id, hook) in &self.feed.webhooks {
+                if let Some(user) = &hook.settings.user {
+                    self.reach.note_answered(user, id, 0, hook.taken);
+                }
+            }
+        }
+    }
+
+    /// Forgets what was about former members and deleted users.
+    pub(super) fn forget_reach(&mut self) {
+        let mut reach = std::mem::take(&mut self.reach);
+        reach.mentions_only.retain(|(user, id)| self.is_member(user, id));
+        reach.answered.retain(|(user, _), _| self.check_there([user]).is_ok());
+        for user in reach.access.clone().keys().filter(|user| self.check_there([*user]).is_err()) {
+            reach.revoke_everywhere(user, None);
+        }
+        self.reach = reach;
+    }
+
+    fn count_setting(&mut self) {
+        self.notes.settings_version = self.notes.settings_version.map(|version| version + 1);
+    }
+
+    pub(super) fn sign_out(
+        &mut self,
+        user: &UserId,
+        device: Option<DeviceId>,
+        at_ms: u64,
+    ) -> Outcome {
+        self.reach.known()?;
+        self.check_there([user])?;
+        self.count_setting();
+        let Some(device) = device else {
+            self.reach.revoke_everywhere(user, Some(at_ms));
+            let devices = self.devices(user).into_iter();
+            let tokens: Vec<_> = devices.map(|(id, ..)| About::Device(user.clone(), id)).collect();
+            self.forget_about(&tokens);
+            return Ok(Reply::Done);
+        };
+        drop(self.remove_device(user, &device));
+        let access = self.reach.access.entry(user.clone()).or_default();
+        access.device_signed_out_ms = access.device_signed_out_ms.max(Some(at_ms));
+        let known = self.reach.signed_out.entry((user.clone(), device)).or_default();
+        *known = at_ms.max(*known);
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn suspend(&mut self, user: &UserId, on: bool) -> Outcome {
+        self.reach.known()?;
+        if on && !self.reach.is_suspended(user) {
+            self.check_there([user])?;
+            self.count_setting();
+        }
+        let since = &mut self.reach.access.entry(user.clone()).or_default().suspended_at_ms;
+        *since = on.then_some(since.unwrap_or(self.now_ms));
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn notify_of_mentions(&mut self, user: &UserId, id: &ConversationId) -> Outcome {
+        self.reach.known()?;
+        if !self.live(id)?.members.contains_key(user) {
+            return Err(Rejection::NotAMember);
+        }
+        let wishes = Wishes { is_quiet: true, ..self.wishes(user, id) };
+        self.set_mentions_only(user, id, true, &wishes);
+        self.set_wishes(user, id, wishes);
+        Ok(Reply::Done)
+    }
+
+    /// The member is told of a change here, unless its other `wishes` are about to change too.
+    pub(super) fn set_mentions_only(
+        &mut self,
+        user: &UserId,
+        id: &ConversationId,
+        on: bool,
+        wishes: &Wishes,
+    ) {
+        let (all, member) = (&mut self.reach.mentions_only, (user.clone(), id.clone()));
+        let has_changed = if on { all.insert(member) } else { all.remove(&member) };
+        if has_changed && self.wishes(user, id) == *wishes {
+            self.tell(user, Reference::Changed(id.clone()));
+        }
+    }
+}

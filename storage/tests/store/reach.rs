@@ -1,0 +1,100 @@
+//! Sign-outs, suspensions, and replies that a replay does not send again.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use roost_storage::access::Access;
+use roost_storage::command::{Command, Rejection, Reply, Target};
+use roost_storage::engine::memory::MemoryEngine;
+use roost_storage::feed::{Answer, WebhookSettings};
+use roost_storage::limits::MAX_ANSWERED_RANGES;
+use roost_storage::model::WebhookId;
+
+use crate::support::*;
+
+#[test]
+fn sign_outs_and_a_suspension_outlast_a_restart_a_snapshot_and_a_deletion() {
+    let mut node = Node::new();
+    let sign_out = |name: Option<&str>, at_ms| Command::SignOut {
+        user: user("bob"),
+        device: name.map(device),
+        at_ms,
+    };
+    node.run(Command::Rules { version: 6 }).unwrap();
+    assert_eq!(node.run(sign_out(None, 10)), Err(Rejection::NotYet(7)));
+    node.run(Command::Rules { version: 7 }).unwrap();
+    node.run(register("bob", "phone")).unwrap();
+    node.run(sign_out(None, 10)).unwrap();
+    node.run(sign_out(Some("phone"), 30)).unwrap();
+    node.run(sign_out(Some("phone"), 20)).unwrap();
+    node.run_at(40, Command::Suspend { user: user("bob"), on: true }).unwrap();
+    assert_eq!(node.store.settings_version(), Some(4), "commands under way are checked again");
+    node.store.checkpoint().unwrap();
+    node.reopen();
+    let mut node = node.clone_by_snapshot(Arc::new(MemoryEngine::new()));
+    let found = |node: &Node| {
+        let phone = node.store.view(|view| view.signed_out_ms(&user("bob"), &device("phone")));
+        (node.store.view(|view| view.access(&user("bob"))).unwrap(), phone.unwrap())
+    };
+    let due = Access {
+        suspended_at_ms: Some(40),
+        signed_out_ms: Some(10),
+        device_signed_out_ms: Some(30),
+    };
+    assert_eq!(found(&node), (due, Some(30)));
+
+    node.run(Command::DeleteUser { user: user("bob"), keeps_messages: true }).unwrap();
+    while node.run(Command::Erase { user: user("bob") }) != Ok(Reply::Deleted) {}
+    node.run(Command::RestoreUser { user: user("bob") }).unwrap();
+    let due = Access { signed_out_ms: Some(30), device_signed_out_ms: None, ..due };
+    assert_eq!(found(&node), (due, None));
+    assert_whole(&node);
+}
+
+#[test]
+fn a_replay_replies_only_to_what_had_no_reply() {
+    let mut node = Node::new();
+    let id = WebhookId::new("bot").unwrap();
+    let settings = WebhookSettings {
+        user: Some(user("bot")),
+        url: "http://a".to_owned(),
+        secrets: Vec::new(),
+        kinds: Vec::new(),
+        paused: None,
+    };
+    let replay = Command::SetWebhook { id: id.clone(), settings, after: Some(0) };
+    // A call with this one event; whether a reply was sent.
+    let call = |node: &mut Node, seq: u64, replies: bool| {
+        let before = node.store.counts().messages;
+        let answer = Answer {
+            target: Target::User(user("alice")),
+            client_id: client_id(&node.log.len().to_string()),
+            body: Bytes::new(),
+            content_type: None,
+            ttl_ms: None,
+        };
+        for (taken, answers) in [(seq - 1, None), (seq, replies.then_some(answer))] {
+            let answers = answers.into_iter().collect();
+            node.run(Command::Deliver { id: id.clone(), taken, next: seq, answers }).unwrap();
+        }
+        node.store.counts().messages > before
+    };
+    let last = 2 * MAX_ANSWERED_RANGES as u64 + 1;
+    node.run(Command::Rules { version: 6 }).unwrap();
+    for n in 0..last {
+        node.run(send_to("alice", "bot", &n.to_string(), "hi")).unwrap();
+    }
+    node.run(replay.clone()).unwrap();
+    assert!(call(&mut node, 1, true));
+    node.run(Command::Rules { version: 7 }).unwrap();
+    for seq in 2..=last {
+        assert_eq!(call(&mut node, seq, seq % 2 == 1), seq % 2 == 1);
+    }
+    node.reopen();
+    node.run(replay).unwrap();
+    for seq in 1..=last {
+        // The oldest gap was given up for the last range.
+        assert_eq!(call(&mut node, seq, true), seq % 2 == 0 && seq > 2, "{seq}");
+    }
+    assert_eq!(node.store.view(|view| view.answered(&user("bot"), &id)).unwrap(), [(0, last)]);
+}

@@ -1,0 +1,18 @@
+//! Signing out and suspending by hand.
+
+use crate::node::Node;
+
+#[test]
+fn a_suspension_outlasts_a_restart_and_a_sign_out_lets_new_tokens_in() {
+    let node = Node::start();
+    let send = ["send", "--as", "alice", "--to", "bob", "hi"];
+    node.lines(&send);
+    assert_eq!(node.lines(&["user", "suspend", "alice"]), ["alice is suspended"]);
+    let node = Node::start_in(node.stop());
+    assert!(node.failure(&send).contains("suspended"));
+    node.lines(&["user", "unsuspend", "alice"]);
+    let said = node.lines(&["user", "sign-out", "alice", "--device", "lost phone"]);
+    assert!(said[0].contains("lost phone"), "{said:?}");
+    assert_eq!(node.lines(&["user", "sign-out", "alice"]), ["alice is signed out on all devices"]);
+    node.lines(&send);
+}

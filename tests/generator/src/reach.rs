@@ -1,0 +1,60 @@
+//! Deliveries of webhooks, and sign-outs.
+
+use roost_storage::command::{Command, Target};
+use roost_storage::feed::{Answer, FullAnswer};
+use roost_storage::limits::MAX_ANSWERS;
+use roost_storage::model::{UserId, WebhookId};
+
+use crate::Generator;
+
+impl Generator {
+    pub(crate) fn delivery(&mut self) -> Command {
+        let (id, taken, next, answers) = self.delivered();
+        Command::Deliver { id, taken, next, answers }
+    }
+
+    pub(crate) fn full_delivery(&mut self) -> Command {
+        let (id, taken, next, answers) = self.delivered();
+        let full = answers.into_iter().map(|answer| FullAnswer { answer, extras: self.extras(2) });
+        Command::DeliverFull { id, taken, next, answers: full.collect() }
+    }
+
+    fn delivered(&mut self) -> (WebhookId, u64, u64, Vec<Answer>) {
+        let id = self.webhook();
+        let hook = self.known.webhooks.get(&id).cloned();
+        let (queue, was_taken, was_next) = hook
+            .map_or((UserId::feed(), 0, 0), |hook| (hook.settings.queue(), hook.taken, hook.next));
+        let tail = self.known.tail(&queue);
+        let (taken, next) = match self.rng.below(10) {
+            0 => (was_taken, was_next),
+            1 => (self.place(tail), self.place(tail)),
+            _ => (was_next, self.place(tail).max(was_next)),
+        };
+        let count = self.maybe(70, |this| this.length(2, MAX_ANSWERS)).unwrap_or(0);
+        let answer = |_| Answer {
+            target: match self.rng.chance(40) {
+                true => Target::User(self.user()),
+                false => Target::Conversation(self.conversation()),
+            },
+            client_id: self.client_id(),
+            body: self.body(),
+            content_type: self.content_type(),
+            ttl_ms: self.ttl_ms(),
+        };
+        (id, taken, next, (0..count).map(answer).collect())
+    }
+
+    pub(crate) fn shortening(&mut self) -> Command {
+        let id = self.webhook();
+        let known = self.known.webhooks.get(&id).map_or(0, |hook| hook.next);
+        let next = if self.errs(15) { self.place(known) } else { known };
+        let to = if self.rng.chance(50) { known.saturating_sub(1) } else { self.place(known) };
+        Command::ShortenCall { id, next, to }
+    }
+
+    pub(crate) fn sign_out(&mut self, now_ms: u64) -> Command {
+        let (user, device) = self.device();
+        let at_ms = if self.rng.chance(70) { now_ms } else { self.number(9) };
+        Command::SignOut { user, device: self.maybe(60, |_| device), at_ms }
+    }
+}

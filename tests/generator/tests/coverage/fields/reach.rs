@@ -1,0 +1,50 @@
+//! The fields of webhooks' deliveries, and of sign-outs.
+
+use roost_storage::feed::{Answer, FullAnswer};
+use roost_storage::limits::{MAX_ANSWERS, MAX_DATA_BYTES, MAX_MENTIONS};
+use roost_storage::model::{DeviceId, Extras, Tone, UserId, WebhookId};
+
+use super::Seen;
+
+impl Seen {
+    pub(super) fn delivery<'a>(
+        &mut self,
+        id: &WebhookId,
+        (taken, next): (u64, u64),
+        answers: impl ExactSizeIterator<Item = &'a Answer>,
+    ) {
+        self.id("id", id.as_str());
+        self.number("taken", taken);
+        self.number("next", next);
+        self.size("answers", answers.len(), MAX_ANSWERS);
+        for Answer { target, client_id, body, content_type, ttl_ms } in answers {
+            self.target(target);
+            self.id("client_id", client_id.as_str());
+            let names = ["answer.body", "answer.content_type", "answer.ttl_ms"];
+            self.content(names, body, content_type.as_ref(), *ttl_ms);
+        }
+    }
+
+    pub(super) fn full_delivery(&mut self, id: &WebhookId, ends: (u64, u64), all: &[FullAnswer]) {
+        self.delivery(id, ends, all.iter().map(|full| &full.answer));
+        for FullAnswer { answer: _, extras: Extras { reply_to, mentions, data, tone } } in all {
+            self.maybe_number("reply_to", *reply_to);
+            self.size("answer.mentions", mentions.len(), MAX_MENTIONS);
+            let bytes = data.iter().map(|(name, text)| name.len() + text.len()).sum();
+            self.size("answer.data", bytes, MAX_DATA_BYTES);
+            variant!(self, "tone", tone, Tone::Normal, Tone::Silent, Tone::System);
+        }
+    }
+
+    pub(super) fn shortening(&mut self, id: &WebhookId, next: u64, to: u64) {
+        self.id("id", id.as_str());
+        self.number("next", next);
+        self.number("to", to);
+    }
+
+    pub(super) fn sign_out(&mut self, user: &UserId, device: Option<&DeviceId>, at_ms: u64) {
+        self.user("user", user);
+        variant!(self, "has a device", device, None, Some(device) => self.id("device", device.as_str()));
+        self.number("at_ms", at_ms);
+    }
+}
