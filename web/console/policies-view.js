@@ -13,6 +13,9 @@ const CHOICES = {
   add: WHOM,
   presence: WHOM,
   profiles: OR_NOBODY,
+  edits: /** @type {const} */ (['senders', 'writers']),
+  blocks: /** @type {const} */ (['basic', 'strict']),
+  push_tokens: /** @type {const} */ (['shared', 'exclusive']),
 }
 const NAMES = /** @type {const} */ ([
   'direct',
@@ -20,6 +23,9 @@ const NAMES = /** @type {const} */ ([
   'add',
   'presence',
   'profiles',
+  'edits',
+  'blocks',
+  'push_tokens',
   'user_rate',
   'connection_rate',
 ])
@@ -36,7 +42,11 @@ export function policiesView({ api }) {
           'select',
           { class: 'field', name },
           ...CHOICES[/** @type {keyof typeof CHOICES} */ (name)].map((value) =>
-            el('option', { value }, say(value)),
+            el(
+              'option',
+              { value },
+              say(name === 'push_tokens' && value === 'shared' ? 'tokens_shared' : value),
+            ),
           ),
         )
       : el('input', { class: 'field', name, type: 'number', min: 1, placeholder: say('unlimited') }),

@@ -2,6 +2,7 @@
 
 import { openDialog } from '../shared/dialog.js'
 import { el } from '../shared/dom.js'
+import { accessOf, revocation } from './access.js'
 import { path } from './api.js'
 import { line, whole } from './body.js'
 import { Pages } from './pages.js'
@@ -34,6 +35,7 @@ export function userView({ api }, user) {
   const devices = el('section', { class: 'card devices' })
   const queue = queueOf(api, user)
   const conversations = conversationsOf(api, user)
+  const access = accessOf(api, user)
   const nobody = unknown(user, say('not_there_hint'))
   nobody.hidden = true
   const columns = el(
@@ -49,8 +51,14 @@ export function userView({ api }, user) {
       'header',
       { class: 'title' },
       el('div', {}, el('p', { class: 'hint' }, say('user')), el('h1', { tabIndex: -1 }, user)),
-      el('a', { class: 'button', href: `#/tokens/${encodeURIComponent(user)}` }, say('user_token')),
+      el(
+        'div',
+        { class: 'actions' },
+        el('a', { class: 'button', href: `#/tokens/${encodeURIComponent(user)}` }, say('user_token')),
+        ...access.buttons,
+      ),
     ),
+    access.note,
     nobody,
     summary,
     devices,
@@ -60,6 +68,7 @@ export function userView({ api }, user) {
   let said = ''
   let newest = -1
   async function look() {
+    access.look()
     try {
       const [{ devices: known }, { head, tail }] = await Promise.all([
         api.get(path`/v1/users/${user}/devices`),
@@ -92,11 +101,13 @@ export function userView({ api }, user) {
 
   /** @param {Device} device */
   async function forget({ id: device }) {
+    const { field, query } = revocation()
     const done = await ask({
       title: say('forget_title', { device }),
       says: say('forget_says'),
+      field,
       action: say('forget'),
-      run: () => api.change('DELETE', path`/v1/users/${user}/devices/${device}`),
+      run: () => api.change('DELETE', path`/v1/users/${user}/devices/${device}` + query()),
     })
     if (done) look()
   }

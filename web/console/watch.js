@@ -29,6 +29,7 @@ import { grown, parse, reading } from './metrics.js'
  * @typedef {{
  *   id: string, url: string, user: string | null, kinds: string[], paused: string | null, lag: number,
  *   calls: { taken: number, failed: number }, last_error: string | null, next_try_ms: number | null,
+ *   dropped?: { count: number, last: string, at_ms: number } | null,
  * }} Webhook
  *
  * One node, as this browser knows it.

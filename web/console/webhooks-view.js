@@ -130,7 +130,7 @@ function state({ paused, next_try_ms: next, lag }) {
 }
 
 /** @param {Webhook} hook @returns {[string, string][]} */
-function describe({ paused, lag, calls, last_error: error, next_try_ms: next }) {
+function describe({ paused, lag, calls, last_error: error, next_try_ms: next, dropped }) {
   /** @type {[string, string][]} */
   const known = [
     [say('waits'), count(lag)],
@@ -138,6 +138,11 @@ function describe({ paused, lag, calls, last_error: error, next_try_ms: next }) 
   ]
   if (paused) known.push([say('why'), paused])
   if (error) known.push([say('error'), error])
+  if (dropped)
+    known.push([
+      say('dropped'),
+      say('dropped_value', { n: count(dropped.count), time: time(dropped.at_ms), why: dropped.last }),
+    ])
   if (next && !paused) known.push([say('next'), time(next)])
   return known
 }

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { createServer } from 'node:http'
 import { test } from 'node:test'
+import { Roost } from '../../sdk/js/src/node.js'
 import { begin, complaints, overhang, until, visit } from './support.js'
 
 const { nodes, browser } = await begin()
@@ -94,9 +95,74 @@ test('an operator says what users may do', async () => {
   await nodes.run('policy', 'connection_rate=900')
   assert.deepEqual(await save('Anyone', ''), { direct: 'anyone', user_rate: null })
   assert.match(await nodes.run('policy'), /connection_rate=900/)
+  await page.getByRole('combobox', { name: /^Who may edit/ }).selectOption('writers')
+  await page.getByRole('combobox', { name: /^What does a block/ }).selectOption('strict')
+  await page.getByRole('combobox', { name: /push token/ }).selectOption('exclusive')
+  await save('Anyone', '')
+  assert.match(await nodes.run('policy'), /edits=writers.*blocks=strict.*push_tokens=exclusive/s)
   await nodes.run('policy', 'connection_rate=none')
   assert.deepEqual(complaints(page), [])
   await page.close()
+})
+
+test('an operator revokes a lost phone, signs a user out, and suspends them for a while', async () => {
+  const connects = async (/** @type {string} */ token, /** @type {string} */ device) => {
+    const roost = new Roost({ nodes: nodes.addresses, token, device })
+    await until('an answer', () => roost.status.value.state !== 'connecting')
+    const { state } = roost.status.value
+    await roost.close()
+    return state === 'online'
+  }
+  const first = await nodes.run('token', 'dora')
+  assert.ok(await connects(first, 'phone'))
+  const page = await visit(browser, await nodes.link('console'), { viewport: { width: 360, height: 740 } })
+  const press = (/** @type {string} */ name) => page.getByRole('button', { name, exact: true }).click()
+  const confirm = async () => {
+    await page.getByRole('dialog').locator('[type=submit]').click()
+    await page.getByRole('dialog').waitFor({ state: 'detached' })
+  }
+  await page.evaluate(() => location.assign('#/users/dora'))
+
+  await page.getByRole('button', { name: /: phone$/ }).click()
+  await page.getByRole('checkbox', { name: /revoke/ }).check()
+  await confirm()
+  assert.deepEqual([await connects(first, 'phone'), await connects(first, 'laptop')], [false, true])
+
+  await press('Sign out everywhere…')
+  await confirm()
+  assert.equal(await connects(first, 'laptop'), false)
+
+  await press('Suspend…')
+  await confirm()
+  await page.getByText(/^Suspended since/).waitFor()
+  assert.equal(await overhang(page), 0)
+  await press('End suspension…')
+  await confirm()
+  await page.getByText(/^Suspended since/).waitFor({ state: 'hidden' })
+  assert.ok(await connects(await nodes.run('token', 'dora'), 'laptop'))
+  assert.deepEqual(complaints(page), [])
+  await page.close()
+})
+
+test("an operator sees that a bot's reply was left out", async () => {
+  const receiver = createServer((request, response) => {
+    request.resume()
+    response.setHeader('Content-Type', 'application/json')
+    response.end(JSON.stringify({ replies: [{ to: 'erin', body: null }] }))
+  })
+  await new Promise((resolve) => receiver.listen(0, '127.0.0.1', () => resolve(undefined)))
+  const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address())
+  await nodes.run('webhook', 'set', 'helper', `http://127.0.0.1:${port}/`, '--user', 'helper')
+  await nodes.run('send', '--as', 'erin', '--to', 'helper', 'help')
+  const page = await visit(browser, await nodes.link('console'))
+  await page.getByRole('link', { name: 'Webhooks' }).click()
+  await page
+    .getByRole('region', { name: 'helper' })
+    .getByText(/^1; the last at/)
+    .waitFor()
+  await page.close()
+  await nodes.run('webhook', 'remove', 'helper')
+  receiver.close()
 })
 
 test('an operator sees why a webhook gets nothing, and has it called again', async () => {

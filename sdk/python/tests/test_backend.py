@@ -185,11 +185,10 @@ def test_an_administrator_says_what_users_may_do(cluster: Cluster, named: Named)
     ann, ben = named("ann"), named("ben")
     with Backend(cluster.addresses, token=cluster.token("p", "--admin")) as calls:
         assert calls.policies() == Policies()
-        calls.set_policies(Policies(direct="contacts", user_rate=600, profiles="back_end"))
+        wanted = Policies(direct="contacts", user_rate=600, profiles="back_end", edits="writers")
+        calls.set_policies(wanted)
         try:
-            assert calls.policies() == Policies(
-                direct="contacts", user_rate=600, profiles="back_end"
-            )
+            assert calls.policies() == wanted
             with (
                 Client(cluster.addresses, token=cluster.token_of(ann)) as client,
                 pytest.raises(Forbidden),
@@ -238,7 +237,7 @@ def test_a_webhook_is_made_called_again_and_removed(cluster: Cluster, named: Nam
     threading.Thread(target=receiver.serve_forever, daemon=True).start()
     url = f"http://{HOST}:{receiver.server_port}/"
     with Backend(cluster.addresses, token=cluster.token("w", "--admin")) as calls:
-        secret = calls.set_webhook(hook, url, kinds=["message"])
+        secret = calls.set_webhook(hook, url, kinds=["message"], max_bot_chain=7)
         assert secret is not None
         assert calls.set_webhook(hook, url, kinds=["message"]) is None
         assert calls.renew_webhook_secret(hook) != secret
@@ -250,6 +249,7 @@ def test_a_webhook_is_made_called_again_and_removed(cluster: Cluster, named: Nam
 
         def counted() -> bool:
             [found] = [found for found in calls.webhooks() if found.id == hook]
+            assert (found.max_bot_chain, found.dropped) == (7, None)
             return (found.url, found.paused, found.lag) == (url, None, 0) and found.taken > 1
 
         until("the node that calls has counted both", counted)
@@ -257,6 +257,42 @@ def test_a_webhook_is_made_called_again_and_removed(cluster: Cluster, named: Nam
         assert hook not in [found.id for found in calls.webhooks()]
     receiver.shutdown()
     receiver.server_close()
+
+
+def test_a_lost_phone_a_sign_out_and_a_suspension(cluster: Cluster, named: Named) -> None:
+    ann, backend = named("ann"), cluster.backend
+
+    def connects(token: str, device: str) -> bool:
+        try:
+            with Client(cluster.addresses, token=token, device=device) as client:
+                return client.unread() == 0
+        except Unauthorized:
+            return False
+
+    first = backend.create_token(ann).token
+    assert connects(first, "phone")
+    backend.remove_device(ann, "phone", revoke=True)
+    assert (connects(first, "phone"), connects(first, "laptop")) == (False, True)
+    backend.sign_out(ann)
+    assert not connects(first, "laptop")
+    second = backend.create_token(ann).token
+    assert connects(second, "laptop")
+    backend.suspend(ann)
+    assert backend.suspended_since_ms(ann)
+    assert not connects(second, "laptop")
+    backend.suspend(ann, on=False)
+    assert backend.suspended_since_ms(ann) is None
+    assert connects(backend.create_token(ann).token, "laptop")
+
+
+def test_notifications_for_mentions_only(cluster: Cluster, named: Named) -> None:
+    ann = named("ann")
+    room = cluster.backend.create_conversation([ann])
+    with Client(cluster.addresses, token=cluster.token(ann)) as client:
+        for mentions in (True, False):
+            client.set_notifications(room, on=False, mentions=mentions)
+            shown = client.conversation(room)
+            assert (shown.notifications, shown.mentions_only) == (False, mentions)
 
 
 def test_refusals_are_typed(cluster: Cluster, named: Named) -> None:

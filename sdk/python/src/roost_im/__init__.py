@@ -7,6 +7,7 @@
 from roost_im.answers import (
     ConversationInfo,
     Deletion,
+    Dropped,
     Event,
     EventsPage,
     Policies,
@@ -93,6 +94,7 @@ __all__ = [
     "Deletion",
     "Delivery",
     "Device",
+    "Dropped",
     "EditItem",
     "Event",
     "EventsPage",

@@ -80,6 +80,15 @@ class Deletion:
 
 
 @dataclass(frozen=True, slots=True)
+class Dropped:
+    """How many events or replies of a webhook were left out, and why and when the last one was."""
+
+    count: int
+    last: str
+    at_ms: int
+
+
+@dataclass(frozen=True, slots=True)
 class QueuePage:
     """A part of a user's queue. Pass the last item's `seq` as `after`, and `mark` with it."""
 
@@ -131,12 +140,21 @@ class Webhook:
     failed: int
     last_error: str | None
     next_try_ms: int | None
+    max_bot_chain: int | None = None
+    dropped: Dropped | None = None
 
     @classmethod
     def parse(cls, found: Json) -> Webhook:
         """Takes an element of `webhooks`."""
         named = ("id", "url", "user", "kinds", "paused", "lag", "last_error", "next_try_ms")
-        return cls(**found["calls"], **{name: found[name] for name in named})
+        dropped = found.get("dropped")
+        return cls(
+            **{name: found[name] for name in named},
+            taken=found["calls"]["taken"],
+            failed=found["calls"]["failed"],
+            max_bot_chain=found.get("max_bot_chain"),
+            dropped=dropped and Dropped(dropped["count"], dropped["last"], dropped["at_ms"]),
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,6 +164,10 @@ class Policies:
     With whom a user may begin a direct conversation, who makes groups, whom a user may add to them,
     and whom a user sees come and go. The rates are how often a user, or a connection, may change
     something in a minute at each node; None: as often as it likes. `profiles` is who sets them.
+
+    Recommended: `edits="writers"` (an edit needs the right to send), `blocks="strict"` (a block
+    covers typing, read marks and notifications too) and `push_tokens="exclusive"` (a push token
+    belongs to the user who registered it last).
     """
 
     direct: Whom = "anyone"
@@ -155,6 +177,9 @@ class Policies:
     user_rate: int | None = None
     connection_rate: int | None = None
     profiles: Literal["anyone", "back_end"] = "anyone"
+    edits: Literal["senders", "writers"] = "senders"
+    blocks: Literal["basic", "strict"] = "basic"
+    push_tokens: Literal["shared", "exclusive"] = "shared"
 
     @classmethod
     def parse(cls, found: Json) -> Policies:

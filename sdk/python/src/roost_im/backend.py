@@ -346,13 +346,16 @@ class Backend:
         user: str | None = None,
         kinds: Iterable[str] = (),
         paused: bool = False,
+        max_bot_chain: int | None = None,
     ) -> str | None:
         """Has `url` called with what happens, or with what a `user` gets, or changes that.
 
         Returns the secret that calls are signed with if the webhook is new. It is told once: if it
-        got lost with an answer, `renew_webhook_secret` gives another one.
+        got lost with an answer, `renew_webhook_secret` gives another one. `max_bot_chain` limits
+        how many replies of bots may follow each other; 0 for no limit.
         """
         wish = given(url=url, user=user, kinds=list(kinds), paused=paused)
+        wish |= given(max_bot_chain=max_bot_chain)
         secret = self._http.request("PUT", path("webhooks", webhook), wish)["secret"]
         return None if secret is None else str(secret)
 
@@ -381,9 +384,23 @@ class Backend:
         found = self._http.request("GET", path("users", user, "devices"))
         return [Device.parse(device) for device in found["devices"]]
 
-    def remove_device(self, user: str, device: str) -> None:
-        """Forgets a device and ends its connection; a token that is still good lets it in again."""
-        self._http.request("DELETE", path("users", user, "devices", device))
+    def remove_device(self, user: str, device: str, *, revoke: bool = False) -> None:
+        """Forgets a device and ends its connection. With `revoke`, its tokens stop working."""
+        query = {"revoke": "true"} if revoke else None
+        self._http.request("DELETE", path("users", user, "devices", device), query=query)
+
+    def sign_out(self, user: str) -> None:
+        """Closes a user's connections, removes its push tokens, and revokes its tokens so far."""
+        self._http.request("POST", path("users", user, "sign-out"))
+
+    def suspend(self, user: str, *, on: bool = True) -> None:
+        """Closes a user's connections and refuses new ones, or ends that."""
+        self._http.request("PUT" if on else "DELETE", path("users", user, "suspension"))
+
+    def suspended_since_ms(self, user: str) -> int | None:
+        """Since when a user is suspended; None for one who is not."""
+        since = self._http.request("GET", path("users", user, "suspension"))["since_ms"]
+        return None if since is None else int(since)
 
     def delete_user(self, user: str, *, keep_messages: bool = True) -> Deletion:
         """Deletes a user; its messages stay without its name, or go. `deletion` tells how far."""
@@ -476,6 +493,9 @@ class AsyncBackend:
     set_policies = in_thread(Backend.set_policies)
     devices = in_thread(Backend.devices)
     remove_device = in_thread(Backend.remove_device)
+    sign_out = in_thread(Backend.sign_out)
+    suspend = in_thread(Backend.suspend)
+    suspended_since_ms = in_thread(Backend.suspended_since_ms)
     delete_user = in_thread(Backend.delete_user)
     deletion = in_thread(Backend.deletion)
     restore_user = in_thread(Backend.restore_user)

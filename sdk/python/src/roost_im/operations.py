@@ -257,6 +257,12 @@ class Operations:
         """
         await self._link.call("set_push", given(token=token, service=service))
 
-    async def set_notifications(self, conversation: str, *, on: bool) -> None:
-        """Turns the notifications of a conversation off or on, for all devices of the user."""
-        await self._link.call("set_notifications", {"conversation": conversation, "on": on})
+    async def set_notifications(
+        self, conversation: str, *, on: bool, mentions: bool = False
+    ) -> None:
+        """Turns the notifications of a conversation off or on, for all devices of the user.
+
+        While they are off, `mentions` lets those through that mention the user.
+        """
+        wish = given(conversation=conversation, on=on, mentions=mentions or None)
+        await self._link.call("set_notifications", wish)

@@ -1,0 +1,34 @@
+// The words of signing out and suspending.
+
+import { words } from '../shared/language.js'
+
+export const { say } = words(
+  {
+    sign_out: 'Sign out everywhere',
+    sign_out_title: 'Sign {user} out everywhere?',
+    sign_out_says:
+      'All connections close, push tokens are removed, and the tokens issued so far stop working. A new token works.',
+    suspend: 'Suspend',
+    suspend_title: 'Suspend {user}?',
+    suspend_says:
+      'All connections close, and no token works until you end the suspension. No message is lost.',
+    unsuspend: 'End suspension',
+    unsuspend_title: 'End the suspension of {user}?',
+    unsuspend_says: 'The user can connect again.',
+    suspended: 'Suspended since {time}',
+    revoke: 'It was lost: also revoke its tokens',
+  },
+  {
+    sign_out: '退出所有设备',
+    sign_out_title: '让 {user} 退出所有设备？',
+    sign_out_says: '所有连接都会关闭，推送令牌会被移除，已签发的令牌失效。新令牌可以使用。',
+    suspend: '停用',
+    suspend_title: '停用 {user}？',
+    suspend_says: '所有连接都会关闭，解除停用之前任何令牌都无效。消息不会丢失。',
+    unsuspend: '解除停用',
+    unsuspend_title: '解除对 {user} 的停用？',
+    unsuspend_says: '该用户可以重新连接。',
+    suspended: '自 {time} 起已停用',
+    revoke: '设备已丢失：同时吊销它的令牌',
+  },
+)
