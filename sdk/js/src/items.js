@@ -299,6 +299,8 @@ function wrote(row, message, user) {
   row.last = message
   row.active_ms = Math.max(row.active_ms, message.at_ms)
   if (message.sender === user) return readUpTo(row, message.seq)
+  // An own message can be read as soon as it is answered, before those below it have come.
+  if (message.seq <= row.read) return
   if (!counts(message, user)) {
     row.recalled = [...row.recalled.slice(-KEPT), message.seq]
     return

@@ -283,3 +283,14 @@ test('what is said with a message is the same in each repetition, also after a r
   assert.deepEqual(one?.fields, { conversation: 'd-bob', client_id, body: 'yes', ...more })
   await after.close()
 })
+
+test('a message that comes after a later one was read is not unread', async () => {
+  const node = new ScriptedNode({ ...withBob([], { tail: 0, last: null }), read: () => ({ seq: 2 }) })
+  const roost = node.client()
+  await online(roost)
+  await roost.read({ conversation: 'd-bob', seq: 2 })
+  node.push(item(1, 'earlier'), item(2, 'her own', { sender: 'alice' }))
+  await until('both', () => roost.conversations.value[0].tail === 2)
+  assert.equal(roost.conversations.value[0].unread, 0)
+  await roost.close()
+})
