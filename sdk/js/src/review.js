@@ -110,6 +110,20 @@ export function ranked(listed, changed, others) {
 }
 
 /**
+ * Whether a conversation was ranked by one of these messages of another. The list may have had the
+ * message, but the order from before it.
+ * @param {Iterable<Conversation>} rows @param {import('./types.js').Item[]} items
+ */
+export function isRankedBy(rows, items) {
+  const sent = new Map(items.map(({ conversation, message }) => [message?.at_ms, conversation]))
+  for (const row of rows) {
+    const by = sent.get(Math.floor(rank(row)))
+    if (by && by !== row.id && rank(row) !== row.last?.at_ms) return true
+  }
+  return false
+}
+
+/**
  * A stored message under another retention; what has expired does not come back.
  * @param {Message} message @param {Retention | undefined} before @param {Retention | undefined} after
  * @param {number} now

@@ -11,7 +11,7 @@ import { isSkipped, readBy, readUpTo, runs, takeOver } from './items.js'
 import * as lookups from './lookups.js'
 import { Outbox } from './outbox.js'
 import { PATIENCE } from './pulse.js'
-import { ranked } from './review.js'
+import { isRankedBy, ranked } from './review.js'
 import { Reviewer } from './reviewer.js'
 
 /**
@@ -365,7 +365,7 @@ export class Sync {
         this.#reviewer.now,
       )
       const conversations = ranked(listed, changes.conversations ?? [], state.conversations)
-      const review = expired || state.position?.review
+      const review = expired || state.position?.review || isRankedBy(state.conversations.values(), items)
       return {
         ...changes,
         conversations,

@@ -294,3 +294,17 @@ test('a message that comes after a later one was read is not unread', async () =
   assert.equal(roost.conversations.value[0].unread, 0)
   await roost.close()
 })
+
+test('the order is asked for again if the list had a message, but the order from before it', async () => {
+  const late = item(1, 'while the list was read')
+  const [direct] = withBob([late.message], { tail: 1 }).conversations().conversations
+  const group = { ...direct, id: 'g-1', kind: 'group', name: 'Lunch', tail: 0, unread: 0, last: null }
+  const node = new ScriptedNode({ conversations: () => ({ conversations: [group, direct] }) })
+  const roost = node.client()
+  await online(roost)
+  assert.equal(roost.conversations.value[0].title, 'Lunch')
+  node.answers.conversations = () => ({ conversations: [direct, group] })
+  node.push(late)
+  await until('the other order', () => roost.conversations.value[0].title === 'bob')
+  await roost.close()
+})

@@ -33,6 +33,12 @@ export declare function addKept(row: Conversation, stored: Message[], user: stri
  */
 export declare function ranked(listed: Conversation[], changed: Conversation[], others?: Map<string, Conversation>): import("./types.js").Conversation[];
 /**
+ * Whether a conversation was ranked by one of these messages of another. The list may have had the
+ * message, but the order from before it.
+ * @param {Iterable<Conversation>} rows @param {import('./types.js').Item[]} items
+ */
+export declare function isRankedBy(rows: Iterable<Conversation>, items: import('./types.js').Item[]): boolean;
+/**
  * A stored message under another retention; what has expired does not come back.
  * @param {Message} message @param {Retention | undefined} before @param {Retention | undefined} after
  * @param {number} now
