@@ -11,7 +11,6 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
-use roost_storage::limits;
 use serde::Deserialize;
 
 use crate::auth::Rights;
@@ -19,6 +18,7 @@ use crate::joined::Joined;
 use crate::successor::Successor;
 
 mod log_filter;
+mod memory;
 mod node;
 mod origins;
 mod otlp;
@@ -28,6 +28,7 @@ mod values;
 pub mod variables;
 
 pub use log_filter::unknown_parts;
+pub use memory::MemoryBudget;
 pub use node::NodeConfig;
 pub use otlp::Otlp;
 pub use paths::{path, path_parser};
@@ -130,7 +131,11 @@ pub struct Settings {
     /// sled, at the first start after the machine's]
     #[arg(long, env = "ROOST_VERIFY_STORE", value_name = "BOOL", value_parser = BoolishValueParser::new())]
     pub verify_store: Option<bool>,
-    /// State that may wait in memory to be written, such as 64MiB [default: 256MiB]
+    /// The memory that the node should stay within, such as 256MiB; sizes its caches and buffers, and limits its
+    /// connections [default: no budget]
+    #[arg(long, env = "ROOST_MEMORY", value_name = "SIZE")]
+    pub memory: Option<ByteSize>,
+    /// State that may wait in memory to be written, such as 64MiB [default: 256MiB, or a sixteenth of --memory]
     #[arg(long, env = "ROOST_DIRTY_BYTES", value_name = "SIZE")]
     pub dirty_bytes: Option<ByteSize>,
     /// Log entries kept for nodes that were away [default: 20000]
@@ -279,6 +284,7 @@ impl Settings {
             keys: self.keys.or(other.keys),
             engine: self.engine.or(other.engine),
             verify_store: self.verify_store.or(other.verify_store),
+            memory: self.memory.or(other.memory),
             dirty_bytes: self.dirty_bytes.or(other.dirty_bytes),
             log_keep_entries: self.log_keep_entries.or(other.log_keep_entries),
             max_disk: self.max_disk.or(other.max_disk),
@@ -310,6 +316,7 @@ impl Settings {
         let log = self.log.as_deref().filter(|filter| !plain(filter).is_empty());
         let collector = self.otlp_endpoint.as_deref().map(plain).filter(|url| !url.is_empty());
         let otlp = collector.map(|url| Otlp::new(url, self.otlp_rate)).transpose();
+        let memory = MemoryBudget(self.memory.map(|size| size.0));
         let config = NodeConfig {
             data: self.data.unwrap_or_else(|| DEFAULT_DATA.into()),
             node_id: self.node_id.unwrap_or(1),
@@ -325,7 +332,8 @@ impl Settings {
             keys: self.keys,
             engine: self.engine.map(|engine| engine.0),
             verify_store: self.verify_store,
-            dirty_bytes: self.dirty_bytes.map_or(limits::DEFAULT_DIRTY_BYTES, |size| size.0),
+            memory,
+            dirty_bytes: self.dirty_bytes.map_or(memory.dirty_bytes(), |size| size.0),
             log_keep_entries: self.log_keep_entries.unwrap_or(roost_cluster::LOG_KEEP_ENTRIES),
             max_disk: self.max_disk.map(|size| size.0 as u64),
             min_free: self.min_free.map(|size| size.0 as u64),

@@ -39,7 +39,7 @@ use roost_storage::Fault;
 use roost_storage::engine::{self, EngineKind};
 use roost_storage::fs::real::RealDisk;
 use roost_storage::fs::{Disk, OpenMode};
-use roost_storage::log::{Log, LogOptions};
+use roost_storage::log::Log;
 use roost_storage::model::ShardId;
 use roost_storage::store::{Store, StoreOptions};
 use serde::{Deserialize, Serialize};
@@ -347,11 +347,17 @@ fn is_same_boot(data: &Path) -> bool {
 /// machine was started since.
 fn open_store(config: &NodeConfig, disk: &Arc<dyn Disk>, kind: EngineKind) -> Result<Store, Fault> {
     let shard = shard_folder();
-    let engine = engine::open(kind, &config.data.join(&shard).join("engine"))?;
+    let engine = engine::open_with_cache(
+        kind,
+        &config.data.join(&shard).join("engine"),
+        config.memory.engine_cache_bytes(),
+    )?;
     let after_boot = kind.may_lose_flushed() && !is_same_boot(&config.data);
     let options = StoreOptions {
         shard: SHARD,
         dirty_bytes: config.dirty_bytes,
+        segment_cache_bytes: config.memory.segment_cache_bytes(),
+        seen_records: config.memory.seen_records(),
         checkpoint_early: checkpoints::early(config.node_id),
         verify: config.verify_store.unwrap_or(after_boot),
         ..StoreOptions::default()
@@ -384,7 +390,7 @@ async fn open_storage(
         let folder = config.data.join(&shard).join("engine");
         let kind = config.engine.map_or_else(|| engine::owner(&folder), |kind| Ok(Some(kind)))?;
         let store = open_store(&config, &disk, kind.unwrap_or_default())?;
-        let log = Log::open(disk, &shard.join("log"), LogOptions::default())?;
+        let log = Log::open(disk, &shard.join("log"), config.memory.log_options())?;
         let applied = store.applied_state().applied.map(|position| position.index);
         match log.state().purged.map(|position| position.index) {
             Some(purged) if applied < Some(purged) => Err(Fault::corrupt(format!(

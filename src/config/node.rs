@@ -6,9 +6,9 @@ use std::path::PathBuf;
 
 use ipnet::IpNet;
 use roost_storage::engine::EngineKind;
-use roost_storage::limits;
 
-use super::{ConfigError, LogFormat, Otlp, PlainHttp, TlsFiles, host_of};
+use super::memory::{MIN_BUDGET, MIN_DIRTY_BYTES};
+use super::{ConfigError, LogFormat, MemoryBudget, Otlp, PlainHttp, TlsFiles, host_of};
 use crate::auth::Rights;
 
 /// A smaller limit of the disk would leave no room for messages: the log alone keeps a quarter of this.
@@ -48,6 +48,8 @@ pub struct NodeConfig {
     /// Whether the store is counted anew before it serves; unless said, where the engine may have lost
     /// something since the last start.
     pub verify_store: Option<bool>,
+    /// The memory that the node should stay within.
+    pub memory: MemoryBudget,
     /// Dirty state that the hot tier may hold, in bytes.
     pub dirty_bytes: usize,
     /// Log entries kept behind the newest checkpoint, for followers that were away.
@@ -138,11 +140,14 @@ pub(super) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
     if config.tls_certificate.is_some() && !config.acme_domains.is_empty() {
         return invalid("acme-domains: there is a tls-certificate already".into());
     }
-    if config.dirty_bytes < 4 * limits::MAX_ENTRY_BYTES {
-        return invalid(format!(
-            "dirty-bytes: at least {} are needed",
-            4 * limits::MAX_ENTRY_BYTES
-        ));
+    if config.memory.0.is_some_and(|budget| budget < MIN_BUDGET) {
+        return invalid(format!("memory: at least {}MiB are needed", MIN_BUDGET >> 20));
+    }
+    if config.dirty_bytes < MIN_DIRTY_BYTES {
+        return invalid(format!("dirty-bytes: at least {MIN_DIRTY_BYTES} are needed"));
+    }
+    if config.dirty_bytes > config.memory.max_dirty_bytes() {
+        return invalid("dirty-bytes: at most an eighth of memory; unset it to derive it".into());
     }
     if config.max_disk.is_some_and(|most| most < LEAST_DISK) {
         return invalid(format!("max-disk: at least {LEAST_DISK} are needed"));

@@ -20,7 +20,7 @@ fn file(text: &str) -> Result<Settings, String> {
 }
 
 /// Every setting: its name, a value as a flag and the same as TOML.
-const ALL: [(&str, &str, &str); 30] = [
+const ALL: [(&str, &str, &str); 31] = [
     ("data", "/d", "'/d'"),
     ("node_id", "2", "2"),
     ("listen", "0.0.0.0:1", "'0.0.0.0:1'"),
@@ -35,6 +35,7 @@ const ALL: [(&str, &str, &str); 30] = [
     ("keys", "/k", "'/k'"),
     ("engine", "fjall", "'fjall'"),
     ("verify_store", "true", "true"),
+    ("memory", "1GiB", "'1GiB'"),
     ("dirty_bytes", "32MiB", "'32MiB'"),
     ("log_keep_entries", "5", "5"),
     ("max_disk", "20GiB", "'20GiB'"),
@@ -119,10 +120,24 @@ fn contradictions_are_errors_that_name_the_setting() {
         (&["--log", "inof"], "log"),
         (&["--allowed-origins", "https://chat.example.org/app"], "allowed-origins"),
         (&["--dirty-bytes", "1KiB"], "dirty-bytes"),
+        (&["--memory", "191MiB"], "memory"),
+        (&["--memory", "256MiB", "--dirty-bytes", "33MiB"], "dirty-bytes"),
     ] {
         let error = flags(arguments).resolve().unwrap_err().to_string();
         assert!(error.starts_with(named), "{error}");
     }
+}
+
+#[test]
+fn one_memory_budget_sizes_the_store_and_the_edge() {
+    let config = flags(&["--memory", "256MiB"]).resolve().unwrap();
+    let edge = crate::edge::EdgeOptions::from(&config);
+    assert_eq!(config.dirty_bytes, 16 << 20);
+    assert_eq!((edge.max_command_bytes, edge.max_unsent_bytes), (16 << 20, 16 << 20));
+    assert_eq!(edge.max_quic_sessions, 1_024);
+    assert!(edge.max_websockets <= 4_096);
+    let config = flags(&["--memory", "256MiB", "--dirty-bytes", "32MiB"]).resolve().unwrap();
+    assert_eq!(config.dirty_bytes, 32 << 20);
 }
 
 #[test]

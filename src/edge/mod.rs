@@ -123,7 +123,7 @@ impl Context {
             reads: Reads::new(cluster.clone()),
             gate: Gate::new(&options),
             budget: Budget::new(&options),
-            unsent: Unsent::default(),
+            unsent: Unsent::within(options.max_unsent_bytes),
             typists: Typists::default(),
             links: Links::default(),
             webhooks: Standings::default(),

@@ -47,6 +47,10 @@ pub struct EdgeOptions {
     pub max_sessions: usize,
     /// Most WebSockets among them: each needs an open file.
     pub max_websockets: usize,
+    /// Most QUIC sessions among them: each takes eight times the memory of a WebSocket.
+    pub max_quic_sessions: usize,
+    /// Bytes that may wait for all clients together; past that, each connection may leave only a little.
+    pub max_unsent_bytes: usize,
     /// Most commands that are taken in and have no outcome yet; one beyond is told `overloaded`.
     pub max_commands: usize,
     /// Most bytes of these.
@@ -102,6 +106,8 @@ impl EdgeOptions {
             supervisor: None,
             max_sessions: 50_000,
             max_websockets: 50_000,
+            max_quic_sessions: 50_000,
+            max_unsent_bytes: 128 * 1024 * 1024,
             max_commands: 16_384,
             max_command_bytes: 64 * 1024 * 1024,
             max_arrivals: 512,
@@ -144,7 +150,10 @@ impl From<&NodeConfig> for EdgeOptions {
             otlp: config.otlp.clone(),
             max_arrivals: arrivals,
             max_http_connections: http,
-            max_websockets: websockets.min(defaults.max_sessions),
+            max_websockets: websockets.min(config.memory.websockets(defaults.max_sessions)),
+            max_quic_sessions: config.memory.quic_sessions(defaults.max_quic_sessions),
+            max_command_bytes: config.memory.buffer_bytes(defaults.max_command_bytes),
+            max_unsent_bytes: config.memory.buffer_bytes(defaults.max_unsent_bytes),
             ..defaults
         }
     }

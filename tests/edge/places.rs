@@ -47,6 +47,24 @@ async fn one_address_does_not_take_all_places() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn websockets_come_in_while_quic_sessions_are_at_their_limit() {
+    let node = TestNode::start_with(|edge| edge.max_quic_sessions = 0).await;
+    let endpoint = Endpoint::from(node.address());
+    let mut options =
+        ClientOptions::new(vec![endpoint], Trust::Insecure, node.token("bob"), "phone");
+    options.transport = Transport::Quic;
+    let (client, _items) = Client::start(options).unwrap();
+    let mut link = client.link();
+    let tried = link.wait_for(|link| !matches!(link, Link::Connecting(None)));
+    match &*timeout(PATIENCE, tried).await.expect("an answer in time").unwrap() {
+        Link::Connecting(Some(why)) => assert!(why.retry(), "{why}"),
+        other => panic!("{other:?}"),
+    }
+    assert!(websocket_from(&node, 2).await.is_ok());
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_that_is_refused_comes_in_once_there_is_a_place() {
     let node = TestNode::start_with(|edge| edge.max_websockets = 1).await;
     let first = node.client("alice", "phone").await;

@@ -59,7 +59,7 @@ fn real(name: &str, messages: u64, queues: usize) -> Part {
 
 fn survives(parts: &[Part]) {
     // Little memory, so that most messages are read from checkpoints.
-    let mut cluster = Cluster::start(3, &["--dirty-bytes", "16MiB"]);
+    let mut cluster = Cluster::start(3, &["--memory", "256MiB"]);
     let mut stored = 0;
     for part in parts {
         // Each message from every node here.

@@ -43,6 +43,7 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
     settings.extend(networks.map(|network| ("webhook_networks", network)));
     let authorities = config.webhook_authorities.iter().map(|file| path(file));
     settings.extend(authorities.map(|file| ("webhook_authorities", file)));
+    settings.extend(config.memory.0.map(|budget| ("memory", format!("{}MiB", budget >> 20))));
     settings.push(("log", config.log.clone()));
     settings.extend(config.otlp.iter().map(|otlp| ("otlp_endpoint", otlp.url.to_string())));
     say!("These settings can be used:");

@@ -17,6 +17,7 @@ pub(crate) struct Gate {
     /// Those that have, and are no session.
     pub(crate) http: Places,
     websockets: Places,
+    quic: Places,
     sessions: Places,
     handshakes: Places,
     spare_loopback: bool,
@@ -29,6 +30,7 @@ impl Gate {
             door: Places::new(options.max_arrivals),
             http: Places::new(options.max_http_connections),
             websockets: Places::new(options.max_websockets),
+            quic: Places::new(options.max_quic_sessions),
             sessions: Places::new(options.max_sessions),
             handshakes: Places::new(options.max_handshakes),
             spare_loopback: options.spare_loopback,
@@ -48,6 +50,11 @@ impl Gate {
     /// The places of a session on a WebSocket; none if there are too many.
     pub(crate) fn websocket(&self, origin: Origin) -> Option<(Place, Place)> {
         Some((self.websockets.try_take(origin)?, self.sessions.try_take(origin)?))
+    }
+
+    /// The places of a session over QUIC; none if there are too many.
+    pub(crate) fn quic(&self, origin: Origin) -> Option<(Place, Place)> {
+        Some((self.quic.try_take(origin)?, self.sessions.try_take(origin)?))
     }
 
     /// A QUIC handshake's place; none if there are too many.

@@ -9,16 +9,26 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::edge::session::machine::MAX_QUEUED_BYTES;
 
-/// Unsent bytes of all connections past which each may leave only [`TIGHT_BYTES`].
-const MAX_UNSENT_BYTES: usize = 128 * 1024 * 1024;
 /// Unsent bytes of one connection while the node has too many.
 const TIGHT_BYTES: usize = 4 * 1024;
 
 /// The node's unsent bytes.
-#[derive(Debug, Default)]
-pub(crate) struct Unsent(Arc<AtomicUsize>);
+#[derive(Debug)]
+pub(crate) struct Unsent(Arc<Total>);
+
+#[derive(Debug)]
+struct Total {
+    bytes: AtomicUsize,
+    /// Past this, each connection may leave only [`TIGHT_BYTES`].
+    max: usize,
+}
 
 impl Unsent {
+    /// None yet, of `max` for all connections together.
+    pub(crate) fn within(max: usize) -> Self {
+        Self(Arc::new(Total { bytes: AtomicUsize::new(0), max }))
+    }
+
     /// One connection's part.
     pub(crate) fn share(&self) -> UnsentBytes {
         UnsentBytes { all: Arc::clone(&self.0), own: 0 }
@@ -28,7 +38,7 @@ impl Unsent {
 /// The unsent bytes of one connection; they count no more when it is dropped.
 #[derive(Debug)]
 pub(crate) struct UnsentBytes {
-    all: Arc<AtomicUsize>,
+    all: Arc<Total>,
     own: usize,
 }
 
@@ -36,18 +46,18 @@ impl UnsentBytes {
     /// So many more wait.
     pub(crate) fn add(&mut self, bytes: usize) {
         self.own += bytes;
-        self.all.fetch_add(bytes, Ordering::Relaxed);
+        self.all.bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
     /// So many were taken over.
     pub(crate) fn remove(&mut self, bytes: usize) {
         self.own -= bytes;
-        self.all.fetch_sub(bytes, Ordering::Relaxed);
+        self.all.bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 
     /// How many this connection may leave unsent now.
     pub(crate) fn room(&self) -> usize {
-        match self.all.load(Ordering::Relaxed) < MAX_UNSENT_BYTES {
+        match self.all.bytes.load(Ordering::Relaxed) < self.all.max {
             true => MAX_QUEUED_BYTES,
             false => TIGHT_BYTES,
         }
@@ -66,9 +76,9 @@ mod tests {
 
     #[test]
     fn room_is_tight_while_others_leave_too_much() {
-        let unsent = Unsent::default();
+        let unsent = Unsent::within(1_000);
         let (mut greedy, other) = (unsent.share(), unsent.share());
-        greedy.add(MAX_UNSENT_BYTES);
+        greedy.add(1_000);
         assert_eq!(other.room(), TIGHT_BYTES);
         greedy.remove(1);
         assert_eq!(other.room(), MAX_QUEUED_BYTES);

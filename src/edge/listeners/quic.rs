@@ -130,7 +130,7 @@ async fn connection(context: Arc<Context>, incoming: Incoming, origin: Origin, h
     let patience = context.options.connect_timeout;
     let Ok(connecting) = incoming.accept() else { return };
     let Ok(Ok(connection)) = timeout(patience, connecting).await else { return };
-    let permit = context.gate.session(origin);
+    let permit = context.gate.quic(origin);
     // Who gets no place among the sessions keeps the handshake's until it has been told.
     let (refused, _place) = if permit.is_some() {
         drop(handshake);

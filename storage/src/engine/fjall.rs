@@ -68,10 +68,14 @@ pub struct FjallEngine {
 impl FjallEngine {
     /// Opens the database in a folder, or makes it.
     pub fn open(path: &Path) -> Result<Self, Fault> {
-        Self::open_with(path, WORKERS)
+        Self::with_cache(path, ENGINE_CACHE_BYTES)
     }
 
-    fn open_with(path: &Path, workers: usize) -> Result<Self, Fault> {
+    pub(super) fn with_cache(path: &Path, cache_bytes: usize) -> Result<Self, Fault> {
+        Self::open_with(path, WORKERS, cache_bytes)
+    }
+
+    fn open_with(path: &Path, workers: usize, cache_bytes: usize) -> Result<Self, Fault> {
         let failed = |error: fjall::Error| cannot_open(path, error.into());
         keyspaces::remove_unfinished(path).map_err(|error| {
             Fault::io(format!("remove an unfinished database in {}", path.display()), error)
@@ -80,7 +84,7 @@ impl FjallEngine {
         let merges = Merges::of(path);
         let paced = merges.clone();
         let builder = Database::builder(path)
-            .cache_size(ENGINE_CACHE_BYTES as u64)
+            .cache_size(cache_bytes as u64)
             .max_cached_files(Some(crate::fs::real::engine_files()))
             .manual_journal_persist(true)
             .with_compaction_filter_factories(Arc::new(move |_| Some(Arc::new(paced.clone()))))
@@ -96,7 +100,7 @@ impl FjallEngine {
                 std::fs::remove_dir_all(folder)
                     .map_err(|error| Fault::io("remove a keyspace that was replaced", error))?;
             }
-            return Self::open_with(path, workers);
+            return Self::open_with(path, workers, cache_bytes);
         }
         keyspaces::count_on(&db, path)
             .map_err(|error| Fault::io("look for the versions of fjall's list", error))?;

@@ -18,6 +18,7 @@ use super::sled::SledEngine;
 use super::{Engine, EngineKind};
 use crate::Fault;
 use crate::fs::real::{make_folders, sync_folder};
+use crate::limits::ENGINE_CACHE_BYTES;
 
 const MARKER: &str = "ENGINE";
 const MARKER_DRAFT: &str = "ENGINE.tmp";
@@ -28,6 +29,18 @@ const MARKER_DRAFT: &str = "ENGINE.tmp";
 /// [`Fault::Engine`] if the folder belongs to another engine, or the engine can't open its files;
 /// [`Fault::Corrupt`] if they or the marker are damaged; [`Fault::Io`] if the folder can't be made or read.
 pub fn open(kind: EngineKind, path: &Path) -> Result<Arc<dyn Engine>, Fault> {
+    open_with_cache(kind, path, ENGINE_CACHE_BYTES)
+}
+
+/// The same, with a block cache of this many bytes.
+///
+/// # Errors
+/// Those of [`open`].
+pub fn open_with_cache(
+    kind: EngineKind,
+    path: &Path,
+    cache_bytes: usize,
+) -> Result<Arc<dyn Engine>, Fault> {
     claim(kind, path)?;
     let files = path.join(kind.as_str());
     // The engines make their folder without syncing the one above: a power cut would take it all.
@@ -35,8 +48,8 @@ pub fn open(kind: EngineKind, path: &Path) -> Result<Arc<dyn Engine>, Fault> {
         Fault::io(format!("make the engine's folder {}", files.display()), error)
     })?;
     Ok(match kind {
-        EngineKind::Sled => Arc::new(SledEngine::open(&files)?),
-        EngineKind::Fjall => Arc::new(FjallEngine::open(&files)?),
+        EngineKind::Sled => Arc::new(SledEngine::with_cache(&files, cache_bytes)?),
+        EngineKind::Fjall => Arc::new(FjallEngine::with_cache(&files, cache_bytes)?),
     })
 }
 

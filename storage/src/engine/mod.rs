@@ -24,7 +24,7 @@ pub mod memory;
 pub mod sled;
 pub mod fjall;
 
-pub use self::folder::{open, owner, whose_files};
+pub use self::folder::{open, open_with_cache, owner, whose_files};
 
 /// A key and its value.
 pub type Pair = (Vec<u8>, Vec<u8>);

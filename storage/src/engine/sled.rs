@@ -99,10 +99,12 @@ impl Files {
 impl SledEngine {
     /// Opens the database in a folder, or makes it.
     pub fn open(path: &Path) -> Result<Self, Fault> {
-        let config = sled::Config::new()
-            .path(path)
-            .cache_capacity(ENGINE_CACHE_BYTES as u64)
-            .flush_every_ms(None);
+        Self::with_cache(path, ENGINE_CACHE_BYTES)
+    }
+
+    pub(super) fn with_cache(path: &Path, cache_bytes: usize) -> Result<Self, Fault> {
+        let config =
+            sled::Config::new().path(path).cache_capacity(cache_bytes as u64).flush_every_ms(None);
         let mut opened = config.open();
         for _ in 1..LOCK_ATTEMPTS {
             if !opened.as_ref().is_err_and(is_locked) {

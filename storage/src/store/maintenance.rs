@@ -271,8 +271,8 @@ impl Store {
             self.cold.install_received(path)?;
             let state = State::decode(&self.cold.meta().unwrap_or_default())?;
             let applied_state = state.applied_state();
-            *ledger = Ledger::over(state.clone());
-            *working = Some(Learning::over(&state));
+            *ledger = Ledger::over(state.clone(), self.options.seen_records);
+            *working = Some(Learning::over(&state, self.options.seen_records));
             *self.checkpointed.write() = state.clone();
             *self.hot.write() = Hot::over(state);
             self.recent.clear();

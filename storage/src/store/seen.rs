@@ -7,7 +7,7 @@
 //!
 //! It is no part of the state: it follows from the records that were added since the store was
 //! opened and from the index in the cold tier, which is read step by step behind checkpoints
-//! ([`Learning`]). Until it has been, and while the window has more than [`MAX_SEEN_RECORDS`],
+//! ([`Learning`]). Until it has been, and while the window has more records than the filter may know,
 //! everything is looked up.
 //!
 //! It is made of parts in the order of the log, each larger than the one before up to a bound, so that
@@ -22,7 +22,7 @@ use super::records::State;
 use super::{keys, keys::Table};
 use crate::Fault;
 use crate::cold::Cold;
-use crate::limits::{LEARN_STEP_RECORDS, MAX_SEEN_RECORDS};
+use crate::limits::LEARN_STEP_RECORDS;
 use crate::planted::{self, Bug};
 
 /// Records of the first part.
@@ -45,6 +45,8 @@ pub(super) struct Seen {
     parts: VecDeque<Part>,
     /// Every record from this number on is in a part.
     from: u64,
+    /// How many records all parts together may have room for.
+    max_records: usize,
 }
 
 #[derive(Debug)]
@@ -80,8 +82,8 @@ impl Part {
 
 impl Seen {
     /// One that knows nothing of the records before this number.
-    pub(super) fn from(number: u64) -> Self {
-        Self { parts: VecDeque::new(), from: number }
+    pub(super) fn from(number: u64, max_records: usize) -> Self {
+        Self { parts: VecDeque::new(), from: number, max_records }
     }
 
     /// Whether no record in the window, which starts at `head`, has this hash.
@@ -121,7 +123,7 @@ impl Seen {
 
     fn forget_surplus(&mut self) {
         let mut room = self.parts.iter().map(|part| part.room).sum::<usize>();
-        while room > MAX_SEEN_RECORDS
+        while room > self.max_records
             && let Some(oldest) = self.parts.pop_front()
         {
             room -= oldest.room;
@@ -139,13 +141,15 @@ pub(super) struct Learning {
     parts: Vec<Part>,
     /// The number of the first record that was added since.
     until: u64,
+    /// With more records in the window, nothing is learned.
+    max_records: usize,
 }
 
 impl Learning {
     /// What is to be learned over a cold tier in this state.
-    pub(super) fn over(state: &State) -> Self {
+    pub(super) fn over(state: &State, max_records: usize) -> Self {
         let (next, _) = keys::table(Table::Dedup);
-        Self { next, parts: Vec::new(), until: state.dedup_next }
+        Self { next, parts: Vec::new(), until: state.dedup_next, max_records }
     }
 
     /// Reads some of the index; `true` once it has read all. Whoever calls it lets no checkpoint run.
@@ -155,7 +159,7 @@ impl Learning {
         if live == 0 {
             return Ok(true);
         }
-        if live > MAX_SEEN_RECORDS {
+        if live > self.max_records {
             return Ok(false);
         }
         if planted::is(Bug::NothingLearned) {
@@ -189,6 +193,7 @@ impl Learning {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::limits::MAX_SEEN_RECORDS;
 
     fn hash(n: u64) -> DedupHash {
         let mut bytes = [0; 16];
@@ -200,7 +205,7 @@ mod tests {
 
     #[test]
     fn what_was_added_is_never_new_and_most_of_the_rest_is() {
-        let mut seen = Seen::from(0);
+        let mut seen = Seen::from(0, MAX_SEEN_RECORDS);
         let records = FIRST_PART_RECORDS as u64 + 1_000;
         for n in 0..records {
             seen.add(&hash(n), n, 0);
@@ -213,7 +218,7 @@ mod tests {
 
     #[test]
     fn nothing_is_new_while_older_records_are_unknown() {
-        let mut seen = Seen::from(10);
+        let mut seen = Seen::from(10, MAX_SEEN_RECORDS);
         seen.add(&hash(10), 10, 3);
         assert!(!seen.is_new(&hash(99), 3));
         assert!(seen.is_new(&hash(99), 10), "the older ones left the window");
@@ -233,7 +238,7 @@ mod tests {
     fn parts_grow_and_go_with_their_records() {
         let first = full(FIRST_PART_RECORDS, 99);
         let second = full(LARGEST_PART_RECORDS / 2, 199);
-        let mut seen = Seen { parts: [first, second].into(), from: 0 };
+        let mut seen = Seen { parts: [first, second].into(), ..Seen::from(0, MAX_SEEN_RECORDS) };
         seen.add(&hash(200), 200, 100);
         let left = seen.parts.iter().map(|part| (part.room, part.last));
         let expected = [(LARGEST_PART_RECORDS / 2, 199), (LARGEST_PART_RECORDS, 200)];
@@ -243,7 +248,10 @@ mod tests {
 
     #[test]
     fn the_oldest_are_forgotten_and_looked_up_again_when_there_are_too_many() {
-        let mut seen = Seen { parts: [full(MAX_SEEN_RECORDS, 99)].into(), from: 0 };
+        let mut seen = Seen {
+            parts: [full(LARGEST_PART_RECORDS, 99)].into(),
+            ..Seen::from(0, LARGEST_PART_RECORDS)
+        };
         assert!(seen.is_new(&hash(7), 0));
         seen.add(&hash(100), 100, 0);
         assert!(!seen.is_new(&hash(7), 99), "the oldest records are forgotten");

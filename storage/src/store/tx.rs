@@ -74,8 +74,8 @@ pub(super) struct Ledger {
 
 impl Ledger {
     /// One for a store whose newest checkpoint has this state, and nothing came after.
-    pub(super) fn over(state: State) -> Self {
-        Self { seen: Seen::from(state.dedup_next), state, ..Self::default() }
+    pub(super) fn over(state: State, seen_records: usize) -> Self {
+        Self { seen: Seen::from(state.dedup_next, seen_records), state, ..Self::default() }
     }
 }
 

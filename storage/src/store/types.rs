@@ -17,6 +17,10 @@ pub struct StoreOptions {
     /// Dirty state that the hot tier may hold; past it, [`Store::apply`](super::Store::apply) waits
     /// for a checkpoint.
     pub dirty_bytes: usize,
+    /// Decoded message segments that queries keep for each other, in bytes.
+    pub segment_cache_bytes: usize,
+    /// Records of the dedup window that the filter in memory may know; with more in the window, all requests are looked up.
+    pub seen_records: usize,
     /// Eighths, up to 7, by which a checkpoint is due earlier that follows one which was not made for its
     /// size, the first one too. Replicas apply the same entries: with different figures they take turns,
     /// and stay so, since all others are due at the same size.
@@ -51,6 +55,8 @@ impl Default for StoreOptions {
         Self {
             shard: ShardId(0),
             dirty_bytes: limits::DEFAULT_DIRTY_BYTES,
+            segment_cache_bytes: limits::SEGMENT_CACHE_BYTES,
+            seen_records: limits::MAX_SEEN_RECORDS,
             checkpoint_early: 0,
             inline_checkpoints: false,
             verify: false,

@@ -19,7 +19,7 @@ fn checkpoint(engine: &FjallEngine, number: u32) -> Result<(), Fault> {
 fn checkpoints_that_nobody_merges_are_still_there_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let count = 300;
-    let engine = FjallEngine::open_with(folder.path(), 0).unwrap();
+    let engine = FjallEngine::open_with(folder.path(), 0, ENGINE_CACHE_BYTES).unwrap();
     (0..count).for_each(|number| checkpoint(&engine, number).unwrap());
     assert!(engine.keyspace().tree.l0_run_count() <= MAX_UNMERGED);
     drop(engine);
@@ -185,7 +185,7 @@ fn numbers(engine: &FjallEngine) -> Vec<u32> {
 }
 
 fn open(folder: &tempfile::TempDir) -> FjallEngine {
-    FjallEngine::open_with(folder.path(), 0).unwrap()
+    FjallEngine::open_with(folder.path(), 0, ENGINE_CACHE_BYTES).unwrap()
 }
 
 #[test]

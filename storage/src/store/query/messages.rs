@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 use super::View;
 use crate::Fault;
-use crate::limits::SEGMENT_CACHE_BYTES;
 use crate::model::{ConversationId, Message, More};
 use crate::store::lookup;
 
@@ -22,14 +21,20 @@ pub(in crate::store) struct SegmentCache {
     segments: BTreeMap<(ConversationId, u64), Segment>,
     order: VecDeque<(ConversationId, u64)>,
     bytes: usize,
+    max_bytes: usize,
     /// Counts how often something was forgotten because it had changed.
     epoch: u64,
 }
 
 impl SegmentCache {
+    /// An empty one that holds this many bytes at most.
+    pub(in crate::store) fn within(max_bytes: usize) -> Self {
+        Self { max_bytes, ..Self::default() }
+    }
+
     /// Forgets everything.
     pub(in crate::store) fn clear(&mut self) {
-        *self = Self::default();
+        *self = Self::within(self.max_bytes);
     }
 
     /// Forgets the segments of conversations some of whose stored messages have changed.
@@ -61,7 +66,7 @@ impl SegmentCache {
             Some(old) => self.bytes -= size_of_segment(&old),
             None => self.order.push_back(key),
         }
-        while self.bytes > SEGMENT_CACHE_BYTES
+        while self.bytes > self.max_bytes
             && let Some(oldest) = self.order.pop_front()
         {
             let old = self.segments.remove(&oldest);
@@ -120,7 +125,7 @@ mod tests {
             more: None,
         };
         let read: Segment = Arc::new(vec![message]);
-        let mut kept = SegmentCache::default();
+        let mut kept = SegmentCache::within(1 << 20);
         let before = kept.epoch;
         kept.forget(|_| true);
         kept.put(&conversation, &read, before);
