@@ -151,7 +151,10 @@ impl Gauge {
             return Need::Evict { wanted: used - percent(most, EVICT_TO), least: 1 };
         }
         if !self.is_short() {
-            return if is_nearly_full { Need::OtherFiles } else { Need::Nothing };
+            // A few small files are not the cause: eviction begins a moment later, well before writes are refused.
+            let foreign = self.usage.foreign.saturating_sub(self.usual_foreign);
+            let others_count = self.is_progress(self.usage.other.saturating_add(foreign));
+            return if is_nearly_full && others_count { Need::OtherFiles } else { Need::Nothing };
         }
         let above = |share| self.usage.own() - percent(self.allowance(), share);
         // It helps only if writes are accepted afterwards.
@@ -200,6 +203,12 @@ mod tests {
         }
         let slowly: Vec<_> = (0..=600).map(|foreign| (400, 0, foreign)).collect();
         assert_eq!(need(&slowly), Need::OtherFiles);
+    }
+
+    #[test]
+    fn a_few_small_files_are_not_blamed() {
+        assert_eq!(need(&[(0, 0, 0), (895, 6, 4)]), Need::Nothing);
+        assert_eq!(need(&[(0, 0, 0), (895, 30, 0)]), Need::OtherFiles);
     }
 
     #[test]
