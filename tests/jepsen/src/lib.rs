@@ -15,6 +15,7 @@
 mod clients;
 mod clocks;
 mod cluster;
+#[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "nothing mounts it there"))]
 mod disk;
 mod engines;
 mod finish;

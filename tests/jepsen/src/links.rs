@@ -6,6 +6,8 @@
 //! as usual. It works for every protocol, begins and ends without any connection noticing, and costs
 //! nothing while no node takes that way.
 
+mod device;
+
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::fs;
@@ -15,8 +17,8 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use parking_lot::{Condvar, Mutex};
 use rand::Rng as _;
-use tun_rs::{DeviceBuilder, SyncDevice};
 
+use self::device::Device;
 use crate::network;
 use crate::shell::sh;
 
@@ -60,8 +62,7 @@ impl Links {
 
     /// Makes the detour; no node takes it yet.
     pub(crate) async fn make() -> anyhow::Result<Self> {
-        let device = DeviceBuilder::new().name(DEVICE).mtu(1_500).build_sync();
-        let device = Arc::new(device.context("cannot make a TUN device")?);
+        let device = Arc::new(device::create(DEVICE).context("cannot make a TUN device")?);
         sh(&format!("ip link set {DEVICE} up")).await?;
         fs::write("/proc/sys/net/ipv4/ip_forward", "1")?;
         for place in ["all", "br0", DEVICE] {
@@ -106,7 +107,7 @@ pub(crate) async fn detour(node: u64, nodes: &[u64], on: bool) -> anyhow::Result
 }
 
 /// Takes packets, and says when each is due.
-fn take(device: &SyncDevice, weather: &Mutex<Weather>, queue: &Queue) {
+fn take(device: &Device, weather: &Mutex<Weather>, queue: &Queue) {
     let mut rng = rand::rng();
     let mut buffer = vec![0; LONGEST_PACKET];
     let mut number = 0;
@@ -131,7 +132,7 @@ fn take(device: &SyncDevice, weather: &Mutex<Weather>, queue: &Queue) {
 }
 
 /// Gives packets back when they are due.
-fn give(device: &SyncDevice, queue: &Queue) {
+fn give(device: &Device, queue: &Queue) {
     let mut held = queue.held.lock();
     loop {
         let due = held.peek().map(|Reverse((due, ..))| *due);

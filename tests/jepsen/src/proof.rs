@@ -1,13 +1,16 @@
 //! `roost prove`: the server's own program, tried by whoever wants to rely on it, with the faults that the machine allows.
 
+use std::net::TcpListener;
 use std::path::PathBuf;
 use std::time::Duration;
+
+use anyhow::Context as _;
 
 use crate::disk::LossyDisk;
 use crate::nemesis::Kind;
 use crate::options::Options;
 use crate::run::say;
-use crate::{block_on, run, sandbox};
+use crate::{block_on, network, run, sandbox};
 
 /// What works everywhere.
 const EVERYWHERE: [Kind; 11] = [
@@ -54,6 +57,13 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
     if !sandbox::inside() && sandbox::is_possible() {
         return Err(sandbox::enter(proof.program));
     }
+    if !sandbox::inside() {
+        // macOS has only 127.0.0.1 unless somebody adds more.
+        TcpListener::bind((network::address(1), 0)).context(
+            "the nodes need the loopback addresses 127.0.77.1 to 127.0.77.200; on macOS, add them with: \
+             for n in $(seq 200); do sudo ifconfig lo0 alias 127.0.77.$n; done",
+        )?;
+    }
     let scratch = match sandbox::inside() {
         true => sandbox::scratch(),
         false => std::env::temp_dir().join(format!("roost-proof-{}", std::process::id())),
@@ -62,11 +72,12 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
     let mut missing = Vec::new();
     match sandbox::inside() {
         true => faults.extend(APART),
-        false => missing.push("cut connections (needs user namespaces, or root, with ip and nft)"),
+        false => missing
+            .push("cut connections (needs Linux with ip and nft, and user namespaces or root)"),
     }
     match has_disks(&scratch) {
         true => faults.extend(ON_DISKS),
-        false => missing.push("lost unsynced writes (needs FUSE)"),
+        false => missing.push("lost unsynced writes (needs Linux with FUSE)"),
     }
     for what in missing {
         say(&format!("this machine allows no {what}"));

@@ -3,6 +3,7 @@
 //! `tree` is the file system itself, in memory, with both what processes see and what would be left
 //! of it; `mount` brings it into the kernel, below a node's data folder.
 
+#[cfg(target_os = "linux")]
 mod mount;
 mod tree;
 
@@ -18,6 +19,7 @@ use tree::Tree;
 /// A node's disk. It is unmounted when it goes.
 pub(crate) struct LossyDisk {
     state: Arc<Mutex<State>>,
+    #[cfg(target_os = "linux")]
     _session: fuser::BackgroundSession,
 }
 
@@ -35,10 +37,17 @@ struct State {
 
 impl LossyDisk {
     /// Mounts an empty disk.
+    #[cfg(target_os = "linux")]
     pub(crate) fn mount(at: &Path) -> anyhow::Result<Self> {
         let state = Arc::new(Mutex::new(State::default()));
         let session = mount::mount(state.clone(), at)?;
         Ok(Self { state, _session: session })
+    }
+
+    /// Fails on this system.
+    #[cfg(not(target_os = "linux"))]
+    pub(crate) fn mount(_: &Path) -> anyhow::Result<Self> {
+        anyhow::bail!("disks that lose power need Linux")
     }
 
     /// The power fails: what was not synced is gone, or, by chance, in part. Nobody may have files
