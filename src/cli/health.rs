@@ -1,15 +1,22 @@
 //! `roost health`: whether this machine's node lives, for what starts it again if not.
 
+use std::io::ErrorKind;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 use futures_util::future::join_all;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use super::api::is_good;
 use super::exit::{Cause, Failure};
 use super::output::say;
-use super::target::{Folders, Target};
+use super::target::{Folders, Target, without_scheme};
 use crate::config::path_parser;
+
+/// How long a host may take to refuse a connection.
+const REFUSAL: Duration = Duration::from_secs(1);
 
 /// Ask whether this machine's node lives
 ///
@@ -19,11 +26,15 @@ use crate::config::path_parser;
 #[command(after_help = "\
 Examples:
   roost health --data /var/lib/roost
-  roost health --ready                   also whether it can serve, as a balancer asks")]
+  roost health --ready                   also whether it can serve, as a balancer asks
+  roost health --live                    fails only for a node that hangs, as a liveness probe asks")]
 pub(crate) struct Health {
     /// Whether it can serve, too: it knows a leader and has caught up with it
     #[arg(long)]
     ready: bool,
+    /// A closed port passes too: a node does not listen while it starts, repairs itself or waits for disk space
+    #[arg(long, conflicts_with = "ready")]
+    live: bool,
     /// The data folder [default: ./roost-data]
     #[arg(long, env = "ROOST_DATA", value_name = "DIR", value_parser = path_parser())]
     data: Option<PathBuf>,
@@ -40,8 +51,11 @@ impl Health {
         let target = Target { folders, addr, token: None };
         let (addresses, guest) = (target.addresses()?, target.guest());
         let path = if self.ready { "/readyz" } else { "/healthz" };
-        let answers =
-            join_all(addresses.iter().map(|address| is_good(address, path, &guest))).await;
+        let answers = join_all(addresses.iter().map(async |address| {
+            let answer = is_good(address, path, &guest).await;
+            if answer.is_err() && self.live && is_closed(address).await { Ok(()) } else { answer }
+        }))
+        .await;
         let ill: Vec<_> = answers.into_iter().filter_map(Result::err).collect();
         if !ill.is_empty() {
             return Err(Failure::new(Cause::Unhealthy, ill.join(", ")).into());
@@ -49,4 +63,10 @@ impl Health {
         say!("{}", if self.ready { "ready" } else { "ok" });
         Ok(())
     }
+}
+
+/// Whether nothing listens at this address.
+async fn is_closed(address: &str) -> bool {
+    let connected = timeout(REFUSAL, TcpStream::connect(without_scheme(address))).await;
+    matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused)
 }

@@ -329,7 +329,7 @@ fn mint(
 }
 
 /// `host:port` of an address that may say how it is to be spoken to.
-fn without_scheme(address: &str) -> &str {
+pub(super) fn without_scheme(address: &str) -> &str {
     let bare = address.strip_prefix("https://").or_else(|| address.strip_prefix("http://"));
     bare.unwrap_or(address)
 }

@@ -197,6 +197,21 @@ fn status_says_where_the_node_stands() {
 }
 
 #[test]
+fn a_liveness_probe_fails_only_for_a_port_that_is_open_and_silent() {
+    let node = Node::start();
+    assert_eq!(node.lines(&["health", "--live"]), ["ok"]);
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent.local_addr().unwrap().to_string();
+    assert!(!node.run(&["health", "--live", "--addr", &address]).status.success());
+    // Bound, so that nobody else takes the port, but not listening.
+    let closed = tokio::net::TcpSocket::new_v4().unwrap();
+    closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let address = closed.local_addr().unwrap().to_string();
+    assert_eq!(node.lines(&["health", "--live", "--addr", &address]), ["ok"]);
+    assert!(!node.run(&["health", "--addr", &address]).status.success());
+}
+
+#[test]
 fn a_replay_stores_everything_once_and_says_so() {
     let node = Node::start();
     let file = trace(node.folder.path());
