@@ -100,6 +100,27 @@ released *RELEASES:
 docker:
     docker/check
 
+# The manifests on a real API server, with the pods as real processes. As root, with etcd, kube-apiserver,
+# kube-controller-manager and kubectl (conda-forge: etcd, kubernetes-server, kubernetes-client).
+kubernetes BINARY="target/debug/roost":
+    python3 -B tests/platforms/kubernetes.py {{ BINARY }}
+
+# Traces in a real OTLP receiver. As root, with `phoenix` (PyPI: arize-phoenix).
+otlp BINARY="target/debug/roost":
+    python3 -B tests/platforms/otlp.py {{ BINARY }}
+
+# The ARM64 build under QEMU, beside native nodes. As root, with Debian's qemu-user and the tools of `docs/platforms.md`.
+arm64 BINARY="target/debug/roost":
+    arm=$(ROOST_PROFILE=release ROOST_TARGET=aarch64-unknown-linux-gnu docker/static-binary) && \
+        python3 -B tests/platforms/arm64.py "$arm" {{ BINARY }}
+
+# No crate that needs Linux is among the program's dependencies on macOS.
+macos:
+    for target in aarch64-apple-darwin x86_64-apple-darwin; do \
+        crates=$(cargo tree --locked --package roost --target $target --edges normal,build --prefix none) || exit; \
+        ! echo "$crates" | grep -E '^(fuser|tun-rs|linux-raw-sys|procfs|inotify|libsystemd|netlink-[a-z-]+) ' || exit; \
+    done
+
 # Real nodes in network namespaces through kills, pauses, partitions and more, and the verdict on
 # what clients saw (`docs/reliability.md`). As root: `just jepsen --all --time 10m`.
 jepsen *ARGS:

@@ -51,9 +51,10 @@ impl Health {
         let target = Target { folders, addr, token: None };
         let (addresses, guest) = (target.addresses()?, target.guest());
         let path = if self.ready { "/readyz" } else { "/healthz" };
-        let answers = join_all(addresses.iter().map(async |address| {
-            let answer = is_good(address, path, &guest).await;
-            if answer.is_err() && self.live && is_closed(address).await { Ok(()) } else { answer }
+        let (guest, live) = (&guest, self.live);
+        let answers = join_all(addresses.iter().map(|address| async move {
+            let answer = is_good(address, path, guest).await;
+            if answer.is_err() && live && is_closed(address).await { Ok(()) } else { answer }
         }))
         .await;
         let ill: Vec<_> = answers.into_iter().filter_map(Result::err).collect();

@@ -1,0 +1,69 @@
+"""What the checks in this folder share: namespaces, programs and waiting for conditions."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import TypeVar
+
+T = TypeVar("T")
+
+#: How long any condition may take, in seconds. A slow machine must pass.
+PATIENCE = 180
+
+
+def run(*command: str | Path) -> str:
+    """Runs a command that must succeed, and returns what it printed."""
+    done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=PATIENCE)
+    if done.returncode != 0:
+        raise RuntimeError(f"{' '.join(map(str, command))}: {done.stdout}{done.stderr}")
+    return done.stdout
+
+
+def succeeds(*command: str | Path) -> bool:
+    """Whether a command ends with 0."""
+    done = subprocess.run(command, capture_output=True, check=False, timeout=PATIENCE)
+    return done.returncode == 0
+
+
+def start(log: Path, *command: str | Path) -> subprocess.Popen[bytes]:
+    """Starts a program whose output is appended to a file."""
+    with log.open("ab") as file:
+        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=file, stderr=file)
+
+
+def eventually(what: str, look: Callable[[], T | None]) -> T:
+    """Waits until `look` returns something true."""
+    deadline = time.monotonic() + PATIENCE
+    while not (found := look()):
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"waited in vain until {what}")
+        time.sleep(0.3)
+    print(f"ok: {what}", flush=True)
+    return found
+
+
+def isolated(check: Callable[[Path], None]) -> None:
+    """Runs a check with a temporary folder, in namespaces of its own, and prints logs if it fails.
+
+    This program runs again as their first process: no mount, process or packet gets out.
+    """
+    if os.getpid() != 1:
+        apart = "--net --pid --mount --fork --kill-child --mount-proc --propagation private"
+        with tempfile.TemporaryDirectory() as folder:
+            command = ["unshare", *apart.split(), sys.executable, "-B", *sys.argv, folder]
+            sys.exit(subprocess.call(command))
+    work = Path(sys.argv.pop())
+    run("ip", "link", "set", "lo", "up")
+    try:
+        check(work)
+    except Exception:
+        for log in sorted(work.glob("*.log")):
+            print(run("tail", "--verbose", "--lines=25", log), flush=True)
+        raise
+    print("passed")
