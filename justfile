@@ -62,9 +62,13 @@ proxy:
 acme:
     cargo test --workspace --locked --test processes -- --ignored acme
 
-# Backups in a bucket, on a server for tests. Needs `moto` of `.ci/requirements.txt`.
+# Backups in a bucket, through a bad network. Needs `weed`, of conda-forge's `seaweedfs`.
 buckets:
     cargo test --workspace --locked --test cli -- --ignored bucket
+
+# Commands that root runs on another user's data folder. Needs root.
+as-root:
+    cargo test --workspace --locked --test cli -- --ignored owner
 
 # The alert rules, and that each fires where it should. Needs Debian's `prometheus`, for its `promtool`.
 alerts:

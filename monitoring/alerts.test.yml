@@ -143,6 +143,26 @@ tests:
             exp_annotations:
               summary: 'The webhook shop was not called with 20000 events yet'
               to_do: 'roost webhook status says what its receiver answers'
+  - interval: 1m
+    input_series:
+      - {series: 'roost_last_backup_time_ms{instance="a"}', values: '0x70 1000x10'}
+      - {series: 'roost_backup_scheduled{instance="a"}', values: '1x80'}
+      - {series: 'roost_backup_failing{instance="a"}', values: '1x70 0x10'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: RoostBackupFailing
+        exp_alerts:
+          - exp_labels: {severity: 'warning'}
+            exp_annotations: {summary: 'Scheduled backups fail', to_do: 'roost status says why'}
+      - eval_time: 65m
+        alertname: RoostBackupNeverSucceeded
+        exp_alerts:
+          - exp_labels: {severity: 'warning'}
+            exp_annotations:
+              summary: 'Backups are scheduled, and none has ever succeeded'
+              to_do: 'roost backup schedule says what is wrong'
+      - {eval_time: 75m, alertname: RoostBackupFailing, exp_alerts: []}
+      - {eval_time: 75m, alertname: RoostBackupNeverSucceeded, exp_alerts: []}
   - interval: 30s
     input_series:
       - {series: 'roost_last_backup_time_ms{instance="a"}', values: '1000x9000'}

@@ -86,6 +86,20 @@ groups:
         annotations:
           summary: "The webhook {{ $labels.webhook }} was not called with {{ $value }} events yet"
           to_do: "roost webhook status says what its receiver answers"
+      - alert: RoostBackupFailing
+        expr: max(roost_backup_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Scheduled backups fail"
+          to_do: "roost status says why"
+      - alert: RoostBackupNeverSucceeded
+        expr: max(roost_backup_scheduled) > 0 and max(roost_last_backup_time_ms) == 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Backups are scheduled, and none has ever succeeded"
+          to_do: "roost backup schedule says what is wrong"
       - alert: RoostBackupOld
         expr: time() - max(roost_last_backup_time_ms > 0) / 1000 > 2 * 86400
         labels: {severity: warning}

@@ -17,6 +17,7 @@ use crate::auth::Rights;
 use crate::joined::Joined;
 use crate::successor::Successor;
 
+pub(crate) mod duration;
 mod log_filter;
 mod memory;
 mod node;

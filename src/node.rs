@@ -54,7 +54,7 @@ use crate::successor::Successor;
 
 pub(crate) use mending::{MetDamage, is_due as is_mending_due};
 pub(crate) use quarantine::release as release_quarantine;
-pub(crate) use restoring::{Restored, Saved, check_backup, check_part, restore};
+pub(crate) use restoring::{Restored, Saved, check_backup, check_empty, check_part, restore};
 pub(crate) use stopped::StoppedNode;
 pub(crate) use succeeding::Renumbered;
 

@@ -1,32 +1,34 @@
 //! Backups: files with all that a cluster holds, in a folder or a bucket.
 //!
-//! A file's name says when it was made, so that the oldest are known without reading any. Beside a sealed one may lie the
-//! keys of its cluster, sealed as well.
+//! A file's [name] says when it was made and by which cluster, and the [catalog] of a [place] groups files into chains. Beside
+//! a sealed backup may lie the keys of its cluster, sealed as well.
 
+mod name;
+mod catalog;
 mod place;
+mod bucket;
 mod sealed;
+mod source;
+mod scratch;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::time::{Duration, UNIX_EPOCH};
+use std::io::{self, Write as _};
+use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use roost_storage::model::{LogPosition, SettingId};
 use roost_storage::note::About;
+use roost_storage::store::Lineage;
 use serde::{Deserialize, Serialize};
 
-use crate::disk::remove_folder;
-
-pub(crate) use place::Place;
-pub(crate) use sealed::{KEY_FILE, Key, create, is_sealed, open, seal};
-
-const BEGINNING: &str = "roost-";
-const ENDING: &str = ".backup";
-/// The log since the file before, up to the moment that the name says.
-const PART: &str = ".log";
-const SEALED: &str = ".sealed";
-const KEYS: &str = ".keys";
+pub(crate) use bucket::ABORT_GRACE;
+pub(crate) use catalog::{Catalog, Chain, Span, up_to};
+pub(crate) use name::{NO_CLUSTER, Name, Origin, descendant, is_cluster_id, name_of_keys};
+pub(crate) use place::{DRAFT, Place};
+pub(crate) use scratch::Scratch;
+pub(crate) use sealed::{KEY_FILE, Key, Writer};
+pub(crate) use source::Source;
 
 /// How the cluster makes backups by itself; it keeps this as a setting.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,7 +59,7 @@ pub(crate) struct Outcome {
     pub(crate) to: String,
     /// The file, if there is one.
     pub(crate) name: Option<String>,
-    /// Why there is none.
+    /// Why there is none, or why older ones were not removed.
     pub(crate) error: Option<String>,
     /// The last entry that it has.
     #[serde(default)]
@@ -83,46 +85,64 @@ impl Outcome {
     }
 }
 
-/// What a backup is called that has nothing from after this moment, in milliseconds since the Unix epoch.
-pub(crate) fn name(at_ms: u64, is_sealed: bool) -> String {
-    named(at_ms, ENDING, is_sealed)
+/// What the cluster remembers of its backups across leaders.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Record {
+    /// The id in its files' names, once the schedule has used one or a restore has drawn one.
+    pub(crate) cluster: Option<String>,
+    /// The fingerprint of the key that scheduled backups are encrypted with.
+    pub(crate) key: Option<String>,
+    /// The file that the next log part continues.
+    pub(crate) tip: Option<Tip>,
+    /// When the last successful full backup began, in milliseconds since the Unix epoch.
+    pub(crate) full_ms: Option<u64>,
 }
 
-/// What a part of the log is called that ends by then.
-pub(crate) fn name_of_part(at_ms: u64, is_sealed: bool) -> String {
-    named(at_ms, PART, is_sealed)
+/// The end of what the schedule has saved.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Tip {
+    /// The file.
+    pub(crate) name: String,
+    /// Its last entry.
+    pub(crate) upto: LogPosition,
+    /// The fingerprint of its key.
+    pub(crate) key: Option<String>,
 }
 
-fn named(at_ms: u64, ending: &str, is_sealed: bool) -> String {
-    // Rounded up to the second that is shown.
-    let at = UNIX_EPOCH + Duration::from_secs(at_ms.div_ceil(1_000));
-    // Names of files have no colons everywhere.
-    let at = humantime::format_rfc3339_seconds(at).to_string().replace(':', "");
-    format!("{BEGINNING}{at}{ending}{}", if is_sealed { SEALED } else { "" })
+impl Record {
+    /// Where the cluster keeps it.
+    pub(crate) fn about() -> About {
+        About::Setting(SettingId::new("backup-record").expect("a short name"))
+    }
+
+    /// The cluster's id; `None` under the log rules of the first release.
+    pub(crate) fn cluster(&self, lineage: &Lineage) -> Option<String> {
+        self.cluster.clone().or_else(|| lineage.first_life().map(name::cluster_id))
+    }
 }
 
-/// When a backup was made, by its name; `None` for another file.
-pub(crate) fn made_ms(name: &str) -> Option<u64> {
-    moment(name, ENDING)
+/// How a schedule is doing, as `GET /v1/cluster` reports it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Health {
+    pub(crate) state: State,
+    /// When the last successful full backup began, in milliseconds since the Unix epoch.
+    pub(crate) last_ms: Option<u64>,
+    /// Why it is failing or paused.
+    pub(crate) reason: Option<String>,
 }
 
-/// Up to when a part of the log goes, by its name; `None` for another file.
-pub(crate) fn part_ms(name: &str) -> Option<u64> {
-    moment(name, PART)
-}
-
-fn moment(name: &str, ending: &str) -> Option<u64> {
-    let at = name.strip_prefix(BEGINNING)?;
-    let at = at.strip_suffix(SEALED).unwrap_or(at).strip_suffix(ending)?;
-    let (date, time) = at.split_once('T')?;
-    let (hour, minute, second) = (time.get(0..2)?, time.get(2..4)?, time.get(4..)?);
-    let at = humantime::parse_rfc3339(&format!("{date}T{hour}:{minute}:{second}")).ok()?;
-    u64::try_from(at.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok()
-}
-
-/// The name beside a backup's under which its cluster's keys lie.
-pub(crate) fn name_of_keys(backup: &str) -> String {
-    format!("{}{KEYS}{SEALED}", backup.trim_end_matches(SEALED).trim_end_matches(ENDING))
+/// The states of a schedule.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum State {
+    Ok,
+    /// The destination has not received its first backup yet.
+    Pending,
+    Paused,
+    /// Also stands for states of later releases.
+    #[serde(other)]
+    Failing,
 }
 
 /// Seals the files of a key folder into one, but for the key that seals.
@@ -135,74 +155,32 @@ pub(crate) fn seal_keys(folder: &Path, key: &Key, to: &Path) -> anyhow::Result<(
             files.insert(name, fs::read_to_string(entry.path())?);
         }
     }
-    let plain = to.with_extension("plain");
-    let written = crate::keys::replace(&plain, toml::to_string(&files)?.as_bytes());
-    let sealed = written.map_err(Into::into).and_then(|()| seal(key, &plain, to));
-    fs::remove_file(&plain)?;
-    sealed
+    let mut file = Writer::create(to, Some(key))?;
+    file.write_all(toml::to_string(&files)?.as_bytes())?;
+    Ok(file.finish()?)
 }
 
-/// Puts the keys back into a key folder that is not there yet, or empty.
-pub(crate) fn open_keys(from: &Path, key: &Key, folder: &Path) -> anyhow::Result<()> {
-    if fs::read_dir(folder).is_ok_and(|mut files| files.next().is_some()) {
+/// Reads saved keys, if the key folder has room for them: it holds nothing, or only the key that seals.
+pub(crate) fn open_keys(from: &Source, folder: &Path) -> anyhow::Result<BTreeMap<String, String>> {
+    if fs::read_dir(folder).into_iter().flatten().flatten().any(|it| it.file_name() != KEY_FILE) {
         bail!("{} has keys already", folder.display());
     }
-    let plain = from.with_extension("plain");
-    open(key, from, &plain)?;
-    let files: BTreeMap<String, String> = toml::from_str(&fs::read_to_string(&plain)?)?;
+    Ok(toml::from_str(&io::read_to_string(from.reader()?)?)?)
+}
+
+/// Puts them into the key folder.
+pub(crate) fn write_keys(files: &BTreeMap<String, String>, folder: &Path) -> anyhow::Result<()> {
     fs::create_dir_all(folder)?;
     for (name, content) in files {
-        let name = Path::new(&name).file_name().context("a key without a name")?;
+        let name = Path::new(name).file_name().context("a key without a name")?;
         crate::keys::replace(&folder.join(name), content.as_bytes())?;
     }
     Ok(())
 }
 
-/// A folder for files on their way, which goes with them.
-#[derive(Debug)]
-pub(crate) struct Scratch(PathBuf);
-
-impl Scratch {
-    /// Makes it, in the place of one that a crash left.
-    pub(crate) fn new(folder: PathBuf) -> anyhow::Result<Self> {
-        remove_folder(&folder)?;
-        fs::create_dir_all(&folder)
-            .with_context(|| format!("{} can't be made", folder.display()))?;
-        Ok(Self(folder))
-    }
-
-    /// One of its files.
-    pub(crate) fn file(&self, name: &str) -> PathBuf {
-        self.0.join(name)
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        // The next one removes what is left.
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_name_says_when_a_backup_was_made() {
-        let at_ms = 1_797_793_500_000;
-        for is_sealed in [false, true] {
-            assert_eq!(made_ms(&name(at_ms, is_sealed)), Some(at_ms));
-            let part = name_of_part(at_ms - 999, is_sealed);
-            assert_eq!((part_ms(&part), made_ms(&part)), (Some(at_ms), None));
-        }
-        assert_eq!(name(at_ms, true), "roost-2026-12-20T190500Z.backup.sealed");
-        assert_eq!(name_of_keys(&name(at_ms, true)), "roost-2026-12-20T190500Z.keys.sealed");
-        for other in ["roost-2026-12-20T190500Z.keys.sealed", "notes.backup", "roost-x.backup", ""]
-        {
-            assert_eq!(made_ms(other), None, "{other}");
-        }
-    }
 
     #[test]
     fn keys_come_back_as_they_were_and_over_no_others() {
@@ -213,9 +191,10 @@ mod tests {
         let key = Key::open_or_make(&keys).unwrap();
         let file = folder.path().join("keys.sealed");
         seal_keys(&keys, &key, &file).unwrap();
-        open_keys(&file, &key, &back).unwrap();
+        let file = Source::new("keys", &file, || Ok(key)).unwrap();
+        write_keys(&open_keys(&file, &back).unwrap(), &back).unwrap();
         assert_eq!(fs::read_to_string(back.join("ca.key")).unwrap(), "secret\n");
         assert_eq!(fs::read_dir(&back).unwrap().count(), 1, "the key that seals stays away");
-        assert!(open_keys(&file, &key, &back).is_err());
+        assert!(open_keys(&file, &back).is_err());
     }
 }

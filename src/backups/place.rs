@@ -1,64 +1,42 @@
 //! Where backups are kept: a folder, or a bucket of an S3-like store.
 
-use std::fmt;
 use std::fs::{self, File};
-use std::io::{ErrorKind, Read as _, Write as _};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use futures_util::{StreamExt as _, TryStreamExt as _};
-use object_store::aws::AmazonS3Builder;
-use object_store::path::Path as ObjectPath;
-use object_store::{ObjectStore, WriteMultipart};
 use roost_cluster::host;
-use tokio::time::sleep;
 
-use super::{create, made_ms, part_ms};
+use super::bucket::Bucket;
+use super::{Catalog, Scratch};
 
 /// How a bucket's address begins.
 const BUCKET: &str = "s3://";
-/// Bytes that are sent at a time: such a store takes 10,000 parts at most.
-const PART_BYTES: usize = 16 * 1024 * 1024;
-/// Parts that may be on their way.
-const PARTS: usize = 2;
-/// A name that a file has until all of it is there.
-const DRAFT: &str = "part";
+/// The ending that a file has until all of it is there.
+pub(crate) const DRAFT: &str = ".part";
 
 /// A folder or a bucket.
-#[derive(Clone)]
-pub(crate) enum Place {
-    Folder(PathBuf),
-    Bucket(Arc<dyn ObjectStore>, ObjectPath),
-}
-
-impl fmt::Debug for Place {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Folder(folder) => write!(f, "{}", folder.display()),
-            Self::Bucket(_, prefix) => write!(f, "a bucket, {prefix}"),
-        }
-    }
+#[derive(Debug, Clone)]
+pub(crate) struct Place {
+    address: String,
+    bucket: Option<Arc<Bucket>>,
 }
 
 impl Place {
-    /// Reads a folder's path, or `s3://bucket/prefix`. Who may use the bucket, and where it is, the environment says, as
-    /// for all tools (`AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, `AWS_REGION`, `AWS_ENDPOINT`).
+    /// Reads a folder's path, or `s3://bucket/prefix`.
     pub(crate) fn parse(text: &str) -> anyhow::Result<Self> {
         let text = text.trim();
-        let Some(address) = text.strip_prefix(BUCKET) else {
-            if text.is_empty() || text.contains("://") {
-                bail!("{text:?} is neither a folder nor s3://BUCKET/PREFIX");
+        let bucket = match text.split_at_checked(BUCKET.len()) {
+            Some((scheme, rest)) if scheme.eq_ignore_ascii_case(BUCKET) => {
+                Some(Arc::new(Bucket::new(rest)?))
             }
-            return Ok(Self::Folder(text.into()));
+            _ if text.is_empty() || text.contains("://") => {
+                bail!("{text:?} is neither a folder nor s3://BUCKET/PREFIX")
+            }
+            _ => None,
         };
-        let (bucket, prefix) = address.split_once('/').unwrap_or((address, ""));
-        if bucket.is_empty() {
-            bail!("{text:?} names no bucket");
-        }
-        let store = AmazonS3Builder::from_env().with_bucket_name(bucket).build()?;
-        Ok(Self::Bucket(Arc::new(store), ObjectPath::parse(prefix.trim_end_matches('/'))?))
+        Ok(Self { address: text.to_owned(), bucket })
     }
 
     /// Splits a backup's address into its place and its name.
@@ -68,109 +46,100 @@ impl Place {
         Ok((Self::parse(place)?, name.to_owned()))
     }
 
-    /// Moves a file there, under this name. It has that name once it is whole.
-    pub(crate) async fn put(&self, file: &Path, name: &str) -> anyhow::Result<()> {
-        match self {
-            Self::Folder(folder) => {
-                let (folder, file, name) = (folder.clone(), file.to_owned(), name.to_owned());
-                host::apart(move || move_into(&folder, &file, &name)).await?
-            }
-            Self::Bucket(store, prefix) => {
-                let to = prefix.child(name);
-                let upload = store.put_multipart(&to).await;
-                let upload = upload.with_context(|| format!("{to} can't be stored"))?;
-                let mut upload = WriteMultipart::new_with_chunk_size(upload, PART_BYTES);
-                let mut from = File::open(file)?;
-                loop {
-                    let (read, part) = host::apart(move || {
-                        let mut part = Vec::with_capacity(PART_BYTES);
-                        let read = (&from).take(PART_BYTES as u64).read_to_end(&mut part);
-                        (read.map(|_| from), part)
-                    })
-                    .await?;
-                    from = read?;
-                    if part.is_empty() {
-                        break;
-                    }
-                    upload.put(part.into());
-                    upload.wait_for_capacity(PARTS).await?;
-                }
-                upload.finish().await.with_context(|| format!("{to} can't be stored"))?;
-                Ok(fs::remove_file(file)?)
-            }
-        }
+    /// Its path, unless it is a bucket.
+    pub(crate) fn folder(&self) -> Option<&Path> {
+        self.bucket.is_none().then(|| Path::new(&self.address))
     }
 
-    /// The name of this moment, once it is free: a second has one for each kind of file.
-    pub(crate) async fn free_name(&self, name: impl Fn() -> String) -> anyhow::Result<String> {
-        loop {
-            let name = name();
-            // Of a backup and a part from the same second, the part counts as the later one.
-            let follows =
-                |other: &String| part_ms(other).is_some_and(|at| made_ms(&name) == Some(at));
-            if !self.names().await?.iter().any(|other| *other == name || follows(other)) {
-                return Ok(name);
-            }
-            sleep(Duration::from_millis(200)).await;
-        }
+    /// The address of one of its files.
+    pub(crate) fn address(&self, name: &str) -> String {
+        format!("{}/{name}", self.address.trim_end_matches('/'))
     }
 
-    /// The names of the files there, the oldest backup first.
-    pub(crate) async fn names(&self) -> anyhow::Result<Vec<String>> {
-        let mut names: Vec<String> = match self {
-            Self::Folder(folder) => match fs::read_dir(folder) {
-                Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-                files => files?
-                    .filter_map(|file| Some(file.ok()?.file_name().to_string_lossy().into_owned()))
-                    .collect(),
-            },
-            Self::Bucket(store, prefix) => {
-                let found = store.list(Some(prefix)).map_ok(|object| object.location);
-                let found: Vec<ObjectPath> = found.try_collect().await?;
-                found.iter().filter_map(|path| path.filename().map(str::to_owned)).collect()
+    /// Moves a file there; it has its name once it is complete. An upload ends early with the error that `stop` gives.
+    pub(crate) async fn put(
+        &self,
+        file: &Path,
+        name: &str,
+        stop: impl Future<Output = anyhow::Error>,
+    ) -> anyhow::Result<()> {
+        let Some(bucket) = &self.bucket else {
+            let (folder, file, name) = (self.address.clone(), file.to_owned(), name.to_owned());
+            return host::apart(move || move_into(folder.as_ref(), &file, &name)).await?;
+        };
+        let stored = bucket.put(file, name, stop).await;
+        stored.with_context(|| format!("{} can't be stored", self.address(name)))
+    }
+
+    /// Checks that files can be listed and written there, and leaves none.
+    pub(crate) async fn probe(&self) -> anyhow::Result<()> {
+        self.catalog().await?;
+        let Some(bucket) = &self.bucket else {
+            let folder = PathBuf::from(&self.address);
+            return host::apart(move || Scratch::new(&folder).map(drop)).await?;
+        };
+        let name = ".roost-probe";
+        let stored = bucket.put_bytes(name, "probe".into()).await;
+        stored.with_context(|| format!("{} can't be written", self.address))?;
+        // A policy that forbids deleting does not prevent backups; pruning reports it.
+        let _ = bucket.remove(name).await;
+        Ok(())
+    }
+
+    /// The files directly in it.
+    pub(crate) async fn catalog(&self) -> anyhow::Result<Catalog> {
+        let names = match &self.bucket {
+            Some(bucket) => bucket.names().await,
+            None => {
+                let folder = PathBuf::from(&self.address);
+                host::apart(move || names_in(&folder)).await?.map_err(Into::into)
             }
         };
-        names.sort_unstable();
-        Ok(names)
+        names.map(Catalog::new).with_context(|| format!("{} can't be listed", self.address))
     }
 
-    /// Brings a file here.
-    pub(crate) async fn get(&self, name: &str, to: &Path) -> anyhow::Result<()> {
-        match self {
-            Self::Folder(folder) => {
-                let from = folder.join(name);
-                fs::copy(&from, to).with_context(|| format!("{} can't be read", from.display()))?;
-            }
-            Self::Bucket(store, prefix) => {
-                let from = prefix.child(name);
-                let found = store.get(&from).await;
-                let found = found.with_context(|| format!("{from} can't be read"))?;
-                let (mut parts, mut file) = (found.into_stream(), create(to)?);
-                while let Some(part) = parts.next().await {
-                    file.write_all(&part?)?;
-                }
-            }
-        }
-        Ok(())
+    /// A local path of one of its files. A download goes into `scratch`, which is made in `near` if there is none yet.
+    pub(crate) async fn fetch(
+        &self,
+        name: &str,
+        scratch: &mut Option<Scratch>,
+        near: &Path,
+    ) -> anyhow::Result<PathBuf> {
+        let Some(bucket) = &self.bucket else { return Ok(Path::new(&self.address).join(name)) };
+        let file = match scratch {
+            Some(scratch) => scratch.file(name),
+            None => scratch.insert(Scratch::new(near)?).file(name),
+        };
+        let fetched = bucket.get(name, &file).await;
+        fetched.with_context(|| format!("{} can't be read", self.address(name)))?;
+        Ok(file)
     }
 
     /// Removes a file; one that is gone is no matter.
     pub(crate) async fn remove(&self, name: &str) -> anyhow::Result<()> {
-        match self {
-            Self::Folder(folder) => match fs::remove_file(folder.join(name)) {
-                Err(error) if error.kind() != ErrorKind::NotFound => Err(error.into()),
-                _ => Ok(()),
-            },
-            Self::Bucket(store, prefix) => match store.delete(&prefix.child(name)).await {
-                Err(object_store::Error::NotFound { .. }) | Ok(()) => Ok(()),
-                Err(error) => Err(error.into()),
-            },
-        }
+        let removed = match &self.bucket {
+            Some(bucket) => bucket.remove(name).await,
+            None => {
+                let file = Path::new(&self.address).join(name);
+                match host::apart(move || fs::remove_file(file)).await? {
+                    Err(error) if error.kind() != ErrorKind::NotFound => Err(error.into()),
+                    _ => Ok(()),
+                }
+            }
+        };
+        removed.with_context(|| format!("{} can't be removed", self.address(name)))
+    }
+}
+
+fn names_in(folder: &Path) -> std::io::Result<Vec<String>> {
+    match fs::read_dir(folder) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        files => files?.map(|file| Ok(file?.file_name().to_string_lossy().into_owned())).collect(),
     }
 }
 
 fn move_into(folder: &Path, file: &Path, name: &str) -> anyhow::Result<()> {
-    let (to, draft) = (folder.join(name), folder.join(format!("{name}.{DRAFT}")));
+    let (to, draft) = (folder.join(name), folder.join(format!("{name}{DRAFT}")));
     let moved = || {
         fs::create_dir_all(folder)?;
         match fs::rename(file, &to) {
@@ -198,12 +167,12 @@ mod tests {
 
     #[test]
     fn an_address_that_is_no_place_is_named() {
-        assert!(matches!(Place::parse(" /mnt/backups ").unwrap(), Place::Folder(_)));
+        assert_eq!(Place::parse(" /mnt/backups ").unwrap().folder(), Some("/mnt/backups".as_ref()));
         for wrong in ["", "s3://", "ftp://a/b"] {
             assert!(Place::parse(wrong).is_err(), "{wrong}");
         }
         let (place, name) = Place::of_file("/mnt/a.backup").unwrap();
-        assert_eq!((format!("{place:?}").as_str(), name.as_str()), ("/mnt", "a.backup"));
-        assert_eq!(format!("{:?}", Place::of_file("a.backup").unwrap().0), ".");
+        assert_eq!((place.address.as_str(), name.as_str()), ("/mnt", "a.backup"));
+        assert_eq!(Place::of_file("a.backup").unwrap().0.address, ".");
     }
 }

@@ -6,14 +6,17 @@
 //!         big-endian): 16 bytes more
 //! ```
 
-use std::fs::{self, File};
-use std::io::{BufReader, BufWriter, ErrorKind, Read, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fmt;
+use std::fs::File;
+use std::io::{self, BufWriter, ErrorKind, Write};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
-use anyhow::{Context as _, anyhow, bail};
-use chacha20poly1305::aead::stream::{DecryptorBE32, EncryptorBE32};
+use anyhow::{Context as _, bail};
+use chacha20poly1305::aead::stream::{NewStream as _, StreamBE32, StreamPrimitive as _};
 use chacha20poly1305::{KeyInit as _, XChaCha20Poly1305};
+use parking_lot::Mutex;
+use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 const MAGIC: &[u8; 8] = b"ROOSTENC";
@@ -22,18 +25,26 @@ const VERSION: u8 = 1;
 const NONCE_BYTES: usize = 19;
 const PART_BYTES: usize = 64 * 1024;
 const TAG_BYTES: usize = 16;
+const HEAD_BYTES: usize = MAGIC.len() + 1 + NONCE_BYTES;
 
 /// The key's name in the key folder.
 pub(crate) const KEY_FILE: &str = "backup.key";
 
 /// What backups are sealed with: 32 bytes, in a file as hexadecimal digits.
+#[derive(Clone)]
 pub(crate) struct Key(Zeroizing<[u8; 32]>);
+
+impl fmt::Debug for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.fingerprint())
+    }
+}
 
 impl Key {
     /// Reads a file.
     pub(crate) fn read(file: &Path) -> anyhow::Result<Self> {
         let text = Zeroizing::new(
-            fs::read_to_string(file)
+            crate::config::read_text(file)
                 .with_context(|| format!("{} can't be read", file.display()))?,
         );
         let digits = text.trim();
@@ -60,95 +71,184 @@ impl Key {
         }
         Self::read(&file)
     }
+
+    /// Tells keys apart without revealing them.
+    pub(crate) fn fingerprint(&self) -> String {
+        let digest = Sha256::new().chain_update(MAGIC).chain_update(self.0.as_slice()).finalize();
+        digest[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+
+    fn stream(&self, nonce: &[u8]) -> StreamBE32<XChaCha20Poly1305> {
+        StreamBE32::from_aead(XChaCha20Poly1305::new(self.0.as_slice().into()), nonce.into())
+    }
 }
 
 /// Whether a file is sealed, by its first bytes.
-pub(crate) fn is_sealed(file: &Path) -> anyhow::Result<bool> {
+pub(super) fn is_sealed(file: &Path) -> anyhow::Result<bool> {
     let mut first = [0; MAGIC.len()];
-    let mut file = File::open(file).with_context(|| format!("{} can't be read", file.display()))?;
-    Ok(read_part(&mut file, &mut first)? == first.len() && first == *MAGIC)
+    match File::open(file).and_then(|file| file.read_exact_at(&mut first, 0)) {
+        Ok(()) => Ok(first == *MAGIC),
+        Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(false),
+        Err(error) => Err(error).with_context(|| format!("{} can't be read", file.display())),
+    }
 }
 
-/// Writes a sealed copy.
-pub(crate) fn seal(key: &Key, from: &Path, to: &Path) -> anyhow::Result<()> {
-    seal_with(key, rand::random(), from, to)
+/// Writes a new file. With a key, only encrypted bytes reach the disk.
+pub(crate) struct Writer {
+    file: BufWriter<File>,
+    stream: Option<StreamBE32<XChaCha20Poly1305>>,
+    /// The part that is being filled, and its number.
+    part: Vec<u8>,
+    number: u32,
 }
 
-fn seal_with(key: &Key, nonce: [u8; NONCE_BYTES], from: &Path, to: &Path) -> anyhow::Result<()> {
-    let mut from = BufReader::new(File::open(from)?);
-    let mut to = BufWriter::new(create(to)?);
-    to.write_all(MAGIC)?;
-    to.write_all(&[VERSION])?;
-    to.write_all(&nonce)?;
-    let cipher = XChaCha20Poly1305::new(key.0.as_slice().into());
-    let mut sealer = EncryptorBE32::from_aead(cipher, nonce.as_slice().into());
-    let mut part = vec![0; PART_BYTES];
-    loop {
-        let len = read_part(&mut from, &mut part)?;
-        let failed = |_| anyhow!("it is too long to be sealed");
-        if len < PART_BYTES {
-            to.write_all(&sealer.encrypt_last(&part[..len]).map_err(failed)?)?;
-            return Ok(to.into_inner()?.sync_all()?);
+impl Writer {
+    /// Makes the file.
+    pub(crate) fn create(path: &Path, key: Option<&Key>) -> anyhow::Result<Self> {
+        Self::with_nonce(path, key, rand::random())
+    }
+
+    fn with_nonce(
+        path: &Path,
+        key: Option<&Key>,
+        nonce: [u8; NONCE_BYTES],
+    ) -> anyhow::Result<Self> {
+        let mut file = BufWriter::new(create(path)?);
+        if key.is_some() {
+            file.write_all(&[&MAGIC[..], &[VERSION], &nonce].concat())?;
         }
-        to.write_all(&sealer.encrypt_next(&part[..]).map_err(failed)?)?;
+        Ok(Self { file, stream: key.map(|key| key.stream(&nonce)), part: Vec::new(), number: 0 })
+    }
+
+    fn write_part(&mut self, is_last: bool) -> io::Result<()> {
+        let Some(stream) = &self.stream else { return Ok(()) };
+        let too_long = || io::Error::other("it is too long to be encrypted");
+        stream
+            .encrypt_in_place(self.number, is_last, &[], &mut self.part)
+            .map_err(|_| too_long())?;
+        self.number = self.number.checked_add(1).ok_or_else(too_long)?;
+        let written = self.file.write_all(&self.part);
+        self.part.clear();
+        written
+    }
+
+    /// Ends the file, and makes it durable.
+    pub(crate) fn finish(mut self) -> io::Result<()> {
+        self.write_part(true)?;
+        self.file.into_inner()?.sync_all()
     }
 }
 
-/// Writes what was sealed.
-pub(crate) fn open(key: &Key, from: &Path, to: &Path) -> anyhow::Result<()> {
-    let mut from = BufReader::new(File::open(from)?);
-    let mut head = [0; MAGIC.len() + 1 + NONCE_BYTES];
-    if read_part(&mut from, &mut head)? < head.len() || !head.starts_with(MAGIC) {
-        bail!("it is no sealed backup");
+impl Write for Writer {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.stream.is_none() {
+            return self.file.write(bytes);
+        }
+        let taken = bytes.len().min(PART_BYTES - self.part.len());
+        self.part.extend_from_slice(&bytes[..taken]);
+        if self.part.len() == PART_BYTES {
+            self.write_part(false)?;
+        }
+        Ok(taken)
     }
-    let (version, nonce) = (head[MAGIC.len()], &head[MAGIC.len() + 1..]);
-    if version != VERSION {
-        bail!("it was sealed in version {version}, and this build knows {VERSION}");
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
     }
-    let mut to = BufWriter::new(create(to)?);
-    let cipher = XChaCha20Poly1305::new(key.0.as_slice().into());
-    let mut opener = DecryptorBE32::from_aead(cipher, nonce.into());
-    let mut part = vec![0; PART_BYTES + TAG_BYTES];
-    let mut is_first = true;
-    loop {
-        let len = read_part(&mut from, &mut part)?;
-        let why = match is_first {
-            true => "the key is another one than it was sealed with, or it was changed",
-            false => "it was changed, or its end is missing",
+}
+
+/// Reads a sealed file at any offset.
+pub(super) struct Opener {
+    file: File,
+    stream: StreamBE32<XChaCha20Poly1305>,
+    /// The length of the plaintext.
+    pub(super) len: u64,
+    /// The part that was read last, with its number.
+    cached: Mutex<(u64, Vec<u8>)>,
+}
+
+impl fmt::Debug for Opener {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Opener").field("file", &self.file).finish_non_exhaustive()
+    }
+}
+
+impl Opener {
+    /// Checks the key, and that the file's end is there.
+    pub(super) fn new(key: &Key, file: File) -> io::Result<Self> {
+        const SEALED_PART: u64 = (PART_BYTES + TAG_BYTES) as u64;
+        let cut = || io::Error::other("its end is missing");
+        let body = file.metadata()?.len().checked_sub(HEAD_BYTES as u64).ok_or_else(cut)?;
+        let mut head = [0; HEAD_BYTES];
+        file.read_exact_at(&mut head, 0)?;
+        let (version, nonce) = (head[MAGIC.len()], &head[MAGIC.len() + 1..]);
+        if version != VERSION {
+            let why = format!("it was sealed in version {version}, and this build knows {VERSION}");
+            return Err(io::Error::other(why));
+        }
+        let last = (body % SEALED_PART).checked_sub(TAG_BYTES as u64).ok_or_else(cut)?;
+        let len = body / SEALED_PART * PART_BYTES as u64 + last;
+        let mut opener = Self { file, stream: key.stream(nonce), len, cached: Mutex::default() };
+        opener.cached = Mutex::new((0, opener.part(0)?));
+        opener.part(len / PART_BYTES as u64)?;
+        Ok(opener)
+    }
+
+    fn part(&self, number: u64) -> io::Result<Vec<u8>> {
+        let len = (self.len - number * PART_BYTES as u64).min(PART_BYTES as u64) as usize;
+        let mut part = vec![0; len + TAG_BYTES];
+        let offset = HEAD_BYTES as u64 + number * (PART_BYTES + TAG_BYTES) as u64;
+        self.file.read_exact_at(&mut part, offset)?;
+        let why = match number {
+            0 => "the key is another one than it was sealed with, or it was changed",
+            _ => "it was changed, or its end is missing",
         };
-        is_first = false;
-        if len < part.len() {
-            to.write_all(&opener.decrypt_last(&part[..len]).map_err(|_| anyhow!(why))?)?;
-            return Ok(to.into_inner()?.sync_all()?);
+        let number = u32::try_from(number).map_err(io::Error::other)?;
+        let opened = self.stream.decrypt_in_place(number, len < PART_BYTES, &[], &mut part);
+        opened.map(|()| part).map_err(|_| io::Error::other(why))
+    }
+
+    /// Fills the buffer with the plaintext at an offset.
+    pub(super) fn read_at(&self, mut offset: u64, mut buffer: &mut [u8]) -> io::Result<()> {
+        if offset.saturating_add(buffer.len() as u64) > self.len {
+            return Err(ErrorKind::UnexpectedEof.into());
         }
-        to.write_all(&opener.decrypt_next(&part[..]).map_err(|_| anyhow!(why))?)?;
+        let mut cached = self.cached.lock();
+        while !buffer.is_empty() {
+            let number = offset / PART_BYTES as u64;
+            if cached.0 != number {
+                *cached = (number, self.part(number)?);
+            }
+            offset += buffer.write(&cached.1[(offset % PART_BYTES as u64) as usize..])? as u64;
+        }
+        Ok(())
     }
 }
 
 /// A new file that only its owner can read: a backup holds all that people wrote, and secrets of webhooks.
-pub(crate) fn create(path: &Path) -> anyhow::Result<File> {
+pub(super) fn create(path: &Path) -> anyhow::Result<File> {
     let mut options = File::options();
     let file = options.write(true).create(true).truncate(true).mode(0o600).open(path);
     file.with_context(|| format!("{} can't be written", path.display()))
 }
 
-/// Fills the part, unless the end comes first.
-fn read_part(from: &mut impl Read, part: &mut [u8]) -> std::io::Result<usize> {
-    let mut len = 0;
-    while len < part.len() {
-        match from.read(&mut part[len..]) {
-            Ok(0) => break,
-            Ok(read) => len += read,
-            Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(len)
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
+
+    fn seal(key: &Key, plain: &[u8], to: &Path) {
+        let mut writer = Writer::with_nonce(to, Some(key), [2; 19]).unwrap();
+        plain.chunks(50_000).for_each(|piece| writer.write_all(piece).unwrap());
+        writer.finish().unwrap();
+    }
+
+    fn open(key: &Key, from: &Path) -> io::Result<Vec<u8>> {
+        let opener = Opener::new(key, File::open(from)?)?;
+        let mut plain = vec![0; opener.len as usize];
+        opener.read_at(0, &mut plain).map(|()| plain)
+    }
 
     #[test]
     fn what_was_sealed_opens_whole_or_not_at_all() {
@@ -158,10 +258,9 @@ mod tests {
         for len in [0, 1, PART_BYTES - 1, PART_BYTES, 3 * PART_BYTES + 7] {
             let plain: Vec<u8> = (0..len).map(|place| (place % 251) as u8).collect();
             fs::write(file("plain"), &plain).unwrap();
-            seal(&key, &file("plain"), &file("sealed")).unwrap();
+            seal(&key, &plain, &file("sealed"));
             assert!(is_sealed(&file("sealed")).unwrap() && !is_sealed(&file("plain")).unwrap());
-            open(&key, &file("sealed"), &file("back")).unwrap();
-            assert_eq!(fs::read(file("back")).unwrap(), plain);
+            assert_eq!(open(&key, &file("sealed")).unwrap(), plain);
 
             let sealed = fs::read(file("sealed")).unwrap();
             let mut changed = sealed.clone();
@@ -174,11 +273,11 @@ mod tests {
             }
             for broken in broken {
                 fs::write(file("broken"), broken).unwrap();
-                assert!(open(&key, &file("broken"), &file("back")).is_err());
+                assert!(open(&key, &file("broken")).is_err());
             }
         }
         let other = Key(Zeroizing::new([7; 32]));
-        let why = open(&other, &file("sealed"), &file("back")).unwrap_err().to_string();
+        let why = open(&other, &file("sealed")).unwrap_err().to_string();
         assert!(why.contains("the key is another one"), "{why}");
     }
 
@@ -186,8 +285,7 @@ mod tests {
     fn the_format_stays() {
         let folder = tempfile::tempdir().unwrap();
         let file = |name: &str| folder.path().join(name);
-        fs::write(file("plain"), "hi").unwrap();
-        seal_with(&Key(Zeroizing::new([1; 32])), [2; 19], &file("plain"), &file("sealed")).unwrap();
+        seal(&Key(Zeroizing::new([1; 32])), b"hi", &file("sealed"));
         let sealed = fs::read(file("sealed")).unwrap();
         let hex: String = sealed.iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(hex, GOLDEN);

@@ -1,25 +1,35 @@
 //! `roost backup`: all that a cluster holds, in a file.
 
+mod list;
+
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::pin::pin;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
-use roost_cluster::host::unix_ms;
+use reqwest::Method;
+use roost_cluster::host::{self, unix_ms};
 use roost_storage::store::Lineage;
+use serde::Deserialize;
+use tokio::signal::unix::{SignalKind, signal};
 
+use self::list::List;
 use super::api::ApiError;
-use super::output::{number, say};
-use super::restore::verify;
+use super::exit::{Cause, Failure};
+use super::output::{note, number, say, time};
+use super::restore::chosen::{self, Chosen, fetch};
 use super::schedule::Schedule;
 use super::target::Target;
+use super::webhook::ask;
 use crate::backups::{
-    Key, Place, Scratch, create, is_sealed, made_ms, name, name_of_keys, name_of_part, open,
-    part_ms, seal, seal_keys,
+    Key, Origin, Place, Scratch, Source, Writer, is_cluster_id, name_of_keys, seal_keys,
 };
 use crate::config::path_parser;
 use crate::node::{check_backup, check_part};
+
+/// Words that are never taken for a folder, wherever they stand.
+const COMMANDS: [&str; 4] = ["list", "verify", "schedule", "help"];
 
 /// Save all that the cluster holds into a file, while it runs
 ///
@@ -29,19 +39,20 @@ use crate::node::{check_backup, check_part};
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 #[command(after_help = "\
 Examples:
-  roost backup /mnt/backups
+  roost backup /var/backups/roost
   roost backup s3://my-bucket/roost --encrypt --with-keys
-  roost backup /mnt/backups --since-last
-  roost backup verify /mnt/backups/roost-2026-12-20T191500Z.backup
-  roost backup schedule to=/mnt/backups every=1d keep=14
+  roost backup /var/backups/roost --since-last
+  roost backup list /var/backups/roost
+  roost backup verify /var/backups/roost
+  roost backup schedule to=/var/backups/roost every=1d keep=14
 
-A bucket is that of any S3-like store: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT say whose, \
-and where.")]
+For a bucket of any S3-compatible store, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT; for \
+an http:// endpoint also AWS_ALLOW_HTTP=true.")]
 pub(crate) struct Backup {
     /// The folder that gets the file, or s3://BUCKET/PREFIX
     #[arg(value_name = "TO", required = true)]
     to: Option<String>,
-    /// Save only what came since the newest file there; everything if there is none, it belongs to another history, or the log does not reach back to it
+    /// Save only what came since this cluster's newest file there; everything if there is none, its chain has a gap, or the log does not reach back to it
     #[arg(long)]
     since_last: bool,
     /// Seal it with the key in the key folder (backup.key), which is made if there is none
@@ -58,175 +69,222 @@ pub(crate) struct Backup {
 
 #[derive(Debug, Subcommand)]
 enum BackupCommand {
-    /// Check that a backup can be restored, by restoring it into a temporary folder
-    ///
-    /// That folder (TMPDIR) needs about twice the backup's size. A part of the log is checked together with the backup and
-    /// the parts before it.
-    Verify {
-        /// What `roost backup` wrote: a file, s3://BUCKET/PREFIX/NAME, or a folder as `roost restore` takes it
-        file: String,
-        /// What it was sealed with [default: backup.key in the key folder]
-        #[arg(long, value_name = "FILE", value_parser = path_parser())]
-        backup_key: Option<PathBuf>,
-        #[command(flatten)]
-        target: Target,
-    },
+    List(List),
+    Verify(Verify),
     Schedule(Schedule),
 }
 
-impl Backup {
-    /// Saves, verifies, or sees to the cluster's own ones.
-    pub(crate) async fn run(self) -> anyhow::Result<()> {
-        match self.command {
-            Some(BackupCommand::Schedule(schedule)) => return schedule.run().await,
-            Some(BackupCommand::Verify { file, backup_key, target }) => {
-                let key = || backup_key.clone().map_or_else(|| target.folders.backup_key(), Ok);
-                let last = verify(&file, key).await?.last.map_or(0, |position| position.index);
-                say!("{file} is whole, and goes up to entry {}", number(last));
-                return Ok(());
-            }
-            None => {}
+/// Check that a backup can be restored, by restoring it into a temporary folder
+///
+/// That folder (TMPDIR) needs about twice the backup's size. Of a folder, the newest full backup is checked with all log
+/// parts after it; a log part is checked with the backup and the parts before it.
+#[derive(Debug, Args)]
+struct Verify {
+    /// What `roost backup` wrote: a file, s3://BUCKET/PREFIX/NAME, or a folder as `roost restore` takes it
+    file: String,
+    /// Check every chain in the folder, not only the newest
+    #[arg(long)]
+    all: bool,
+    /// Whose backups to check where several clusters share the folder, as `roost backup list` shows it
+    #[arg(long, value_name = "ID", value_parser = chosen::cluster)]
+    cluster: Option<String>,
+    /// What it was sealed with [default: backup.key in the key folder]
+    #[arg(long, value_name = "FILE", value_parser = path_parser())]
+    backup_key: Option<PathBuf>,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Verify {
+    async fn run(&self) -> anyhow::Result<()> {
+        let cluster = self.cluster.as_deref();
+        if !self.all {
+            return self.check(&self.file, &Chosen::find(&self.file, cluster, None).await?).await;
         }
-        let to = self.to.context("a folder is missing")?;
-        let place = Place::parse(&to)?;
-        // A folder gets the file by another name first; what goes further lies here until it is whole.
-        let scratch = match &place {
-            Place::Folder(folder) => folder.join(format!(".roost-{}", std::process::id())),
-            Place::Bucket(..) => scratch_in(&std::env::temp_dir()),
-        };
-        let scratch = Scratch::new(scratch)?;
-        let mut file = scratch.file("plain");
-        let since = if self.since_last { newest(&self.target, &place, &to).await? } else { None };
-        let is_part = match since {
-            Some(since) => save_since(&self.target, &since, &file).await?,
-            None => false,
-        };
-        if !is_part {
-            save(&self.target, &file).await?;
-        }
-        // Named once it is written: it has nothing from later.
-        let named = if is_part { name_of_part } else { name };
-        let name = place.free_name(|| named(unix_ms(), self.encrypt)).await?;
-        if self.encrypt {
-            let keys = self.target.folders.keys_folder()?;
-            let (key, plain) = (Key::open_or_make(&keys)?, file);
-            file = scratch.file("sealed");
-            seal(&key, &plain, &file)?;
-            std::fs::remove_file(plain)?;
-            // Those of the backup that it follows are theirs too.
-            if self.with_keys && !is_part {
-                let sealed = scratch.file("keys");
-                seal_keys(&keys, &key, &sealed)?;
-                place.put(&sealed, &name_of_keys(&name)).await?;
+        let place = Place::parse(&self.file)?;
+        let catalog = place.catalog().await?;
+        let (mut all, mut failed) = (0, 0);
+        for full in catalog.fulls().filter(|it| cluster.is_none_or(|id| it.cluster() == id)) {
+            all += 1;
+            let chosen = Chosen::of(&place, &catalog.section(full));
+            if let Err(why) = self.check(&place.address(&full.text), &chosen).await {
+                failed += 1;
+                note!("{why:#}");
             }
         }
-        let bytes = file.metadata()?.len();
-        place.put(&file, &name).await?;
-        say!("{}/{name} ({} bytes)", to.trim_end_matches('/'), number(bytes));
+        match (all, failed) {
+            (0, _) => bail!("{} has no full backup", self.file),
+            (_, 0) => Ok(()),
+            _ => bail!("{failed} of {all} chains can't be restored"),
+        }
+    }
+
+    async fn check(&self, what: &str, chosen: &Chosen) -> anyhow::Result<()> {
+        let key = || self.backup_key.clone().map_or_else(|| self.target.folders.backup_key(), Ok);
+        let last = number(chosen.verify(&key).await?.last.map_or(0, |position| position.index));
+        let reach =
+            chosen.reaches_ms().map_or_else(String::new, |ms| format!(", until {}", time(ms)));
+        let parts = chosen.log.len();
+        say!(
+            "{what} is whole, and goes up to entry {last} (a full backup and {parts} log parts{reach})"
+        );
         Ok(())
     }
 }
 
-/// The lineage of the newest file there, if there is one that names it.
-async fn newest(target: &Target, place: &Place, to: &str) -> anyhow::Result<Option<Lineage>> {
-    let names = place.names().await?;
-    let moment = |name: &String| made_ms(name).or_else(|| part_ms(name));
-    // Of the same moment, the part of the log is the later one.
-    let newest = names.iter().filter(|name| moment(name).is_some());
-    let Some(newest) = newest.max_by_key(|name| (moment(name), part_ms(name))) else {
-        return Ok(None);
-    };
-    let file = format!("{}/{newest}", to.trim_end_matches('/'));
-    let key = target.folders.backup_key();
-    Local::bring(&file, key, &std::env::temp_dir()).await?.lineage()
+/// What the command line needs of `GET /v1/backups`.
+#[derive(Deserialize)]
+struct Scheduled {
+    to: Option<String>,
+    /// Earlier releases do not say.
+    cluster: Option<String>,
 }
 
-/// Where this process keeps files on their way: each time elsewhere.
-pub(super) fn scratch_in(folder: &Path) -> PathBuf {
-    static COUNT: AtomicU64 = AtomicU64::new(1);
-    let count = COUNT.fetch_add(1, Ordering::Relaxed);
-    folder.join(format!("roost-backup-{}-{count}", std::process::id()))
+async fn ask_schedule(target: &Target) -> anyhow::Result<Scheduled> {
+    let answer = ask(&target.api()?, Method::GET, "/v1/backups", None).await?;
+    serde_json::from_slice(&answer).context("the node's answer")
 }
 
-/// Writes all into a file, and reads that back.
-async fn save(target: &Target, to: &Path) -> anyhow::Result<()> {
-    bring(target, "/v1/backup", to).await?;
-    check_backup(to)?;
-    Ok(())
+/// Resolves at SIGINT or SIGTERM, so that temporary files and unfinished uploads can be removed.
+pub(super) fn interruption() -> anyhow::Result<impl Future<Output = anyhow::Error>> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    Ok(async move {
+        let number = tokio::select! {
+            _ = interrupt.recv() => 2,
+            _ = terminate.recv() => 15,
+        };
+        Failure::new(Cause::Signal(number), "stopped by a signal").into()
+    })
 }
 
-/// Writes what came after a file, and reads that back; `false` if the cluster cannot continue that file.
-async fn save_since(target: &Target, since: &Lineage, to: &Path) -> anyhow::Result<bool> {
-    let Some(last) = since.applied else { return Ok(false) };
-    let path = format!("/v1/backup?after={}-{}&history=true", last.term, last.index);
-    if let Err(why) = bring(target, &path, to).await {
-        return match why.downcast_ref() {
-            // The log does not reach back that far, or the node's release does not name histories.
-            Some(ApiError::Refused { code, .. })
-                if code == "not_found" || code == "bad_request" =>
+/// A checked file that is yet to be named and moved.
+struct Draft {
+    scratch: Scratch,
+    key: Option<Key>,
+}
+
+impl Backup {
+    /// Saves, lists, verifies, or sees to the cluster's own ones.
+    pub(crate) async fn run(mut self) -> anyhow::Result<()> {
+        match self.command.take() {
+            Some(BackupCommand::Schedule(schedule)) => schedule.run().await,
+            Some(BackupCommand::List(list)) => list.run().await,
+            Some(BackupCommand::Verify(verify)) => {
+                let stop = interruption()?;
+                tokio::select! {
+                    verified = verify.run() => verified,
+                    why = stop => Err(why),
+                }
+            }
+            None => Box::pin(self.save()).await,
+        }
+    }
+
+    async fn save(&self) -> anyhow::Result<()> {
+        let to = self.to.as_deref().context("a folder is missing")?.trim();
+        if let Some(command) = COMMANDS.iter().find(|word| word.eq_ignore_ascii_case(to)) {
+            let why = format!(
+                "write `roost backup {command}` before any flag, or ./{to} for a folder of that name"
+            );
+            return Err(Failure::new(Cause::Usage, why).into());
+        }
+        let place = Place::parse(to)?;
+        let mut stop = pin!(interruption()?);
+        let prepared = async {
+            let (draft, origin) = self.write(&place).await?;
+            // Named once it is written: it has nothing from later.
+            anyhow::Ok((draft, place.catalog().await?.next_name(unix_ms(), origin, self.encrypt)))
+        };
+        let (draft, name) = tokio::select! {
+            prepared = prepared => prepared?,
+            why = &mut stop => return Err(why),
+        };
+        // Those of the backup that a part follows are its keys too.
+        if let Some(key) = draft.key.as_ref().filter(|_| self.with_keys && !name.is_part) {
+            let sealed = draft.scratch.file("keys");
+            seal_keys(&self.target.folders.keys_folder()?, key, &sealed)?;
+            place.put(&sealed, &name_of_keys(&name.text), &mut stop).await?;
+        }
+        let bytes = draft.file().metadata()?.len();
+        place.put(&draft.file(), &name.text, &mut stop).await?;
+        say!("{} ({} bytes)", place.address(&name.text), number(bytes));
+        Ok(())
+    }
+
+    /// Writes a log part if that is wanted and possible, else a full backup.
+    async fn write(&self, place: &Place) -> anyhow::Result<(Draft, Option<Origin>)> {
+        let cluster = ask_schedule(&self.target).await?.cluster.filter(|id| is_cluster_id(id));
+        // Also finds an unusable bucket before the backup is taken.
+        let catalog = place.catalog().await?;
+        let key = || Key::open_or_make(&self.target.folders.keys_folder()?);
+        let key = self.encrypt.then(key).transpose()?;
+        let near = place.folder().map_or_else(std::env::temp_dir, Path::to_owned);
+        let draft = Draft { scratch: Scratch::new(&near)?, key };
+        let origin = |lineage: &Lineage, start| {
+            Some(Origin { cluster: cluster.clone()?, mark: lineage.mark()?, start })
+        };
+        let chain = cluster.as_ref().filter(|_| self.since_last).and_then(|id| catalog.newest(id));
+        let last = chain.and_then(|chain| chain.last());
+        if let Some(last) = last.filter(|last| last.is_sealed || !self.encrypt) {
+            let (key, mut download) = (|| self.target.folders.backup_key(), None);
+            let file = fetch(place, &last.text, &key, &mut download, &near).await?;
+            if let Some(since) = lineage(file, last.is_part).await?
+                && let Some(part) = draft.save_since(&self.target, &since).await?
             {
-                Ok(false)
+                return Ok((draft, origin(&part, Some(last.end()))));
             }
-            _ => Err(why),
-        };
-    }
-    let (_, lineage) = check_part(to)?;
-    Ok(lineage.and_then(|lineage| lineage.continues(since)) == Some(true))
-}
-
-async fn bring(target: &Target, path: &str, to: &Path) -> anyhow::Result<()> {
-    let written = || format!("{} can't be written", to.display());
-    let mut file = create(to)?;
-    let api = target.api()?;
-    api.each_part(path, |part| file.write_all(part).with_context(written)).await?;
-    file.sync_all().with_context(written)
-}
-
-/// A backup as a file here that can be read.
-pub(super) struct Local {
-    pub(super) file: PathBuf,
-    /// Whether it is a part of the log.
-    is_part: bool,
-    /// Whether that is a copy, which goes with this.
-    _scratch: Option<Scratch>,
-}
-
-impl Local {
-    /// Brings it here if it is elsewhere, and opens it if it is sealed. Copies lie in a folder below `near`.
-    pub(super) async fn bring(
-        address: &str,
-        key: anyhow::Result<PathBuf>,
-        near: &Path,
-    ) -> anyhow::Result<Self> {
-        let (place, name) = Place::of_file(address)?;
-        let mut scratch = None;
-        let mut file = match &place {
-            Place::Folder(folder) => folder.join(&name),
-            Place::Bucket(..) => {
-                let copies = scratch.insert(Scratch::new(scratch_in(near))?);
-                let file = copies.file("arrived");
-                place.get(&name, &file).await?;
-                file
-            }
-        };
-        if is_sealed(&file)? {
-            let copies = match &scratch {
-                Some(copies) => copies,
-                None => scratch.insert(Scratch::new(scratch_in(near))?),
-            };
-            let opened = copies.file("opened");
-            open(&Key::read(&key?)?, &file, &opened)
-                .with_context(|| format!("{address} can't be opened"))?;
-            file = opened;
         }
-        Ok(Self { file, is_part: part_ms(&name).is_some(), _scratch: scratch })
+        let full = lineage(draft.bring(&self.target, "/v1/backup").await?, false).await?;
+        Ok((draft, full.and_then(|full| origin(&full, None))))
+    }
+}
+
+impl Draft {
+    fn file(&self) -> PathBuf {
+        self.scratch.file("draft")
     }
 
-    /// Reads it to its end, and gives its lineage if it names one.
-    fn lineage(&self) -> anyhow::Result<Option<Lineage>> {
-        match self.is_part {
-            true => check_part(&self.file).map(|(_, lineage)| lineage),
-            false => check_backup(&self.file).map(Some),
+    /// Writes what came after a file; `None` if the cluster cannot continue that file.
+    async fn save_since(
+        &self,
+        target: &Target,
+        since: &Lineage,
+    ) -> anyhow::Result<Option<Lineage>> {
+        let Some(last) = since.applied else { return Ok(None) };
+        let path = format!("/v1/backup?after={}-{}&history=true", last.term, last.index);
+        match self.bring(target, &path).await {
+            Ok(file) => {
+                Ok(lineage(file, true).await?.filter(|part| part.continues(since) == Some(true)))
+            }
+            Err(why) => match why.downcast_ref() {
+                // The log does not reach back that far, or the node's release does not name histories.
+                Some(ApiError::Refused { code, .. })
+                    if code == "not_found" || code == "bad_request" =>
+                {
+                    Ok(None)
+                }
+                _ => Err(why),
+            },
         }
     }
+
+    /// Writes a node's answer into the file, encrypting it on the way.
+    async fn bring(&self, target: &Target, path: &str) -> anyhow::Result<Source> {
+        let to = self.file();
+        let written = || format!("{} can't be written", to.display());
+        let mut file = Writer::create(&to, self.key.as_ref())?;
+        target.api()?.each_part(path, |part| file.write_all(part).with_context(written)).await?;
+        file.finish().with_context(written)?;
+        Source::new("the new file", &to, || self.key.clone().context("it is encrypted"))
+    }
+}
+
+/// Reads a file to its end, and gives its lineage if it names one.
+async fn lineage(file: Source, is_part: bool) -> anyhow::Result<Option<Lineage>> {
+    host::apart(move || match is_part {
+        true => check_part(&file).map(|(_, lineage)| lineage),
+        false => check_backup(&file).map(Some),
+    })
+    .await?
 }

@@ -9,10 +9,11 @@ use serde_json::json;
 
 use super::api::Api;
 use super::output::{note, say, time};
+use super::queue;
 use super::survey::ask_all;
 use super::target::Target;
 use super::webhook::ask;
-use super::{duration, queue};
+use crate::config::duration;
 
 const PATH: &str = "/v1/disk";
 

@@ -73,7 +73,7 @@ struct Create {
     #[arg(long, value_enum, default_value = "group")]
     kind: Kind,
     /// How long it keeps each message, such as 30days [default: for ever]
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = crate::config::duration::parse)]
     ttl: Option<Duration>,
     /// Print the answer as one line of JSON
     #[arg(long)]
@@ -137,7 +137,7 @@ fn how_long(text: &str) -> Result<Retention, String> {
     match text.trim().to_lowercase().replace('_', "-").as_str() {
         "forever" => Ok(Retention::Forever),
         "until-delivered" => Ok(Retention::UntilDelivered),
-        _ => match super::duration::millis(text) {
+        _ => match crate::config::duration::millis(text) {
             Ok(ttl_ms) => Ok(Retention::Ttl { ttl_ms }),
             Err(why) => Err(format!("{why}; or say forever, or until-delivered")),
         },

@@ -52,6 +52,9 @@ Examples:
 pub(crate) struct Join {
     /// What `roost node invite` printed on a machine of the cluster
     invitation: Invitation,
+    /// Only fetch the keys and the number: a service manager starts the node, which then finishes joining
+    #[arg(long)]
+    no_start: bool,
     #[command(flatten)]
     node: Serve,
 }
@@ -120,9 +123,16 @@ impl Join {
                     data.display()
                 );
             }
+            if self.node.is_check() {
+                return self.node.run().await;
+            }
             // What was broken off goes on at the same addresses.
             let settings = settings.or(begun.map(Settings::from).unwrap_or_default());
             prepare(&self.invitation, &settings, &data, &keys).await?;
+        }
+        if self.no_start && !self.node.is_check() {
+            note!("start the node now, with the same settings: it then finishes joining");
+            return Ok(());
         }
         self.node.run().await
     }

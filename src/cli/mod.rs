@@ -16,7 +16,7 @@ use futures_util::future::LocalBoxFuture;
 
 mod output;
 mod exit;
-mod duration;
+mod owner;
 mod folder;
 mod target;
 mod connect;
@@ -113,15 +113,19 @@ enum Command {
 pub fn main() -> ExitCode {
     let parsed = without_empty(Cli::command())
         .try_get_matches()
-        .and_then(|matches| Cli::from_arg_matches(&matches));
-    let command = match parsed {
-        Ok(cli) => cli.command,
+        .and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)));
+    let (command, matches) = match parsed {
+        Ok((cli, matches)) => (cli.command, matches),
         // Help and the version are answers: on a full disk, they were not given.
         Err(answer) => {
             let code = if answer.print().is_ok() { answer.exit_code() } else { 1 };
             return u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from);
         }
     };
+    if let Err(error) = owner::adopt(&matches) {
+        output::complain(&error);
+        return ExitCode::FAILURE;
+    }
     let outcome = match command {
         Command::Serve(serve) => run(serve.run()),
         Command::Dev(dev) => run(dev.run()),

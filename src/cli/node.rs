@@ -55,7 +55,7 @@ enum Wish {
     /// It is made where the cluster's ca.key is, on a machine whose node runs.
     Invite {
         /// How long it may be used
-        #[arg(long, value_name = "TIME", default_value = "1h", value_parser = humantime::parse_duration)]
+        #[arg(long, value_name = "TIME", default_value = "1h", value_parser = crate::config::duration::parse)]
         lasts: Duration,
         #[command(flatten)]
         target: Target,
@@ -70,7 +70,7 @@ enum Wish {
         #[arg(long)]
         retire_keys: bool,
         /// How long it may be used
-        #[arg(long, value_name = "TIME", default_value = "1h", value_parser = humantime::parse_duration)]
+        #[arg(long, value_name = "TIME", default_value = "1h", value_parser = crate::config::duration::parse)]
         lasts: Duration,
         #[command(flatten)]
         target: Target,

@@ -23,7 +23,7 @@ Examples:
   roost prove --time 10m --nodes 5 --out ./proof")]
 pub(crate) struct Prove {
     /// How long faults are made
-    #[arg(long, default_value = "2m", value_parser = humantime::parse_duration)]
+    #[arg(long, default_value = "2m", value_parser = crate::config::duration::parse)]
     time: Duration,
     /// How many nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(3..=9))]

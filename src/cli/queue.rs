@@ -5,11 +5,11 @@ use clap::Args;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 
-use super::duration;
 use super::output::say;
 use super::setting;
 use super::target::Target;
 use super::webhook::ask;
+use crate::config::duration;
 
 const PATH: &str = "/v1/queues";
 

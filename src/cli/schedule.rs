@@ -5,7 +5,7 @@ use clap::Args;
 use reqwest::Method;
 use serde::Deserialize;
 
-use super::output::{say, time};
+use super::output::{note, say, time};
 use super::queue::time as length;
 use super::setting;
 use super::target::Target;
@@ -16,12 +16,13 @@ const PATH: &str = "/v1/backups";
 
 /// Show or change the backups that the cluster makes by itself, one node at a time
 ///
-/// The node that leads makes them. Each node must reach the place: a folder of all, a folder on each, or a bucket.
+/// The leader makes them, so every node must be able to write to the destination: a shared folder, a folder on each node,
+/// or a bucket. The node that takes the change tests it first.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   roost backup schedule                                    what holds, and what came of the last one
-  roost backup schedule to=/mnt/backups every=1d keep=14
+  roost backup schedule to=/var/backups/roost every=1d keep=14
   roost backup schedule log=1m                             and what is new, each minute
   roost backup schedule to=s3://my-bucket/roost encrypt=yes
   roost backup schedule to=none")]
@@ -38,6 +39,7 @@ pub(crate) struct Schedule {
 struct Shown {
     #[serde(flatten)]
     kept: Kept,
+    cluster: Option<String>,
     last: Option<Outcome>,
     last_log: Option<Outcome>,
 }
@@ -56,7 +58,7 @@ impl Schedule {
             true => ask(&api, Method::GET, PATH, None).await?,
             false => setting::change(&api, (PATH, PATH), changed).await?,
         };
-        let Shown { kept, last, last_log } =
+        let Shown { kept, cluster, last, last_log } =
             serde_json::from_slice(&answer).context("the node's answer")?;
         say!("to={}", kept.to.as_deref().unwrap_or("none"));
         say!("every={}", length(kept.every_ms));
@@ -66,11 +68,25 @@ impl Schedule {
         if let Some(why) = kept.paused {
             say!("paused: {why}");
         }
+        if let Some(cluster) = cluster {
+            say!("cluster: {cluster}");
+        }
+        let sets_encrypt =
+            self.changes.iter().any(|it| it.trim().to_lowercase().starts_with("encrypt"));
+        if kept.encrypt && sets_encrypt {
+            note!(
+                "note: copy backup.key from this node's key folder to all other nodes, and keep a copy elsewhere: \
+                 nothing can be restored without it"
+            );
+        }
         for (what, outcome) in [("last", last), ("last log", last_log)] {
             let Some(Outcome { at_ms, node, name, error, .. }) = outcome else { continue };
             let at = time(at_ms);
             match (name, error) {
-                (Some(name), _) => say!("{what}: {name}, by node {node} at {at}"),
+                (Some(name), Some(why)) => {
+                    say!("{what}: {name}, by node {node} at {at}, but {why}")
+                }
+                (Some(name), None) => say!("{what}: {name}, by node {node} at {at}"),
                 (None, Some(why)) => say!("{what}: failed at node {node} at {at}: {why}"),
                 (None, None) => say!("{what}: nothing new at {at}"),
             }
@@ -88,10 +104,15 @@ fn change(kept: &mut Kept, wish: &str) -> anyhow::Result<()> {
         "no" | "false" | "off" | "none" => Ok(false),
         _ => bail!("`{wish}`: say yes or no"),
     };
-    let ms = || super::duration::millis(value).with_context(|| format!("`{wish}`"));
+    let ms = || crate::config::duration::millis(value).with_context(|| format!("`{wish}`"));
     match name.as_str() {
         "to" if word == "none" => kept.to = None,
-        "to" if !value.is_empty() => kept.to = Some(value.to_owned()),
+        "to" if value.contains("://") => kept.to = Some(value.to_owned()),
+        "to" if !value.is_empty() => {
+            // The node has another working folder and another home.
+            let folder = crate::config::path(value.into()).map_err(anyhow::Error::msg)?;
+            kept.to = Some(std::path::absolute(folder)?.display().to_string());
+        }
         "every" => kept.every_ms = ms()?,
         "log" if word == "none" => kept.log_ms = None,
         "log" => kept.log_ms = Some(ms()?),

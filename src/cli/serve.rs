@@ -79,6 +79,11 @@ impl Serve {
         Ok(self.settings.clone().merged(self.config.as_deref())?)
     }
 
+    /// Whether `--check` asks that nothing be changed.
+    pub(super) fn is_check(&self) -> bool {
+        self.check
+    }
+
     /// The configuration that they make.
     pub(super) fn load(&self) -> anyhow::Result<NodeConfig> {
         Ok(self.settings.clone().load(self.config.as_deref())?)

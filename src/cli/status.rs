@@ -11,6 +11,7 @@ use super::output::{aligned, name, note, pretty_json, say};
 use super::survey::{Answer, NodeStatus, ask_all};
 use super::target::Target;
 use super::watch;
+use crate::backups::{Health, State};
 
 /// Where each node stands.
 const POSITIONS: [&str; 8] =
@@ -116,6 +117,25 @@ fn print_tables(answers: &[Answer]) {
             say!("node {}: state {} at {}", status.node, digest.value, shown(digest.applied));
         }
     }
+    if let Some(Health { state, last_ms, reason }) = backups(answers) {
+        let state = match state {
+            State::Ok => "ok".to_owned(),
+            State::Pending => "waiting for the first one at this destination".to_owned(),
+            State::Paused => format!(
+                "paused ({})",
+                super::output::one_line(reason.as_deref().unwrap_or_default())
+            ),
+            State::Failing => "failing".to_owned(),
+        };
+        let last = last_ms.map_or_else(|| "never".to_owned(), super::output::time);
+        say!("scheduled backups: {state}; last success: {last}");
+    }
+}
+
+/// How scheduled backups are doing, by the node that has applied most.
+fn backups(answers: &[Answer]) -> Option<&Health> {
+    let nodes = statuses(answers).filter(|status| status.backups.is_some());
+    nodes.max_by_key(|status| status.applied)?.backups.as_ref()
 }
 
 /// What the nodes that answer say.
@@ -154,6 +174,11 @@ pub(super) fn troubles(answers: &[Answer]) -> Vec<Trouble> {
         }
     }
     troubles.extend(difference(answers));
+    if let Some(Health { state: State::Failing, reason, .. }) = backups(answers) {
+        let why = super::output::one_line(reason.as_deref().unwrap_or_default());
+        let to_do = "Fix the cause; the leader retries within ten minutes";
+        troubles.push(trouble(format!("scheduled backups fail: {why}"), to_do));
+    }
     troubles
 }
 

@@ -77,6 +77,9 @@ pub(crate) struct NodeStatus {
     /// Why it evicts nothing although it is short of space.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) eviction_blocked: Option<EvictionBlocked>,
+    /// How scheduled backups are doing, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) backups: Option<crate::backups::Health>,
     /// Why somebody has to look after the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) alarm: Option<String>,

@@ -31,7 +31,7 @@ pub(crate) struct Token {
     #[arg(long, conflicts_with = "admin")]
     backend: bool,
     /// How long it is valid
-    #[arg(long, default_value = "24h", value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long, default_value = "24h", value_name = "TIME", value_parser = crate::config::duration::parse)]
     ttl: Duration,
     /// The only device that may use it
     #[arg(long, value_name = "ID")]

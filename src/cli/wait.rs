@@ -28,7 +28,7 @@ Examples:
   roost wait --addr 10.0.0.1:7070,10.0.0.2:7070")]
 pub(crate) struct Wait {
     /// How long to wait at most
-    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = crate::config::duration::parse)]
     timeout: Duration,
     /// The data folder of `roost serve` or `roost dev` [default: ./roost-data]
     #[arg(long, env = "ROOST_DATA", value_name = "DIR", value_parser = path_parser())]

@@ -199,7 +199,7 @@ impl<'de> Deserialize<'de> for Engine {
     }
 }
 
-/// A number of bytes: `1048576`, `1024KiB`, `1MiB`, `1GiB`.
+/// A number of bytes: `1048576`, `20GB` (powers of 1,000) or `1.5GiB` (powers of 1,024).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ByteSize(pub usize);
 
@@ -214,17 +214,29 @@ impl FromStr for ByteSize {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = plain(text);
-        let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+        let wrong = || format!("{text:?} is no size; write 1048576, 20GB or 1.5GiB");
+        let digits = text.bytes().take_while(|byte| byte.is_ascii_digit() || *byte == b'.').count();
         let (number, unit) = text.split_at(digits);
-        let factor: usize = match unit.trim().to_lowercase().as_str() {
-            "" | "b" => 1,
-            "kib" => 1 << 10,
-            "mib" => 1 << 20,
-            "gib" => 1 << 30,
-            _ => return Err(format!("{text:?} is no size; write 1048576, 1024KiB or 1MiB")),
+        let unit = unit.trim().to_lowercase();
+        let (prefix, rest) = unit.split_at_checked(1).unwrap_or_default();
+        let power = ["k", "m", "g", "t", "p"].iter().zip(1..).find(|(known, _)| **known == prefix);
+        let factor: u128 = match (power, rest) {
+            (None, "") if ["", "b"].contains(&unit.as_str()) && !number.contains('.') => 1,
+            (Some((_, power)), "b") => 1_000_u128.pow(power),
+            (Some((_, power)), "ib" | "i") => 1_024_u128.pow(power),
+            (Some(_), "") if !number.is_empty() => {
+                let size = format!("{number}{}", prefix.to_uppercase());
+                return Err(format!("{text:?} is ambiguous: write {size}B or {size}iB"));
+            }
+            _ => return Err(wrong()),
         };
-        let bytes = number.parse::<usize>().ok().and_then(|number| number.checked_mul(factor));
-        bytes.map(Self).ok_or_else(|| format!("{text:?} is no size"))
+        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+        let bytes = || {
+            let scaled = format!("{whole}{fraction}").parse::<u128>().ok()?.checked_mul(factor)?;
+            let scale = 10_u128.checked_pow(u32::try_from(fraction.len()).ok()?)?;
+            usize::try_from(scaled / scale).ok()
+        };
+        bytes().map(Self).ok_or_else(wrong)
     }
 }
 
@@ -258,10 +270,20 @@ mod tests {
     }
 
     #[test]
-    fn sizes_have_binary_units() {
-        assert_eq!("64MiB".parse(), Ok(ByteSize(64 << 20)));
-        assert_eq!("17".parse(), Ok(ByteSize(17)));
-        for wrong in ["", "MiB", "1MB", "-1", "99999999999999999999", "99999999999999GiB"] {
+    fn sizes_have_decimal_and_binary_units() {
+        for (text, bytes) in [
+            ("64MiB", 64 << 20),
+            ("17", 17),
+            ("20GB", 20_000_000_000),
+            ("1.5GiB", 3 << 29),
+            (" 0.5 tb ", 500_000_000_000),
+            ("256Mi", 256 << 20),
+        ] {
+            assert_eq!(text.parse(), Ok(ByteSize(bytes)), "{text}");
+        }
+        assert!("20G".parse::<ByteSize>().unwrap_err().contains("20GB or 20GiB"));
+        let too_large = ["99999999999999999999", "99999999999999GiB"];
+        for wrong in ["", "MiB", "-1", "1.5", "1.2.3GB", "1,5GB", "1é"].iter().chain(&too_large) {
             assert!(wrong.parse::<ByteSize>().is_err(), "{wrong}");
         }
     }

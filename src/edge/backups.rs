@@ -1,160 +1,164 @@
-//! Backups that the cluster makes by itself: by the node that leads, so that there is one at a time.
+//! Scheduled backups, which the leader makes, one at a time.
 //!
-//! What there is already, the names at their place say; so a new leader goes on where the last one was. In [`parts`]: the
-//! log between two of them.
+//! This file decides when to look at the destination, and [`round`] what to save there. [`destination`] tests a new
+//! schedule, and [`health`] reports how it is doing.
 
-mod draft;
-mod parts;
+pub(super) mod destination;
+pub(super) mod health;
+mod round;
 
-use std::io::Write as _;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context as _;
-use roost_cluster::state_part;
-use roost_storage::model::LogPosition;
-use roost_storage::store::{Lineage, Store};
+use anyhow::anyhow;
+use roost_protocol::ErrorBody;
 use tokio::time::Instant;
 
-use self::draft::Draft;
-use self::parts::Since;
+use self::round::Round;
 use super::Context;
 use super::settings::{keep, next_look, read};
-use crate::backups::{Outcome, Place, Schedule, create, made_ms, name, part_ms};
-use crate::node::check_backup;
+use crate::backups::{Outcome, Place, Schedule};
 
-/// Between two looks at whether one is due.
-const LOOK_EVERY: Duration = Duration::from_secs(30);
-/// After one that failed.
+/// How often a node checks whether it leads, and whether something is due.
+const LOOK_EVERY: Duration = Duration::from_secs(10);
+/// The longest pause after a full backup failed, and between two listings of the destination.
 const AGAIN_AFTER: Duration = Duration::from_secs(10 * 60);
-/// The folder of files on their way, in the data folder.
-const SCRATCH: &str = "backup.tmp";
+/// An error is stored in a note, whose size is limited.
+const MAX_ERROR_CHARS: usize = 600;
 
-/// Makes them while this node leads, and shows when the last one was made.
+/// Makes backups while this node leads, and keeps the metrics current.
 pub(super) async fn follow(context: Arc<Context>) {
+    tokio::join!(health::follow(&context), run(&context));
+}
+
+async fn run(context: &Arc<Context>) {
     let mut noted = context.hub.settings_changed();
-    // A changed schedule may be what was wrong; what came of the last backup is noted too, and changes nothing.
-    let mut failed: Option<(Instant, Schedule)> = None;
+    let mut scheduler: Option<Scheduler> = None;
     loop {
         noted.mark_unchanged();
-        let last: Option<Outcome> = read(&context, Outcome::about()).await.ok().flatten();
-        let last = last.filter(|outcome| outcome.name.is_some());
-        if let Some(outcome) = &last {
-            context.metrics.backed_up(outcome.at_ms);
-        }
-        let is_recent = |schedule: &Schedule| {
-            last.as_ref().is_some_and(|last| {
-                let due_ms = last.at_ms.saturating_add(schedule.every_ms);
-                schedule.to.as_ref() == Some(&last.to) && context.cluster.unix_ms() < due_ms
-            })
-        };
         let leads = context.cluster.status().leader == Some(context.cluster.node_id());
-        let schedule = read::<Schedule>(&context, Schedule::about()).await.ok().flatten();
-        let rests = failed
-            .as_ref()
-            .is_some_and(|(at, it)| at.elapsed() < AGAIN_AFTER && schedule.as_ref() == Some(it));
-        let (mut due, mut lost) = (schedule.as_ref().is_some_and(|it| !is_recent(it)), false);
-        let mut kept = None;
-        if let Some(schedule) = schedule.as_ref().filter(|_| leads) {
-            match parts::since(&context, schedule, last.as_ref()).await {
-                Since::Nothing => {}
-                Since::Lost => (due, lost) = (true, true),
-                Since::Entry(entry, due_ms) => {
-                    kept = Some(entry.index + 1);
-                    if context.cluster.unix_ms() >= due_ms {
-                        parts::save(&context, schedule, entry).await;
-                    }
-                }
+        let schedule = read::<Schedule>(context, Schedule::about()).await.ok().flatten();
+        let schedule = schedule.filter(|schedule| leads && schedule.paused.is_none());
+        // A changed schedule is tried at once: the change may be the fix.
+        if scheduler.as_ref().map(|scheduler| &scheduler.schedule) != schedule.as_ref() {
+            scheduler = schedule.and_then(Scheduler::new);
+            if scheduler.as_ref().is_none_or(|it| it.schedule.log_ms.is_none()) {
+                context.cluster.keep_for_backup(None);
             }
         }
-        context.cluster.keep_for_backup(kept);
-        if let Some(schedule) = schedule.as_ref().filter(|_| leads && due && !rests) {
-            let has_failed = make(&context, schedule, lost).await;
-            failed = has_failed.then(|| (Instant::now(), schedule.clone()));
-        }
-        let log_every = schedule.and_then(|schedule| schedule.log_ms).map(Duration::from_millis);
-        let every = LOOK_EVERY.min(log_every.unwrap_or(LOOK_EVERY));
-        if next_look(&context, &mut noted, every).await.is_none() {
+        let wait = match &mut scheduler {
+            Some(scheduler) => Box::pin(scheduler.step(context)).await,
+            None => LOOK_EVERY,
+        };
+        if next_look(context, &mut noted, wait).await.is_none() {
             return;
         }
     }
 }
 
-/// Makes a backup; whether that failed.
-async fn make(context: &Arc<Context>, schedule: &Schedule, is_wanted: bool) -> bool {
-    let (Some(to), None) = (&schedule.to, &schedule.paused) else { return false };
-    let at_ms = context.cluster.unix_ms();
-    let made = tokio::select! {
-        made = make_at(context, schedule, to, is_wanted) => made,
-        () = context.stopping() => return false,
-    };
-    let (name, upto, error) = match made {
-        Ok(None) => return false,
-        Ok(Some((name, upto))) => {
-            tracing::info!("made the backup {name}");
-            (Some(name), upto, None)
-        }
-        Err(why) => {
-            tracing::error!("the backup failed: {why:#}");
-            (None, None, Some(format!("{why:#}")))
-        }
-    };
-    let has_failed = error.is_some();
-    let (node, to) = (context.cluster.node_id(), to.clone());
-    let outcome = Outcome { at_ms, node, to, name, error, upto };
-    // If nobody keeps it, the next look finds the file.
-    let _ = keep(context, Outcome::about(), Some(&outcome)).await;
-    has_failed
+/// One schedule, for as long as this node leads.
+struct Scheduler {
+    schedule: Schedule,
+    to: String,
+    place: Option<Place>,
+    next_round: Instant,
+    /// No full backup is tried before this.
+    retry_at: Instant,
 }
 
-/// Makes a backup if none there is recent, or one `is_wanted` all the same: its name, and its last entry.
-async fn make_at(
-    context: &Arc<Context>,
-    schedule: &Schedule,
-    to: &str,
-    is_wanted: bool,
-) -> anyhow::Result<Option<(String, Option<LogPosition>)>> {
-    let place = Place::parse(to)?;
-    let names = place.names().await.with_context(|| format!("{to} can't be looked at"))?;
-    let newest = names.iter().filter_map(|name| made_ms(name)).max();
-    let next_ms = newest.map_or(0, |made| made.saturating_add(schedule.every_ms));
-    if !is_wanted && context.cluster.unix_ms() < next_ms {
-        return Ok(None);
+impl Scheduler {
+    fn new(schedule: Schedule) -> Option<Self> {
+        let (to, now) = (schedule.to.clone()?, Instant::now());
+        Some(Self { schedule, to, place: None, next_round: now, retry_at: now })
     }
-    let store = Arc::clone(context.cluster.store());
-    let (draft, state) = Draft::write(context, schedule, move |to| write(&store, to)).await?;
-    let name = draft.put(context, &place, name).await?;
-    remove_old(&place, &names, schedule).await?;
-    Ok(Some((name, state.applied)))
-}
 
-/// Removes the oldest backups, but for those that stay beside the new one, and the parts of the log before the oldest left.
-async fn remove_old(place: &Place, names: &[String], schedule: &Schedule) -> anyhow::Result<()> {
-    let keep = usize::try_from(schedule.keep.max(1))?;
-    let backups: Vec<_> = names.iter().filter(|name| made_ms(name).is_some()).collect();
-    let (old, left) = backups.split_at((backups.len() + 1).saturating_sub(keep));
-    let oldest_ms = left.first().and_then(|name| made_ms(name)).unwrap_or(u64::MAX);
-    let parts = names.iter().filter(|name| part_ms(name).is_some_and(|upto| upto < oldest_ms));
-    for old in old.iter().copied().chain(parts) {
-        place.remove(old).await.with_context(|| format!("{old} can't be removed"))?;
-    }
-    Ok(())
-}
-
-/// Writes all that the store has, and reads it back. It leaves half of the time to others.
-fn write(store: &Store, to: &Path) -> anyhow::Result<Lineage> {
-    let (mut file, mut snapshot) = (create(to)?, None);
-    loop {
-        let began = Instant::now();
-        let (part, further) = state_part(store, snapshot)?;
-        if part.is_empty() {
-            break;
+    /// Saves what is due; returns how long to wait.
+    async fn step(&mut self, context: &Arc<Context>) -> Duration {
+        let now = Instant::now();
+        let may_retry = now >= self.retry_at;
+        if now >= self.next_round || may_retry && self.is_due(context).await {
+            let every = self.schedule.log_ms.map_or(AGAIN_AFTER, Duration::from_millis);
+            self.next_round = now + every.min(Duration::from_millis(self.schedule.every_ms));
+            self.round(context, may_retry).await;
         }
-        file.write_all(&part)?;
-        snapshot = Some(further);
-        std::thread::sleep(began.elapsed());
+        LOOK_EVERY.min(self.next_round.saturating_duration_since(Instant::now()))
     }
-    file.sync_all()?;
-    check_backup(to)
+
+    /// Whether the cluster knows of no recent full backup to this destination.
+    async fn is_due(&self, context: &Context) -> bool {
+        let last = read::<Outcome>(context, Outcome::about()).await.ok().flatten();
+        last.is_none_or(|last| {
+            let age_ms = context.cluster.unix_ms().abs_diff(last.at_ms);
+            last.name.is_none() || last.to != self.to || age_ms >= self.schedule.every_ms
+        })
+    }
+
+    async fn round(&mut self, context: &Arc<Context>, may_retry: bool) {
+        // Without a majority this node leads no longer, and could record nothing.
+        if context.cluster.read_barrier(context.deadline()).await.is_err() {
+            self.next_round = Instant::now() + LOOK_EVERY;
+            return;
+        }
+        let (is_due, began_ms) = (self.is_due(context).await, context.cluster.unix_ms());
+        let begun = async {
+            let place = self.place.clone().map_or_else(|| Place::parse(&self.to), Ok)?;
+            self.place = Some(place.clone());
+            Round::begin(context, &self.schedule, place).await
+        };
+        let full = match begun.await {
+            Ok(mut round) => {
+                if let Some(part) = round.save_part().await.transpose() {
+                    self.report(context, true, context.cluster.unix_ms(), part).await;
+                }
+                if !(may_retry && (is_due || round.needs_full())) {
+                    return;
+                }
+                round.save_full(began_ms).await
+            }
+            Err(why) if self.schedule.log_ms.is_some() && !(is_due && may_retry) => {
+                self.report(context, true, began_ms, Err(why)).await;
+                return;
+            }
+            Err(why) => Err(why),
+        };
+        let is_saved = full.is_ok();
+        if !(self.report(context, false, began_ms, full).await && is_saved) {
+            let pause = AGAIN_AFTER.min(Duration::from_millis(self.schedule.every_ms));
+            self.retry_at = Instant::now() + pause;
+        }
+    }
+
+    /// Logs and records an outcome; returns whether it is recorded.
+    async fn report(
+        &self,
+        context: &Context,
+        is_part: bool,
+        at_ms: u64,
+        saved: anyhow::Result<round::Saved>,
+    ) -> bool {
+        let (name, upto, error) = match saved {
+            Ok(saved) => (Some(saved.name), Some(saved.upto), saved.warning),
+            Err(_) if *context.shutdown.borrow() => return false,
+            Err(why) => (None, None, Some(why)),
+        };
+        let error = error.map(|why| format!("{why:#}").chars().take(MAX_ERROR_CHARS).collect());
+        match (&name, &error) {
+            (Some(_), None) if is_part => {}
+            (Some(name), None) => tracing::info!("made the backup {name}"),
+            (Some(name), Some(why)) => tracing::error!("made the backup {name}, but {why}"),
+            (None, why) => {
+                let what =
+                    if is_part { "a part of the log is not saved" } else { "the backup failed" };
+                tracing::error!("{what}: {}", why.as_ref().map_or("", String::as_str));
+            }
+        }
+        let (node, to) = (context.cluster.node_id(), self.to.clone());
+        let about = if is_part { Outcome::about_part() } else { Outcome::about() };
+        keep(context, about, Some(&Outcome { at_ms, node, to, name, error, upto })).await.is_ok()
+    }
+}
+
+/// A refusal by the cluster, as an error of a backup.
+fn refused(ErrorBody { message, .. }: ErrorBody) -> anyhow::Error {
+    anyhow!(message)
 }

@@ -107,6 +107,8 @@ pub(crate) struct Metrics {
     acknowledged: Timed,
     synced: Timed,
     backed_up_ms: Gauge64,
+    backup_scheduled: Gauge64,
+    backup_failing: Gauge64,
 }
 
 impl Metrics {
@@ -146,6 +148,8 @@ impl Metrics {
             acknowledged: Timed::default(),
             synced: Timed::default(),
             backed_up_ms: Gauge64::default(),
+            backup_scheduled: Gauge64::default(),
+            backup_failing: Gauge64::default(),
         };
         metrics.register();
         metrics
@@ -228,6 +232,12 @@ impl Metrics {
             "When the cluster made its last backup, in milliseconds since the Unix epoch",
             self.backed_up_ms.clone(),
         );
+        r.register(
+            "backup_scheduled",
+            "1 while a backup schedule is active",
+            self.backup_scheduled.clone(),
+        );
+        r.register("backup_failing", "1 while scheduled backups fail", self.backup_failing.clone());
         let build = [("version", env!("CARGO_PKG_VERSION")), ("build", env!("BUILD_VERSION"))];
         r.register("build", "What this node runs", Info::new(build.to_vec()));
     }
@@ -262,9 +272,13 @@ impl Metrics {
         self.webhook_calls.get_or_create(&CallLabels { webhook, outcome }).inc();
     }
 
-    /// Notes when the cluster made its last backup.
-    pub(crate) fn backed_up(&self, at_ms: u64) {
-        self.backed_up_ms.set(at_ms);
+    /// Notes how the backup schedule is doing, if there is one.
+    pub(crate) fn backups(&self, health: Option<&crate::backups::Health>) {
+        use crate::backups::State;
+        let state = health.map(|health| health.state);
+        self.backed_up_ms.set(health.and_then(|health| health.last_ms).unwrap_or(0));
+        self.backup_scheduled.set(u64::from(state.is_some_and(|state| state != State::Paused)));
+        self.backup_failing.set(u64::from(state == Some(State::Failing)));
     }
 
     /// Counts a connection until the guard is dropped.

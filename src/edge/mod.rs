@@ -103,6 +103,8 @@ pub(crate) struct Context {
     settings: settings::active::Cache,
     /// Held during a change of a setting.
     changing_settings: tokio::sync::Mutex<()>,
+    /// Held while a backup is moved to its destination, so that a shutdown can wait for the abort.
+    uploading: tokio::sync::Mutex<()>,
     paces: policies::Paces,
     check: Check,
     began: Instant,
@@ -130,6 +132,7 @@ impl Context {
             filter: Filter::default(),
             settings: settings::active::Cache::default(),
             changing_settings: tokio::sync::Mutex::default(),
+            uploading: tokio::sync::Mutex::default(),
             paces: policies::Paces::default(),
             check: Check::default(),
             began: Instant::now(),
@@ -262,6 +265,8 @@ impl Edge {
     pub async fn shutdown(&self, grace: Duration) {
         self.context.stop(grace).await;
         self.quic.close(roost_protocol::CloseCode::ShuttingDown.number().into(), b"shutting_down");
+        let aborted = self.context.uploading.lock();
+        drop(tokio::time::timeout(crate::backups::ABORT_GRACE, aborted).await);
         if let Some(traces) = &self.context.traces {
             traces.stop().await;
         }

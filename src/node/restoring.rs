@@ -3,8 +3,8 @@
 //! Its identity is written last: a folder that a crash left half-made is refused, and is to be emptied. A backup is verified by
 //! restoring it into a temporary folder, so the two cannot disagree.
 
-use std::fs::{self, File};
-use std::io::BufReader;
+use std::fs;
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -12,7 +12,6 @@ use anyhow::{Context as _, bail};
 use roost_cluster::{MemberNode, recovery, replay};
 use roost_storage::command::Command;
 use roost_storage::fs::Disk;
-use roost_storage::fs::real::RealDisk;
 use roost_storage::log::{Log, LogOptions, PartEnds, read_part, read_part_history};
 use roost_storage::model::LogPosition;
 use roost_storage::store::{Counts, Lineage, Store};
@@ -21,7 +20,7 @@ use super::{
     BOOT_FILE, IDENTITY_FILE, LOCK_FILE, SHARD, lock, open_disk, open_store, shard_folder,
     write_identity,
 };
-use crate::backups::Schedule;
+use crate::backups::{Outcome, Record, Schedule, Source, Writer, descendant};
 use crate::config::NodeConfig;
 use crate::disk::remove_folder;
 
@@ -32,47 +31,49 @@ const PAUSED: &str = "the cluster was restored from a backup";
 ///
 /// # Errors
 /// What is wrong with it.
-pub(crate) fn check_backup(file: &Path) -> anyhow::Result<Lineage> {
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
-    let name = file.file_name().with_context(|| format!("{} is no file", file.display()))?;
-    let disk = RealDisk::reading(folder.unwrap_or(Path::new(".")).to_owned());
-    Lineage::of_snapshot_file(&disk, Path::new(name), SHARD)
-        .with_context(|| format!("{} can't be restored", file.display()))
+pub(crate) fn check_backup(file: &Source) -> anyhow::Result<Lineage> {
+    Lineage::of_snapshot_file(file, Path::new("it"), SHARD)
+        .with_context(|| format!("{} can't be restored", file.address))
 }
 
 /// Reads a part of the log to its end; gives the lineage of its last entry too, unless an earlier release wrote it.
 ///
 /// # Errors
 /// What is wrong with it.
-pub(crate) fn check_part(file: &Path) -> anyhow::Result<(PartEnds, Option<Lineage>)> {
+pub(crate) fn check_part(file: &Source) -> anyhow::Result<(PartEnds, Option<Lineage>)> {
     let read = || -> anyhow::Result<_> {
-        let history = read_part_history(&mut File::open(file)?)?;
-        let ends = read_part(BufReader::new(File::open(file)?), |_| Ok(true))?;
+        let history = read_part_history(&mut file.reader()?)?;
+        let ends = read_part(file.reader()?, |_| Ok(true))?;
         Ok((ends, history.as_deref().map(Lineage::decode).transpose()?))
     };
-    read().with_context(|| format!("{} can't be restored", file.display()))
+    read().with_context(|| format!("{} can't be restored", file.address))
 }
 
 /// A backup, and what came after it.
 #[derive(Debug)]
-pub(crate) struct Saved<'a> {
+pub(crate) struct Saved {
     /// The backup.
-    pub(crate) file: &'a Path,
-    /// Parts of the log with their names, the oldest first. What the backup has of them is passed over.
-    pub(crate) log: Vec<(&'a str, &'a Path)>,
+    pub(crate) file: Source,
+    /// Parts of the log, the oldest first. What the backup has of them is passed over.
+    pub(crate) log: Vec<Source>,
     /// Up to which moment they are taken, in milliseconds since the Unix epoch.
     pub(crate) until_ms: u64,
 }
 
-impl Saved<'_> {
+impl Saved {
     /// Reads all of it, and looks whether anything is missing in between. Gives what [`check_part`] says of each part.
     fn check(&self) -> anyhow::Result<Vec<(PartEnds, Option<Lineage>)>> {
-        let mut reached = check_backup(self.file)?.applied.map_or(0, |applied| applied.index);
+        let mut reached = check_backup(&self.file)?.applied.map_or(0, |applied| applied.index);
         let mut parts = Vec::new();
-        for (name, part) in &self.log {
+        for part in &self.log {
+            let name = &part.address;
             let (ends @ PartEnds { after, last }, lineage) = check_part(part)?;
             if after.index > reached {
-                bail!("{name} follows entry {}, and what is there ends at {reached}", after.index);
+                bail!(
+                    "{name} follows entry {}, and what is there ends at {reached}: a file is missing. `roost backup \
+                     list` shows the times that --until can still restore",
+                    after.index
+                );
             }
             reached = reached.max(last.index);
             parts.push((ends, lineage));
@@ -90,27 +91,30 @@ pub(crate) struct Restored {
     pub(crate) counts: Counts,
 }
 
+/// Refuses a data folder that belongs to a node.
+///
+/// # Errors
+/// That it does.
+pub(crate) fn check_empty(data: &Path) -> anyhow::Result<()> {
+    if data.join(IDENTITY_FILE).exists() || data.join(shard_folder()).exists() {
+        bail!("{} has data already; a backup is restored into an empty folder", data.display());
+    }
+    Ok(())
+}
+
 /// Makes the data folder of the settings, which must not be there or be empty, from a backup. Everything is counted anew.
 ///
 /// # Errors
 /// What is wrong with the backup or with the folder, which is left as it was.
-pub(crate) fn restore(config: &NodeConfig, saved: &Saved<'_>) -> anyhow::Result<Restored> {
+pub(crate) fn restore(config: &NodeConfig, saved: &Saved) -> anyhow::Result<Restored> {
     let parts = saved.check()?;
     let data = config.data.as_path();
     let is_new = !data.exists();
-    let check_empty = || match data.join(IDENTITY_FILE).exists()
-        || data.join(shard_folder()).exists()
-    {
-        true => {
-            bail!("{} has data already; a backup is restored into an empty folder", data.display())
-        }
-        false => Ok(()),
-    };
-    check_empty()?;
+    check_empty(data)?;
     let disk = open_disk(data)?;
     let _lock = lock(data)?;
     // Again, now that nobody else can write there: a failure removes the shard.
-    check_empty()?;
+    check_empty(data)?;
     build(config, &disk, saved, &parts).inspect_err(|_| {
         // Whatever cannot be removed is refused by the next attempt, with the reason.
         let _ = remove_folder(&data.join(shard_folder()));
@@ -123,24 +127,27 @@ pub(crate) fn restore(config: &NodeConfig, saved: &Saved<'_>) -> anyhow::Result<
 fn build(
     config: &NodeConfig,
     disk: &Arc<dyn Disk>,
-    saved: &Saved<'_>,
+    saved: &Saved,
     parts: &[(PartEnds, Option<Lineage>)],
 ) -> anyhow::Result<Restored> {
-    let unusable = || format!("{} can't be restored", saved.file.display());
+    let unusable = || format!("{} can't be restored", saved.file.address);
     let store = open_store(config, disk, config.engine.unwrap_or_default())?;
     let copy = store.incoming_snapshot_path();
-    fs::copy(saved.file, config.data.join(&copy))
+    let mut copied = Writer::create(&config.data.join(&copy), None)?;
+    io::copy(&mut saved.file.reader()?, &mut copied)
+        .and_then(|_| copied.finish())
         .with_context(|| format!("the backup can't be copied to {}", config.data.display()))?;
     store.import_snapshot(&copy).with_context(unusable)?;
-    for ((name, file), (ends, lineage)) in saved.log.iter().zip(parts) {
+    for (file, (ends, lineage)) in saved.log.iter().zip(parts) {
+        let name = &file.address;
         if !is_one_history(&store.lineage(), file, *ends, lineage.as_ref())? {
             bail!(
                 "{name} belongs to another history than the files before it: two clusters saved to this place, such as \
-                 an original and one restored from it. Move the files of one of them elsewhere, or restore a single \
-                 .backup file"
+                 an original and one restored from it. Name one with --cluster, move the other's files elsewhere, or \
+                 restore a single .backup file"
             );
         }
-        let replayed = replay(&store, BufReader::new(File::open(file)?), saved.until_ms);
+        let replayed = replay(&store, file.reader()?, saved.until_ms);
         if !replayed.with_context(|| format!("{name} can't be restored"))? {
             break;
         }
@@ -160,6 +167,7 @@ fn build(
     // From its first entry on, this history differs from every other one that continues the backup.
     let mut first = vec![Command::Life { id: rand::random() }];
     first.extend(silence(&store)?);
+    first.extend(new_backup_identity(&store)?);
     recovery::restored(config.node_id, own, (&log, &store), first)?;
     write_identity(disk.as_ref(), config.node_id, store_id)?;
     Ok(Restored { last, counts })
@@ -169,7 +177,7 @@ fn build(
 /// the terms tell.
 fn is_one_history(
     state: &Lineage,
-    file: &Path,
+    file: &Source,
     ends: PartEnds,
     part: Option<&Lineage>,
 ) -> anyhow::Result<bool> {
@@ -180,12 +188,25 @@ fn is_one_history(
             .unwrap_or(ends.last.term <= applied.term));
     }
     let mut there = ends.after;
-    read_part(BufReader::new(File::open(file)?), |entry| {
+    read_part(file.reader()?, |entry| {
         let is_before = entry.position.index <= applied.index;
         there = if is_before { entry.position } else { there };
         Ok(is_before)
     })?;
     Ok(there == applied && part.and_then(|part| part.continues(state)) != Some(false))
+}
+
+/// Commands that give the cluster its own id for backups, so that it neither continues nor prunes the old one's chains.
+fn new_backup_identity(store: &Store) -> anyhow::Result<Vec<Command>> {
+    let old = store.view(|view| view.note(&Record::about()))?;
+    let old: Record = old.and_then(|old| serde_json::from_slice(&old).ok()).unwrap_or_default();
+    let Some(cluster) = old.cluster(&store.lineage()) else { return Ok(Vec::new()) };
+    let new = Record { cluster: Some(descendant(&cluster)), key: old.key, ..Record::default() };
+    Ok(vec![
+        Command::Note { about: Record::about(), value: Some(serde_json::to_vec(&new)?.into()) },
+        Command::Note { about: Outcome::about(), value: None },
+        Command::Note { about: Outcome::about_part(), value: None },
+    ])
 }
 
 /// Commands that pause all webhooks which are not, and the cluster's own backups.

@@ -1,10 +1,9 @@
 //! A backup of a node that runs, and the new cluster that is made of it.
 
 use std::fs;
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -17,11 +16,11 @@ use tempfile::TempDir;
 use crate::node::Node;
 use crate::process::{Process, eventually, failure, roost, run, stdout};
 
-fn send(node: &Node, text: &str) {
+pub(crate) fn send(node: &Node, text: &str) {
     node.lines(&["send", "--as", "alice", "--to", "bob", text]);
 }
 
-fn read(node: &Node) -> Vec<String> {
+pub(crate) fn read(node: &Node) -> Vec<String> {
     node.lines(&["tail", "--as", "bob", "--device", "reader", "--after", "0", "--once"])
 }
 
@@ -136,7 +135,7 @@ fn a_new_cluster_begins_at_any_moment_that_was_saved() {
 }
 
 /// A new cluster out of a file or a folder.
-fn restore(from: &Path) -> Node {
+pub(crate) fn restore(from: &Path) -> Node {
     let new = TempDir::new().unwrap();
     stdout(new.path(), &["restore", from.to_str().unwrap()]);
     Node::start_in(new)
@@ -164,26 +163,23 @@ fn files_of_two_histories_are_never_spliced() {
     send(&original, "original");
     save(&original, &shared);
     let full = only_file(&shared);
-    fs::copy(&full, apart.path().join(full.file_name().unwrap())).unwrap();
 
     // Both use the same terms and indexes from here on.
     let (abandoned, current) = (restore(&full), restore(&full));
     send(&abandoned, "abandoned");
-    assert!(save(&abandoned, &shared).contains(".log ("), "it continues the backup");
-    let foreign = shared.path().join(&names(shared.path())[1]);
-    (0..4).for_each(|n| send(&current, &format!("current {n}")));
-    assert!(save(&current, &shared).contains(".backup ("), "it does not continue that part");
-    send(&current, "later");
+    assert!(save(&abandoned, &shared).contains(".backup ("), "it has a chain of its own");
+    assert!(save(&current, &shared).contains(".backup ("));
+    (0..5).for_each(|n| send(&current, &format!("current {n}")));
     assert!(save(&current, &shared).contains(".log ("));
     assert_eq!(read(&restore(shared.path())).len(), 6);
 
-    // As two schedules with one destination leave them, in either order.
-    assert!(save(&current, &apart).contains(".log ("));
-    assert_eq!(read(&restore(apart.path())).len(), 6);
-    let own = apart.path().join(&names(apart.path())[1]);
-    fs::copy(foreign, apart.path().join("roost-2099-01-01T000000Z.log")).unwrap();
-    assert_refused(apart.path(), "another history");
-    fs::rename(own, apart.path().join("roost-2099-01-02T000000Z.log")).unwrap();
+    // Under names that tell no cluster, the contents do.
+    let files = names(shared.path());
+    for (file, name) in
+        [(1, "roost-2026-01-01T000000Z.backup"), (3, "roost-2026-01-02T000000Z.log")]
+    {
+        fs::copy(shared.path().join(&files[file]), apart.path().join(name)).unwrap();
+    }
     assert_refused(apart.path(), "another history");
 }
 
@@ -212,7 +208,7 @@ fn verify_refuses_what_only_the_recount_finds() {
 }
 
 /// The names in a folder, sorted.
-fn names(folder: &Path) -> Vec<String> {
+pub(crate) fn names(folder: &Path) -> Vec<String> {
     let files = fs::read_dir(folder).unwrap();
     let mut names: Vec<_> =
         files.map(|file| file.unwrap().file_name().into_string().unwrap()).collect();
@@ -228,7 +224,7 @@ fn a_sealed_backup_opens_with_its_key_alone_and_brings_the_keys_back() {
     node.lines(&["backup", backups.path().to_str().unwrap(), "--encrypt", "--with-keys"]);
     let files = names(backups.path());
     assert!(
-        files[0].ends_with("Z.backup.sealed") && files[1].ends_with("Z.keys.sealed"),
+        files[0].ends_with(".backup.sealed") && files[1].ends_with(".keys.sealed"),
         "{files:?}"
     );
     let path = backups.path().join(&files[0]);
@@ -254,87 +250,28 @@ fn a_sealed_backup_opens_with_its_key_alone_and_brings_the_keys_back() {
     assert_eq!(read(&Node::start_in(new)).len(), 1);
 }
 
+/// Whether a file below this path has the text.
+fn has_text(path: &Path, text: &str) -> bool {
+    let mut below = fs::read_dir(path).into_iter().flatten().flatten();
+    fs::read(path).is_ok_and(|bytes| String::from_utf8_lossy(&bytes).contains(text))
+        || below.any(|entry| has_text(&entry.path(), text))
+}
+
 #[test]
-fn a_cluster_makes_backups_by_itself_and_removes_the_oldest() {
-    let node = Node::start();
-    send(&node, "one");
-    let backups = TempDir::new().unwrap();
-    let old = ["roost-2026-01-01T000000Z.backup", "roost-2026-01-02T000000Z.backup", "mine.txt"];
-    for name in old {
-        fs::write(backups.path().join(name), "old").unwrap();
+fn an_encrypted_backup_never_writes_plaintext() {
+    let (node, place) = (Node::start(), TempDir::new().unwrap());
+    let secret = "a private sentence";
+    for flags in [&["--with-keys"], &["--since-last"]] {
+        crate::bucket::fill(&node, 10, secret);
+        let mut command = roost(node.folder.path());
+        command.args(["backup", "--encrypt"]).args(flags).arg(place.path());
+        let mut backup = Process::start(command.env("TMPDIR", place.path()).stdout(Stdio::null()));
+        while backup.0.try_wait().unwrap().is_none() {
+            assert!(!has_text(place.path(), secret) && !has_text(place.path(), "PRIVATE KEY"));
+        }
+        assert!(backup.wait().success());
     }
-    let to = format!("to={}", backups.path().display());
-    let refused = node.failure(&["backup", "schedule", &to, "every=1s"]);
-    assert!(refused.contains("a minute"), "{refused}");
-    node.lines(&["backup", "schedule", &to, "every=1h", "log=10s", "keep=2"]);
-    let shown = || node.lines(&["backup", "schedule"]).join("\n");
-    eventually("a backup is made", || shown().contains("last: roost-"));
-    let left = names(backups.path());
-    assert_eq!((left.len(), &left[0], &left[1]), (3, &old[2].to_owned(), &old[1].to_owned()));
-    let newest = backups.path().join(&left[2]);
-    assert_eq!(fs::metadata(&newest).unwrap().permissions().mode() & 0o077, 0, "others read it");
-    let newest = newest.to_str().unwrap();
-    node.lines(&["backup", "verify", newest]);
-    send(&node, "two");
-    eventually("and what came since", || shown().contains("last log: roost-"));
-
-    // A new cluster must not remove the old one's.
-    let new = TempDir::new().unwrap();
-    stdout(new.path(), &["restore", backups.path().to_str().unwrap()]);
-    let restored = Node::start_in(new);
-    assert_eq!(read(&restored).len(), 2);
-    let shown = restored.lines(&["backup", "schedule"]).join("\n");
-    assert!(shown.contains("paused: the cluster was restored"), "{shown}");
-}
-
-#[test]
-fn a_place_that_takes_nothing_is_left_alone_for_a_while() {
-    let node = Node::start();
-    let backups = TempDir::new().unwrap();
-    let [blocked, other] = ["blocked", "other"].map(|name| backups.path().join(name));
-    let schedule = |to: &Path| {
-        node.lines(&["backup", "schedule", &format!("to={}", to.display()), "every=1h"])
-    };
-    let shown = || node.lines(&["backup", "schedule"]).join("\n");
-    fs::write(&blocked, "no folder").unwrap();
-    schedule(&blocked);
-    eventually("it fails", || shown().contains("last: failed"));
-    // Another attempt would succeed now, and each write of a setting makes the node look whether one is due.
-    fs::remove_file(&blocked).unwrap();
-    schedule(&blocked);
-    schedule(&other);
-    eventually("a new schedule is tried at once", || shown().contains("last: roost-"));
-    assert!(other.exists() && !blocked.exists());
-}
-
-/// What its tools are told of a bucket.
-fn in_bucket(folder: &Path, address: &str, arguments: &[&str]) -> String {
-    let mut command = roost(folder);
-    command.args(arguments).env("AWS_ENDPOINT", address).env("AWS_ALLOW_HTTP", "true");
-    command.env("AWS_ACCESS_KEY_ID", "any").env("AWS_SECRET_ACCESS_KEY", "any");
-    let output = command.output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
-}
-
-#[test]
-#[ignore = "needs moto's server, from PyPI"]
-fn a_bucket_takes_a_backup_and_gives_it_back() {
-    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-    let mut server = Command::new("moto_server");
-    let _server = Process::start(server.args(["-H", "127.0.0.1", "-p", &port.to_string()]));
-    let address = format!("http://127.0.0.1:{port}");
-    let make = ["-sf", "-X", "PUT", &format!("{address}/chat")];
-    eventually("there is a bucket", || Command::new("curl").args(make).status().unwrap().success());
-
-    let node = Node::start();
-    let long = "x".repeat(60_000);
-    (0..20).for_each(|_| send(&node, &long));
-    let said = in_bucket(node.folder.path(), &address, &["backup", "s3://chat/a/b"]);
-    let name = said.split_whitespace().next().unwrap();
-    assert!(name.starts_with("s3://chat/a/b/roost-"), "{said}");
-    in_bucket(node.folder.path(), &address, &["backup", "verify", name]);
-    let new = TempDir::new().unwrap();
-    in_bucket(new.path(), &address, &["restore", name]);
-    assert_eq!(read(&Node::start_in(new)).len(), 20);
+    assert_eq!(names(place.path()).len(), 3);
+    let verified = node.lines(&["backup", "verify", place.path().to_str().unwrap()]);
+    assert!(verified[0].contains("1 log parts"), "{verified:?}");
 }

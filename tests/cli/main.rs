@@ -19,6 +19,10 @@ mod tail;
 mod user;
 mod webhook;
 mod backup;
+mod chains;
+mod bucket;
+#[cfg(target_os = "linux")]
+mod owner;
 mod policy;
 mod queue;
 mod retention;

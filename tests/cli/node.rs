@@ -1,7 +1,7 @@
 //! One node, for tests of the commands around it.
 
 use std::io::{BufRead as _, BufReader};
-use std::process::{Output, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use tempfile::TempDir;
 
@@ -34,7 +34,11 @@ impl Node {
 
     /// The same with further settings.
     pub(crate) fn start_with(folder: TempDir, settings: &[&str]) -> Self {
-        let mut command = roost(folder.path());
+        Self::start_by(roost(folder.path()), folder, settings)
+    }
+
+    /// The same by a command that may have variables.
+    pub(crate) fn start_by(mut command: Command, folder: TempDir, settings: &[&str]) -> Self {
         command.arg("serve").args(SETTINGS).args(settings).stdout(Stdio::piped());
         let mut process = Process::start(&mut command);
         let mut welcome = Vec::new();

@@ -41,11 +41,17 @@ fn each_disk_setting_leaves_the_other_and_1m_is_never_a_guess() {
     assert_eq!(node.lines(&["disk", "when-full=refuse"]), ["when-full=refuse", "min-age=7d"]);
     assert_eq!(node.lines(&["disk", "min-age=none"]), ["when-full=refuse"]);
     assert!(node.failure(&["disk", "min-age=11years"]).contains("at most"));
-    let ambiguous: [&[&str]; 4] = [
+    let ambiguous: [&[&str]; 10] = [
         &["queue", "time=1M"],
         &["group", "keep", &id, "1M"],
         &["disk", "min-age=1M"],
         &["backup", "schedule", "every=1M"],
+        &["token", "alice", "--ttl", "1M"],
+        &["node", "invite", "--lasts", "1M"],
+        &["node", "replace", "1", "--lasts", "1M"],
+        &["wait", "--timeout", "1M"],
+        &["prove", "--time", "1M"],
+        &["group", "create", "--as", "alice", "bob", "--ttl", "1M"],
     ];
     for arguments in ambiguous {
         let output = node.run(arguments);

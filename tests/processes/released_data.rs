@@ -112,6 +112,9 @@ fn a_backup_with_oversized_segments_is_restored_alone_and_with_the_log_after_it(
         for file in &files {
             succeeds(roost().args(["backup", "verify"]).arg(file));
         }
+        let listed = roost().args(["backup", "list", "--json"]).arg(&backups).output().unwrap();
+        let listed: serde_json::Value = serde_json::from_slice(&listed.stdout).unwrap();
+        assert_eq!((&listed[0]["cluster"], &listed[0]["log_parts"]), (&json!("none"), &json!(1)));
         let backup = files.iter().find(|file| file.extension().is_some_and(|it| it == "backup"));
         assert_whole(&restored(backup.unwrap(), &["--engine", engine]), &CHECKPOINTED);
         assert_whole(&restored(&backups, &["--engine", engine]), &ALL);

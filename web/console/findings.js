@@ -39,6 +39,11 @@ function ofAll({ nodes, serves, up, voters, needed, view, webhooks = [] }) {
     found.push({ kind: up < needed ? 'majority' : 'election', level: 'bad', values: { up, voters, needed } })
   const alarm = nodes.find((node) => node.up && node.view?.alarm)?.view?.alarm
   if (alarm) found.push({ kind: 'alarm', level: 'bad', values: { alarm } })
+  const backups = view?.backups
+  const why = backups?.reason ?? ''
+  if (backups?.state === 'failing') found.push({ kind: 'backupsFail', level: 'bad', values: { why } })
+  if (backups?.state === 'pending') found.push({ kind: 'noBackupYet', level: 'info', values: { why } })
+  if (backups?.state === 'paused') found.push({ kind: 'backupsPaused', level: 'info', values: { why } })
   const versions = [...new Set(nodes.flatMap((node) => (node.up && node.view ? [node.view.version] : [])))]
   if (versions.length > 1)
     found.push({ kind: 'versions', level: 'info', values: { versions: versions.sort().join(', ') } })

@@ -320,6 +320,42 @@ export const FINDINGS = {
       ],
     },
   },
+  backupsFail: {
+    en: {
+      title: 'Scheduled backups fail',
+      means: '{why}',
+      todo: ['Fix the cause. The leader retries within ten minutes.', '$ roost backup schedule'],
+    },
+    zh: {
+      title: '定时备份失败',
+      means: '{why}',
+      todo: ['排除原因后，领导者会在十分钟内重试。', '$ roost backup schedule'],
+    },
+  },
+  noBackupYet: {
+    en: {
+      title: 'No scheduled backup has succeeded yet',
+      means: 'The first one to this destination is under way, or about to begin.',
+      todo: ['Wait. If this lasts, look at the leader’s log.', '$ roost backup schedule'],
+    },
+    zh: {
+      title: '还没有成功的定时备份',
+      means: '到这个位置的第一次备份正在进行或即将开始。',
+      todo: ['请等待。如果一直这样，请查看领导者的日志。', '$ roost backup schedule'],
+    },
+  },
+  backupsPaused: {
+    en: {
+      title: 'Scheduled backups are paused',
+      means: 'Nothing is saved: {why}.',
+      todo: ['To resume them:', '$ roost backup schedule paused=no'],
+    },
+    zh: {
+      title: '定时备份已暂停',
+      means: '不会保存任何内容：{why}。',
+      todo: ['恢复备份：', '$ roost backup schedule paused=no'],
+    },
+  },
   alarm: {
     en: {
       title: 'Somebody has to look after the cluster',

@@ -150,7 +150,8 @@ fn count(text: &str) -> Result<usize, String> {
 }
 
 fn body(text: &str) -> Result<usize, String> {
-    let number = text.parse().ok().filter(|number| (1..=MAX_BODY_BYTES).contains(number));
+    let crate::config::ByteSize(bytes) = text.parse()?;
+    let number = Some(bytes).filter(|number| (1..=MAX_BODY_BYTES).contains(number));
     number.ok_or_else(|| format!("not a number from 1 to {MAX_BODY_BYTES}"))
 }
 

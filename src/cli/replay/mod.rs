@@ -75,7 +75,7 @@ pub(crate) struct Replay {
     #[arg(long, value_name = "TEXT", value_parser = prefix)]
     prefix: Option<String>,
     /// How long a message may go without an acknowledgement before the replay fails
-    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = crate::config::duration::parse)]
     give_up: Duration,
     /// Send nothing: check what an earlier, complete replay has left, within the dedup window
     #[arg(long)]

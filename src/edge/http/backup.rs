@@ -21,7 +21,8 @@ use super::ApiError;
 use super::input::{JsonBody, Params};
 use super::tags::{IfMatch, tagged};
 use crate::auth::Identity;
-use crate::backups::{Outcome, Place, Schedule};
+use crate::backups::{Outcome, Record, Schedule};
+use crate::edge::backups::destination;
 use crate::edge::errors::{bad_request, error};
 use crate::edge::settings::change::change;
 use crate::edge::{Context, settings};
@@ -113,6 +114,7 @@ impl io::Write for Sender {
 pub(super) struct Shown {
     #[serde(flatten)]
     schedule: Schedule,
+    cluster: Option<String>,
     last: Option<Outcome>,
     last_log: Option<Outcome>,
 }
@@ -128,7 +130,9 @@ pub(super) async fn schedule(State(context): State<Arc<Context>>) -> Result<Resp
     let schedule = or_default(settings::read(&context, Schedule::about()).await?);
     let last = settings::read(&context, Outcome::about()).await?;
     let last_log = settings::read(&context, Outcome::about_part()).await?;
-    let shown = Shown { schedule, last, last_log };
+    let record: Record = settings::read(&context, Record::about()).await?.unwrap_or_default();
+    let cluster = record.cluster(&context.cluster.store().lineage());
+    let shown = Shown { schedule, cluster, last, last_log };
     Ok(tagged(&shown.schedule, &shown))
 }
 
@@ -148,8 +152,7 @@ pub(super) async fn set_schedule(
     expected: IfMatch,
     JsonBody(wanted): JsonBody<Schedule>,
 ) -> Result<Response, ApiError> {
-    if let Some(to) = &wanted.to {
-        Place::parse(to).map_err(|why| bad_request(format!("{why:#}")))?;
+    if wanted.to.is_some() {
         if wanted.every_ms < LEAST_MS || wanted.keep == 0 {
             return Err(bad_request("every_ms is a minute at least, and keep is 1").into());
         }
@@ -157,6 +160,11 @@ pub(super) async fn set_schedule(
             return Err(bad_request("log_ms is ten seconds at least").into());
         }
     }
+    context.refreshed(false).await?;
+    let old = or_default(settings::read(&context, Schedule::about()).await?);
+    expected.check(&old)?;
+    let admitted = Box::pin(destination::admit(&context, &old, &wanted)).await;
+    admitted.map_err(|why| bad_request(format!("{why:#}")))?;
     change(&context, Schedule::about(), |known| {
         expected.check(&or_default(known.replace(wanted.clone())))
     })

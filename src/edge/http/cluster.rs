@@ -64,6 +64,7 @@ pub(super) async fn show(State(context): State<Arc<Context>>) -> Result<Json<Val
         "room": status.room,
         "eviction_blocked": status.eviction_blocked,
         "alarm": status.alarm,
+        "backups": crate::edge::backups::health::health(&context),
     })))
 }
 

@@ -49,8 +49,8 @@ pub(super) async fn list(
     request: Request,
 ) -> Result<Response, ApiError> {
     let after = wanted.after.as_deref().map(Place::of).transpose()?;
-    let wait = wanted.wait.as_deref().map_or(Ok(Duration::ZERO), humantime::parse_duration);
-    let wait = wait.map_err(|_| bad_request("`wait` is no time; write 30s"))?;
+    let wait = wanted.wait.as_deref().map_or(Ok(Duration::ZERO), crate::config::duration::parse);
+    let wait = wait.map_err(|why| bad_request(format!("`wait` is no time: {why}")))?;
     let kinds =
         wanted.kinds.iter().flat_map(|kinds| kinds.split(',')).map(|kind| kind.trim().into());
     let kinds: Vec<CompactString> = kinds.collect();

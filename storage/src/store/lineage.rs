@@ -42,13 +42,27 @@ impl Lineage {
         Ok(Self::of(&State::decode(&cold::check_file(disk, path, shard)?)?))
     }
 
+    /// Where the state stands; `None` before the log named any life.
+    pub fn mark(&self) -> Option<Mark> {
+        self.lives.last().map(|(life, _)| Mark { life: *life, at: self.written })
+    }
+
+    /// The id of the oldest life that it remembers.
+    pub fn first_life(&self) -> Option<u64> {
+        self.lives.first().map(|(life, _)| *life)
+    }
+
     /// Whether this state is `earlier`, or came from it. `None` if that one is from before the log named any life.
     pub fn continues(&self, earlier: &Self) -> Option<bool> {
-        let mark = Mark { life: earlier.lives.last()?.0, at: earlier.written };
+        earlier.mark().map(|mark| self.gave(mark))
+    }
+
+    /// Whether this state, or one that it came from, gave that mark.
+    pub fn gave(&self, mark: Mark) -> bool {
         let Some(place) = self.lives.iter().position(|(id, _)| *id == mark.life) else {
-            return Some(false);
+            return false;
         };
-        Some(mark.at <= self.lives.get(place + 1).map_or(self.written, |(_, first)| *first))
+        mark.at <= self.lives.get(place + 1).map_or(self.written, |(_, first)| *first)
     }
 
     /// Its bytes, with only the lives that a state from entry `index` on can be in.

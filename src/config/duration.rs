@@ -1,17 +1,23 @@
-//! Durations in settings, which may be typed in any case.
+//! Durations in flags, settings and requests, which may be typed in any case.
+
+use std::time::Duration;
 
 use anyhow::{anyhow, bail};
 
-/// Reads one, in milliseconds. `M` means months to some and minutes to others, so it is refused.
-pub(super) fn millis(text: &str) -> anyhow::Result<u64> {
+/// Reads one. `M` means months to some and minutes to others, so it is refused.
+pub(crate) fn parse(text: &str) -> anyhow::Result<Duration> {
     let text = text.trim();
     if text.split(|letter: char| !letter.is_alphabetic()).any(|unit| unit == "M") {
         let [minutes, months] = ["min", "month"].map(|unit| text.replace('M', unit));
         bail!("{text} is ambiguous: write {minutes} for minutes, or {months} for months");
     }
     let time = humantime::parse_duration(&text.to_lowercase());
-    let time = time.map_err(|why| anyhow!("write a duration such as 90d or 12h ({why})"))?;
-    u64::try_from(time.as_millis()).map_err(|_| anyhow!("{text} is too long"))
+    time.map_err(|why| anyhow!("write a duration such as 90d or 12h ({why})"))
+}
+
+/// The same in milliseconds.
+pub(crate) fn millis(text: &str) -> anyhow::Result<u64> {
+    u64::try_from(parse(text)?.as_millis()).map_err(|_| anyhow!("{} is too long", text.trim()))
 }
 
 #[cfg(test)]

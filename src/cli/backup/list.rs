@@ -1,0 +1,80 @@
+//! `roost backup list`: what a destination can restore, and to which times.
+
+use anyhow::{Context as _, bail};
+use clap::Args;
+
+use super::ask_schedule;
+use crate::backups::{NO_CLUSTER, Place, Span};
+use crate::cli::output::{aligned, note, pretty_json, say, time};
+use crate::cli::target::Target;
+
+/// Show what can be restored from a folder or a bucket, and to which times
+///
+/// One line for each full backup, with the log parts that continue it. It reads only names, and needs no key;
+/// `roost backup verify` reads the contents.
+#[derive(Debug, Args)]
+pub(super) struct List {
+    /// A folder, or s3://BUCKET/PREFIX [default: the schedule's destination]
+    #[arg(value_name = "FOLDER")]
+    place: Option<String>,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl List {
+    /// Prints the chains, the oldest first.
+    pub(super) async fn run(self) -> anyhow::Result<()> {
+        let address = match self.place {
+            Some(address) => address,
+            None => {
+                let hint = "name a folder or a bucket: roost backup list FOLDER";
+                let scheduled = ask_schedule(&self.target).await.context(hint)?.to;
+                scheduled.with_context(|| format!("no backups are scheduled; {hint}"))?
+            }
+        };
+        let place = Place::parse(&address)?;
+        if place.folder().is_some_and(|folder| !folder.is_dir()) {
+            bail!("there is no folder {address} on this machine");
+        }
+        let catalog = place.catalog().await?;
+        let spans = catalog.spans();
+        match (self.json, spans.is_empty()) {
+            (true, _) => pretty_json(&spans)?,
+            (false, true) => say!("{address} has no backups"),
+            (false, false) => print(&spans),
+        }
+        for Span { backup, gap_before, .. } in &spans {
+            if let Some(part) = gap_before {
+                note!(
+                    "warning: the chain of {backup} has a gap: the file before {part} is missing"
+                );
+            }
+        }
+        let has_full = |cluster| spans.iter().any(|span| span.cluster == cluster);
+        let orphans = catalog.files().iter().filter(|file| !has_full(file.cluster())).count();
+        if orphans > 0 {
+            note!("warning: {orphans} log parts have no full backup of their cluster here");
+        }
+        if has_full(NO_CLUSTER) {
+            note!(
+                "note: files of earlier releases name no cluster and are never pruned; only `roost backup verify` \
+                 finds gaps in them"
+            );
+        }
+        Ok(())
+    }
+}
+
+fn print(spans: &[Span<'_>]) {
+    let second = |at_ms| time(at_ms).replace(".000Z", "Z");
+    let head = ["cluster", "from", "until", "log parts", "backup"].map(str::to_owned);
+    let rows = spans.iter().map(|span| {
+        let (from, until) = (second(span.from_ms), second(span.until_ms));
+        [span.cluster.to_owned(), from, until, span.log_parts.to_string(), span.backup.to_owned()]
+    });
+    let rows: Vec<_> = std::iter::once(head).chain(rows).collect();
+    aligned(&rows).iter().for_each(|line| say!("{line}"));
+}

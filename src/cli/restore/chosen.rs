@@ -1,0 +1,136 @@
+//! The files that an address stands for, and restoring them: for `roost restore` and `roost backup verify` alike.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, bail};
+use roost_cluster::host;
+
+use crate::backups::{Chain, Key, NO_CLUSTER, Name, Place, Scratch, Source, is_cluster_id, up_to};
+use crate::config::{NodeConfig, Settings};
+use crate::node::{Restored, Saved, restore};
+
+/// Finds the key file; it is asked only for encrypted files.
+pub(in crate::cli) type KeyFile<'a> = &'a dyn Fn() -> anyhow::Result<PathBuf>;
+
+/// A full backup, and the log parts to apply to it.
+#[derive(Debug)]
+pub(in crate::cli) struct Chosen {
+    pub(in crate::cli) place: Place,
+    pub(in crate::cli) backup: String,
+    /// The oldest first.
+    pub(in crate::cli) log: Vec<String>,
+    until_ms: u64,
+}
+
+/// Reads the value of `--cluster`.
+pub(in crate::cli) fn cluster(text: &str) -> Result<String, String> {
+    let text = text.trim().to_lowercase();
+    match text == NO_CLUSTER || is_cluster_id(&text) {
+        true => Ok(text),
+        false => Err("write an id that `roost backup list` shows".to_owned()),
+    }
+}
+
+impl Chosen {
+    /// All of a chain.
+    pub(in crate::cli) fn of(place: &Place, chain: &Chain<'_>) -> Self {
+        let log = chain.parts.iter().map(|part| part.text.clone()).collect();
+        Self { place: place.clone(), backup: chain.full.text.clone(), log, until_ms: u64::MAX }
+    }
+
+    /// A folder stands for its newest chain, a log part for its chain up to there, and a full backup for itself. With
+    /// `until_ms`, the log is taken up to that time.
+    pub(in crate::cli) async fn find(
+        address: &str,
+        cluster: Option<&str>,
+        until_ms: Option<u64>,
+    ) -> anyhow::Result<Self> {
+        let address = address.trim();
+        let (limit_ms, failed) =
+            (until_ms.unwrap_or(u64::MAX), || format!("{address} can't be restored"));
+        let is_file = match address.contains("://") {
+            true => address.rsplit('/').next().is_some_and(|name| {
+                Name::parse(name).is_some()
+                    || name.ends_with(".backup")
+                    || name.ends_with(".sealed")
+            }),
+            false => !Path::new(address).is_dir(),
+        };
+        if !is_file {
+            let place = Place::parse(address)?;
+            let catalog = place.catalog().await?;
+            let chain = catalog.choose(cluster, limit_ms).with_context(failed)?;
+            return Ok(Self { until_ms: limit_ms, ..Self::of(&place, &chain) });
+        }
+        let (place, file) = Place::of_file(address)?;
+        let Some(name) = Name::parse(&file).filter(|name| name.is_part || until_ms.is_some())
+        else {
+            if until_ms.is_some() {
+                bail!("--until needs the backup's original name, to find the log after it");
+            }
+            return Ok(Self { place, backup: file, log: Vec::new(), until_ms: limit_ms });
+        };
+        let catalog = place.catalog().await?;
+        let chain = if name.is_part {
+            let mut chains = catalog.fulls().rev().map(|full| catalog.chain(full));
+            let found = chains.find_map(|mut chain| {
+                chain.parts.truncate(chain.parts.iter().position(|part| **part == name)? + 1);
+                Some(chain).filter(|chain| chain.full.time_ms <= limit_ms)
+            });
+            found.with_context(|| {
+                format!("{address} can't be restored without a backup before it")
+            })?
+        } else if name.time_ms > limit_ms {
+            bail!("{address} is newer than --until; name its folder to take an older backup");
+        } else {
+            catalog.chain(&name)
+        };
+        Ok(Self { until_ms: limit_ms, ..Self::of(&place, &up_to(chain, limit_ms)) })
+    }
+
+    /// The time up to which it has all changes, if the names tell.
+    pub(in crate::cli) fn reaches_ms(&self) -> Option<u64> {
+        let names = self.log.iter().chain([&self.backup]).filter_map(|name| Name::parse(name));
+        names.map(|name| name.time_ms.min(self.until_ms)).max()
+    }
+
+    /// Makes the data folder. Downloads go into a temporary folder in `near`, and stay encrypted there.
+    pub(in crate::cli) async fn restore(
+        &self,
+        config: &NodeConfig,
+        key: KeyFile<'_>,
+        near: &Path,
+    ) -> anyhow::Result<Restored> {
+        let mut downloads = None;
+        let file = fetch(&self.place, &self.backup, key, &mut downloads, near).await?;
+        let mut log = Vec::new();
+        for part in &self.log {
+            log.push(fetch(&self.place, part, key, &mut downloads, near).await?);
+        }
+        let (config, saved) = (config.clone(), Saved { file, log, until_ms: self.until_ms });
+        host::apart(move || restore(&config, &saved)).await?
+    }
+
+    /// Restores into a temporary folder, and removes that again.
+    pub(in crate::cli) async fn verify(&self, key: KeyFile<'_>) -> anyhow::Result<Restored> {
+        let near = std::env::temp_dir();
+        let scratch = Scratch::new(&near)?;
+        let settings = Settings { data: Some(scratch.file("data")), ..Settings::default() };
+        self.restore(&settings.resolve()?, key, &near).await
+    }
+}
+
+/// Makes one file of a place readable, as [`Place::fetch`] does.
+pub(in crate::cli) async fn fetch(
+    place: &Place,
+    name: &str,
+    key: KeyFile<'_>,
+    downloads: &mut Option<Scratch>,
+    near: &Path,
+) -> anyhow::Result<Source> {
+    // A missing key is reported before a long download.
+    let early = Name::parse(name).filter(|name| name.is_sealed).map(|_| Key::read(&key()?));
+    let early = early.transpose()?;
+    let file = place.fetch(name, downloads, near).await?;
+    Source::new(&place.address(name), &file, || early.map_or_else(|| Key::read(&key()?), Ok))
+}

@@ -1,0 +1,180 @@
+//! Backups in a real S3 server, SeaweedFS, behind a slow [relay] that breaks connections.
+
+mod relay;
+
+use std::fs;
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+
+use serde_json::json;
+use tempfile::TempDir;
+
+use self::relay::{Fault, Relay};
+use crate::backup::read;
+use crate::chains::{http, next_file};
+use crate::node::Node;
+use crate::process::{Process, eventually, failure, roost, signal};
+
+/// Messages of 60 kB: an upload then has two parts, and takes longer than the stall limit.
+const MESSAGES: usize = 140;
+
+struct Server {
+    _process: Process,
+    _folder: TempDir,
+    port: u16,
+    relay: Relay,
+}
+
+impl Server {
+    /// Starts it on loopback, with the bucket `chat`.
+    fn start() -> Self {
+        let folder = TempDir::new().unwrap();
+        // Signatures are checked; the test's own requests have none.
+        let keys = [json!({ "accessKey": "roost", "secretKey": "secret" })];
+        let identities = json!({ "identities": [
+            { "name": "roost", "credentials": keys, "actions": ["Admin"] },
+            { "name": "anonymous", "actions": ["Admin"] },
+        ] });
+        fs::write(folder.path().join("s3.json"), identities.to_string()).unwrap();
+        let mut weed = Command::new("weed");
+        weed.args(["server", "-dir=.", "-ip=127.0.0.1", "-s3", "-s3.config=s3.json"]);
+        weed.args(["-master.telemetry=false", "-master.electionTimeout=1s", "-master.peers=none"]);
+        weed.args(["-s3.port.iceberg=0", "-volume.minFreeSpace=0", "-master.volumeSizeLimitMB=64"]);
+        weed.args(["-volume.max=32", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock"]);
+        let listeners = [(); 8].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let ports = listeners.map(|listener| listener.local_addr().unwrap().port());
+        for (part, ports) in ["s3", "master", "volume", "filer"].iter().zip(ports.chunks(2)) {
+            weed.arg(format!("-{part}.port={}", ports[0]));
+            weed.arg(format!("-{part}.port.grpc={}", ports[1]));
+        }
+        let log = fs::File::create(folder.path().join("log")).unwrap();
+        let process =
+            Process::start(weed.current_dir(folder.path()).stdout(Stdio::null()).stderr(log));
+        let (port, relay) = (ports[0], Relay::start(ports[0]));
+        let server = Self { _process: process, _folder: folder, port, relay };
+        eventually("there is a bucket", || server.ask(&["-X", "PUT"], "").is_some());
+        eventually("it stores", || server.ask(&["-X", "PUT", "-d", "x"], "/first").is_some());
+        server
+    }
+
+    fn ask(&self, flags: &[&str], path: &str) -> Option<String> {
+        let mut curl = Command::new("curl");
+        curl.args(["-sf", "--noproxy", "*"]).args(flags);
+        let output =
+            curl.arg(format!("http://127.0.0.1:{}/chat{path}", self.port)).output().unwrap();
+        output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
+    }
+
+    fn unfinished_uploads(&self) -> usize {
+        self.ask(&[], "?uploads").unwrap().matches("<UploadId>").count()
+    }
+
+    /// `roost` with this server's variables and no others, so that the library asks nobody else.
+    fn roost(&self, folder: &Path) -> Command {
+        let mut command = roost(folder);
+        for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("AWS_")) {
+            command.env_remove(name);
+        }
+        command.env("AWS_ENDPOINT", format!("http://127.0.0.1:{}", self.relay.port));
+        command.envs([("AWS_ACCESS_KEY_ID", "roost"), ("AWS_SECRET_ACCESS_KEY", "secret")]);
+        command.envs([("AWS_ALLOW_HTTP", "true"), ("AWS_TIMEOUT", "2s"), ("NO_PROXY", "*")]);
+        command
+    }
+
+    fn run(&self, folder: &Path, arguments: &[&str]) -> Output {
+        self.roost(folder).args(arguments).output().unwrap()
+    }
+
+    fn stdout(&self, folder: &Path, arguments: &[&str]) -> String {
+        let output = self.run(folder, arguments);
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap()
+    }
+}
+
+/// Sends texts that do not compress.
+pub(crate) fn fill(node: &Node, messages: usize, prefix: &str) {
+    let letter = |_| char::from(rand::random_range(b'0'..=b'z'));
+    let block: String = (0..60_000).map(letter).collect();
+    let token = node.lines(&["token", "--admin"]).remove(0);
+    for n in 0..messages {
+        let (body, id) = (format!("{prefix}{}{}", &block[n..], &block[..n]), rand::random::<u64>());
+        let send = json!({ "send": { "to": "bob", "client_id": id.to_string(), "body": body } });
+        let answer = http(node, "POST /v1/users/alice/requests", &token, &send.to_string());
+        assert!(answer.contains(" 200 "), "{answer}");
+    }
+}
+
+#[test]
+#[ignore = "needs SeaweedFS's `weed`, from conda-forge"]
+fn transfers_survive_a_bad_network_and_leave_no_unfinished_upload() {
+    let (server, folder) = (Server::start(), TempDir::new().unwrap());
+    let node = Node::start_by(server.roost(folder.path()), folder, &[]);
+    let (here, relay) = (node.folder.path(), &server.relay);
+    fill(&node, MESSAGES, "");
+
+    relay.inject(&[
+        ("?uploads", Fault::LoseAnswer),
+        ("partNumber=1", Fault::Drop),
+        ("partNumber=1", Fault::Answer(500)),
+        ("partNumber=2", Fault::Hang),
+        ("?uploadId", Fault::LoseAnswer),
+    ]);
+    let said = server.stdout(here, &["backup", "s3://chat/p"]);
+    assert!(said.starts_with("s3://chat/p/roost-"), "{said}");
+    assert_eq!(server.unfinished_uploads(), 0);
+
+    // Only a download that resumes gets past all of these.
+    relay.inject(&[Fault::Drop, Fault::Hang, Fault::Drop, Fault::Drop].map(|it| (".backup", it)));
+    let new = TempDir::new().unwrap();
+    server.stdout(new.path(), &["restore", "s3://chat/p"]);
+    assert_eq!(read(&Node::start_in(new)).len(), MESSAGES);
+
+    relay.inject(&[("partNumber=2", Fault::Answer(403))]);
+    assert!(failure(&server.run(here, &["backup", "s3://chat/p"])).contains("403"));
+    assert_eq!(server.unfinished_uploads(), 0);
+
+    relay.inject(&[("partNumber=1", Fault::Hang)]);
+    let mut backup = Process::start(server.roost(here).args(["backup", "s3://chat/p"]));
+    eventually("it uploads", || relay.is_done());
+    assert_eq!(server.unfinished_uploads(), 1);
+    signal(backup.id(), "INT");
+    assert_eq!(backup.wait().code(), Some(130));
+    assert_eq!(server.unfinished_uploads(), 0);
+
+    relay.inject(&[("partNumber=1", Fault::Hang)]);
+    node.lines(&["backup", "schedule", "to=s3://chat/p"]);
+    eventually("the node uploads", || relay.is_done());
+    let folder = node.stop();
+    assert_eq!(server.unfinished_uploads(), 0);
+    assert_eq!(server.stdout(folder.path(), &["backup", "list", "s3://chat/p"]).lines().count(), 2);
+}
+
+#[test]
+#[ignore = "needs SeaweedFS's `weed`, from conda-forge"]
+fn a_schedule_sees_only_its_own_prefix_and_wrong_settings_are_named() {
+    let (server, folder) = (Server::start(), TempDir::new().unwrap());
+    let node = Node::start_by(server.roost(folder.path()), folder, &[]);
+    let here = node.folder.path();
+    let count = |place| server.stdout(here, &["backup", "list", place]).lines().count() - 1;
+    for place in ["p", "p", "p/staging", "p/staging", "p2"] {
+        server.stdout(here, &["backup", &format!("s3://chat/{place}")]);
+    }
+    next_file(&node, "last: ", &["to=s3://chat/p", "keep=2", "log=1h", "encrypt=yes"]);
+    next_file(&node, "last log: ", &["log=2h"]);
+    assert_eq!(["s3://chat/p", "s3://chat/p/staging", "s3://chat/p2"].map(count), [2, 2, 1]);
+    assert!(server.stdout(here, &["backup", "verify", "s3://chat/p/"]).contains("1 log parts"));
+
+    assert!(node.failure(&["backup", "schedule", "to=s3://missing/p"]).contains("NoSuchBucket"));
+    for (name, value, expected) in [
+        ("AWS_ALLOW_HTTP", "", "AWS_ALLOW_HTTP=true"),
+        ("AWS_SECRET_ACCESS_KEY", "wrong", "403"),
+        ("AWS_TIMEOUT", "1M", "1min"),
+    ] {
+        let list =
+            server.roost(here).env(name, value).args(["backup", "list", "s3://chat/p"]).output();
+        let why = failure(&list.unwrap());
+        assert!(why.contains(expected), "{why}");
+    }
+}

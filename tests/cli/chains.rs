@@ -1,0 +1,207 @@
+//! Scheduled backups: whose files are pruned, when a new chain begins, and how a failure shows.
+
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::backup::{names, read, restore, send};
+use crate::node::Node;
+use crate::process::{eventually, failure, run, stdout};
+
+fn schedule(node: &Node, changes: &[&str]) -> String {
+    node.lines(&[&["backup", "schedule"], changes].concat()).join("\n")
+}
+
+/// The value of one line of `roost backup schedule`.
+fn shown(node: &Node, label: &str) -> String {
+    let all = schedule(node, &[]);
+    let value = all.lines().find_map(|line| line.strip_prefix(label)).unwrap_or_default();
+    value.split(',').next().unwrap().to_owned()
+}
+
+/// Changes the schedule, which makes the leader visit the destination, and waits for a new file under this label.
+pub(crate) fn next_file(node: &Node, label: &str, changes: &[&str]) -> String {
+    let before = shown(node, label);
+    schedule(node, changes);
+    eventually(label, || {
+        let now = shown(node, label);
+        now != before && now.starts_with("roost-")
+    });
+    shown(node, label)
+}
+
+fn list(node: &Node, place: &Path) -> Vec<Value> {
+    let listed = node.lines(&["backup", "list", place.to_str().unwrap(), "--json"]);
+    serde_json::from_str(&listed.join("\n")).unwrap()
+}
+
+fn address(node: &Node) -> &str {
+    node.welcome.last().unwrap().split('/').nth(2).unwrap()
+}
+
+/// An invitation, with the port that the node got in place of 0.
+pub(crate) fn invite(node: &Node) -> String {
+    let command = node.lines(&["node", "invite"]).remove(0);
+    format!("{}/{}", address(node), command.split_once('/').unwrap().1)
+}
+
+/// A node's whole answer to a request.
+pub(crate) fn http(node: &Node, request: &str, token: &str, body: &str) -> String {
+    let address = address(node);
+    let (mut stream, mut answer) = (TcpStream::connect(address).unwrap(), String::new());
+    let head = format!(
+        "Host: {address}\r\nAuthorization: Bearer {token}\r\nContent-Length: {}",
+        body.len()
+    );
+    let request =
+        format!("{request} HTTP/1.0\r\n{head}\r\nContent-Type: application/json\r\n\r\n{body}");
+    stream.write_all(request.as_bytes()).unwrap();
+    stream.read_to_string(&mut answer).unwrap();
+    answer
+}
+
+fn metric(node: &Node, name: &str) -> u64 {
+    let page = http(node, "GET /metrics", "", "");
+    page.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap()
+}
+
+#[test]
+fn a_cluster_prunes_only_its_own_older_chains() {
+    let (node, other, place) = (Node::start(), Node::start(), TempDir::new().unwrap());
+    let (folder, to) = (place.path().to_str().unwrap(), format!("to={}", place.path().display()));
+    send(&node, "one");
+    for name in ["roost-2026-01-01T000000Z.backup", "roost-2026-01-02T000000Z.log", "mine.txt"] {
+        fs::write(place.path().join(name), "of an earlier release").unwrap();
+    }
+    other.lines(&["backup", folder]);
+    let foreign = names(place.path());
+    node.lines(&["backup", folder]);
+    node.lines(&["backup", folder, "--since-last"]);
+    assert!(node.failure(&["backup", "schedule", &to, "every=1s"]).contains("a minute"));
+
+    let full = next_file(&node, "last: ", &[&to, "every=1h", "log=1h", "keep=1"]);
+    let mut left = names(place.path());
+    left.retain(|name| !foreign.contains(name));
+    assert_eq!((&left[..], names(place.path()).len()), (&[full][..], foreign.len() + 1));
+    send(&node, "two");
+    next_file(&node, "last log: ", &["log=2h"]);
+    assert_eq!(node.lines(&["backup", "list"]).len(), 4, "a heading and three clusters");
+
+    let (new, cluster) = (TempDir::new().unwrap(), shown(&node, "cluster: "));
+    let why = failure(&run(new.path(), &["restore", folder]));
+    assert!(why.contains("several clusters") && why.contains(&cluster), "{why}");
+    stdout(new.path(), &["restore", folder, "--cluster", &cluster]);
+    let restored = Node::start_in(new);
+    assert_eq!(read(&restored).len(), 2);
+    assert!(schedule(&restored, &[]).contains("paused: the cluster was restored"));
+    let before = names(place.path());
+    next_file(&restored, "last: ", &["paused=no"]);
+    assert_eq!(names(place.path()).len(), before.len() + 1, "the original's files stay");
+}
+
+#[test]
+fn a_destination_without_the_previous_file_gets_a_full_backup() {
+    let (node, place) = (Node::start(), TempDir::new().unwrap());
+    let to = format!("to={}", place.path().display());
+    next_file(&node, "last: ", &[&to, "log=1h"]);
+    let lost = next_file(&node, "last log: ", &["log=2h"]);
+    next_file(&node, "last log: ", &["log=3h"]);
+    fs::remove_file(place.path().join(lost)).unwrap();
+    assert!(list(&node, place.path())[0]["gap_before"].is_string());
+
+    send(&node, "one");
+    next_file(&node, "last: ", &["log=4h"]);
+    assert_eq!(read(&restore(place.path())).len(), 1);
+    let all = node.failure(&["backup", "verify", "--all", place.path().to_str().unwrap()]);
+    assert!(all.contains("1 of 2 chains"), "{all}");
+
+    // As a new leader finds a folder of its own.
+    fs::remove_dir_all(place.path()).unwrap();
+    send(&node, "two");
+    next_file(&node, "last: ", &["log=5h"]);
+    assert_eq!(read(&restore(place.path())).len(), 2);
+}
+
+#[test]
+fn a_copy_of_a_data_folder_leaves_the_originals_backups_alone() {
+    let (node, place, copy) = (Node::start(), TempDir::new().unwrap(), TempDir::new().unwrap());
+    let to = format!("to={}", place.path().display());
+    next_file(&node, "last: ", &[&to, "log=1h", "keep=1"]);
+    schedule(&node, &["paused=yes"]);
+    let folder = node.stop();
+    let data = folder.path().join("roost-data");
+    assert!(Command::new("cp").arg("-a").arg(data).arg(copy.path()).status().unwrap().success());
+    let (node, copy) = (Node::start_in(folder), Node::start_in(copy));
+    next_file(&node, "last log: ", &["paused=no"]);
+
+    let before = names(place.path());
+    next_file(&copy, "last: ", &["paused=no"]);
+    assert_eq!(names(place.path()).len(), before.len() + 1);
+    assert_ne!(shown(&copy, "cluster: "), shown(&node, "cluster: "));
+}
+
+#[test]
+fn a_schedule_that_cannot_work_is_refused_or_shows_as_failing() {
+    let (node, place) = (Node::start(), TempDir::new().unwrap());
+    let blocked = place.path().join("file");
+    fs::write(&blocked, "no folder").unwrap();
+    let why = node.failure(&["backup", "schedule", &format!("to={}", blocked.display())]);
+    assert!(why.contains("can't save backups there"), "{why}");
+    assert_eq!(metric(&node, "roost_backup_scheduled "), 0);
+
+    let drafts = node.folder.path().join("roost-data/backup.tmp");
+    fs::write(&drafts, "no folder").unwrap();
+    schedule(&node, &[&format!("to={}", place.path().display()), "encrypt=yes"]);
+    eventually("it fails", || metric(&node, "roost_backup_failing ") == 1);
+    assert_eq!(metric(&node, "roost_backup_scheduled "), 1);
+    let status = node.run(&["status"]);
+    assert_eq!(status.status.code(), Some(7));
+    assert!(String::from_utf8_lossy(&status.stdout).contains("failing; last success: never"));
+    assert!(String::from_utf8_lossy(&status.stderr).contains("backup.tmp can't be written"));
+
+    fs::remove_file(drafts).unwrap();
+    let full = next_file(&node, "last: ", &["log=1h"]);
+    assert!(full.ends_with(".backup.sealed"), "{full}");
+    eventually("it has recovered", || metric(&node, "roost_backup_failing ") == 0);
+    assert!(metric(&node, "roost_last_backup_time_ms ") > 0);
+    assert!(node.lines(&["status"]).join("\n").contains("scheduled backups: ok"));
+
+    // As on a node that has a key of its own.
+    fs::write(node.folder.path().join("roost-data/keys/backup.key"), "0".repeat(64)).unwrap();
+    schedule(&node, &["log=2h"]);
+    eventually("it fails", || schedule(&node, &[]).contains("holds a different key"));
+}
+
+#[test]
+fn list_is_a_command_and_any_other_word_a_folder() {
+    let node = Node::start();
+    assert!(node.failure(&["backup", "list"]).contains("no backups are scheduled"));
+    assert_eq!(node.run(&["backup", "--data", "roost-data", "list"]).status.code(), Some(2));
+    node.lines(&["backup", "nightly"]);
+    assert_eq!(names(node.folder.path()), ["nightly", "roost-data"]);
+    send(&node, "one");
+    node.lines(&["backup", "nightly", "--since-last"]);
+    let listed = list(&node, &node.folder.path().join("nightly"));
+    assert_eq!((listed.len(), &listed[0]["log_parts"]), (1, &Value::from(1)));
+}
+
+#[test]
+fn a_check_writes_nothing() {
+    let (node, place, new) = (Node::start(), TempDir::new().unwrap(), TempDir::new().unwrap());
+    let folder = place.path().to_str().unwrap();
+    send(&node, "one");
+    node.lines(&["backup", folder]);
+    assert!(stdout(new.path(), &["restore", folder, "--check"]).contains("would have 1 messages"));
+    assert!(node.failure(&["restore", folder, "--check"]).contains("has data already"));
+    let invitation = invite(&node);
+    let join = ["join", &invitation];
+    stdout(new.path(), &[&join[..], &["--check"]].concat());
+    assert_eq!(names(new.path()), [""; 0]);
+    assert_eq!(stdout(new.path(), &[&join[..], &["--no-start"]].concat()), "");
+    assert!(new.path().join("roost-data/joined.toml").exists(), "the invitation was still unused");
+}
