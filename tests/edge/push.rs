@@ -142,7 +142,9 @@ async fn a_notified_device_is_told_when_its_badge_falls_whoever_leads() {
     node.administer("DELETE", &format!("/v1/conversations/{}", groups[6].as_str().unwrap()), None)
         .await;
     for (way, group) in ways.into_iter().zip(&groups) {
-        eventually(way, async || told(&hook, way, "withdrawn").last() == Some(&json!(1))).await;
+        // Whoever answers has read its own message too.
+        let read = json!(if way == "answer" { 2 } else { 1 });
+        eventually(way, async || told(&hook, way, "withdrawn").last() == Some(&read)).await;
         assert_eq!(told(&hook, way, "badge").pop().unwrap(), u64::from(way == "read"), "{way}");
         assert_eq!(told(&hook, way, "conversation").last(), Some(group));
     }
