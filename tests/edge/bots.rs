@@ -161,7 +161,7 @@ async fn two_bots_stop_answering_each_other_and_their_events_have_different_ids(
         })
         .await;
         let count = replies(&node).await.len() - before;
-        assert!((4..=12).contains(&count), "{count}");
+        assert!((4..=9).contains(&count), "{count}");
     }
     let shown = node.administer("GET", "/v1/webhooks", None).await;
     assert_eq!(shown["webhooks"][0]["max_bot_chain"], 4);

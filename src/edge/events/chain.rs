@@ -1,7 +1,7 @@
 //! Chains of bots' replies to each other, and their end.
 //!
 //! A reply's client id says which chain it belongs to and how deep it is, so every chain ends, whoever leads. Among
-//! three bots a chain also branches, so each bot counts its replies to it as well.
+//! three bots a chain also branches, so the leader counts its replies as well.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::digest;
 
-/// Chains whose replies a bot counts at a time.
+/// Chains whose replies are counted at a time.
 const MAX_CHAINS: usize = 10_000;
 /// The chain of all replies to `expired` events: those may be bots' replies, and no longer say so.
 const EXPIRED: u32 = 0;
@@ -50,7 +50,7 @@ impl Link {
     }
 }
 
-/// How often one bot has replied to other bots, by chain.
+/// How often bots have replied to bots, by chain.
 #[derive(Debug, Default)]
 pub(super) struct Chains(BTreeMap<u32, usize>);
 
@@ -102,15 +102,15 @@ mod tests {
 
     /// The replies to a person's message among bots that answer everything, while the person reads along.
     fn replies(bots: usize, limit: u32, forgets: bool) -> usize {
-        let mut chains: Vec<Chains> = (0..bots).map(|_| Chains::default()).collect();
+        let mut chains = Chains::default();
         let (mut said, mut heard) = (vec![message("ann", "bot/0/ff/")], 0);
         while heard < said.len() && said.len() <= 1_000 {
             let events = [said[heard].clone(), json!({ "kind": "read" })];
             heard += 1;
-            for (n, chains) in chains.iter_mut().enumerate() {
+            for n in 0..bots {
                 let name = format!("bot{n}");
                 if forgets {
-                    *chains = Chains::default();
+                    chains = Chains::default();
                 }
                 let link = chains.link(&events, |user| user.starts_with("bot"));
                 if events[0]["message"]["sender"] != name && chains.admit(link, 1, limit) {
@@ -125,9 +125,9 @@ mod tests {
     #[test]
     fn a_chain_ends_at_its_limit() {
         assert_eq!(replies(2, 1, false), 2, "people always get replies");
-        assert_eq!(replies(2, 10, false), 20);
+        assert_eq!(replies(2, 10, false), 12);
         assert_eq!(replies(2, 10, true), 20, "whoever leads");
-        assert_eq!(replies(5, 10, false), 55, "also where it branches");
+        assert_eq!(replies(5, 10, false), 15, "also where it branches");
         assert!(replies(2, 0, false) >= 1_000);
     }
 

@@ -62,15 +62,18 @@ pub(crate) struct Standing {
 
 /// How calls go at this node.
 #[derive(Default)]
-pub(crate) struct Standings(Mutex<BTreeMap<WebhookId, Standing>>);
+pub(crate) struct Standings {
+    all: Mutex<BTreeMap<WebhookId, Standing>>,
+    chains: Mutex<Chains>,
+}
 
 impl Standings {
     pub(crate) fn of(&self, id: &WebhookId) -> Option<Standing> {
-        self.0.lock().get(id).cloned()
+        self.all.lock().get(id).cloned()
     }
 
     pub(super) fn note(&self, id: &WebhookId, change: impl FnOnce(&mut Standing)) {
-        change(self.0.lock().entry(id.clone()).or_default());
+        change(self.all.lock().entry(id.clone()).or_default());
     }
 }
 
@@ -143,7 +146,6 @@ enum Step {
 struct Memory {
     /// The most events of a call since one was too large, and the calls taken since that changed.
     shortened: Option<(u64, u32)>,
-    chains: Chains,
     badges: Badges,
 }
 
@@ -263,7 +265,7 @@ impl Turn<'_> {
     }
 
     /// The replies in a bot's answer that are to be sent; `None` if the store cannot be read now.
-    async fn replies(&mut self, events: &[Value], answer: &[u8]) -> Option<Vec<FullAnswer>> {
+    async fn replies(&self, events: &[Value], answer: &[u8]) -> Option<Vec<FullAnswer>> {
         let Receiver { context, id, settings, .. } = self.to;
         let Webhook { taken, next, .. } = *self.hook;
         let Some(bot) = &settings.user else { return Some(Vec::new()) };
@@ -271,13 +273,13 @@ impl Turn<'_> {
             return Some(Vec::new());
         }
         let Options { max_bot_chain } = Options::of(context, id).await.ok()?;
-        let hooks = context.cluster.store().feed().webhooks;
+        let (hooks, chains) = (context.cluster.store().feed().webhooks, &context.webhooks.chains);
         let bots = hooks.iter().filter_map(|(_, hook)| hook.settings.user.as_ref());
-        let link =
-            self.memory.chains.link(events, |user| bots.clone().any(|it| it.as_str() == user));
+        let link = chains.lock().link(events, |user| bots.clone().any(|it| it.as_str() == user));
         let Answered { mut replies, mut unusable } =
             answer::read(answer, bot, |place| link.client_id(id, next, place));
-        if !self.memory.chains.admit(link, replies.len(), max_bot_chain) {
+        let is_admitted = chains.lock().admit(link, replies.len(), max_bot_chain);
+        if !is_admitted {
             let why = format!("a reply to a bot was not sent: `max_bot_chain` is {max_bot_chain}");
             unusable.extend(replies.drain(..).map(|_| why.clone()));
         }
