@@ -72,7 +72,7 @@ export class Nodes {
   async #look() {
     for (;;) {
       const found = await this.#ask('/v1/dev').catch(() => undefined)
-      if (found) this.#nodes = found.nodes
+      this.#nodes = found?.nodes ?? this.#nodes
       this.#draw()
       const well = this.#nodes.every(({ up }) => up) && this.#nodes.some(({ leads }) => leads)
       await new Promise((resolve) => {

@@ -99,7 +99,7 @@ test('an operator says what users may do', async () => {
   await page.getByRole('combobox', { name: /^What does a block/ }).selectOption('strict')
   await page.getByRole('combobox', { name: /push token/ }).selectOption('exclusive')
   await save('Anyone', '')
-  assert.match(await nodes.run('policy'), /edits=writers.*blocks=strict.*push_tokens=exclusive/s)
+  assert.match(await nodes.run('policy'), /blocks=strict.*edits=writers.*push_tokens=exclusive/s)
   await nodes.run('policy', 'connection_rate=none')
   assert.deepEqual(complaints(page), [])
   await page.close()
@@ -114,7 +114,7 @@ test('an operator revokes a lost phone, signs a user out, and suspends them for 
     return state === 'online'
   }
   const first = await nodes.run('token', 'dora')
-  assert.ok(await connects(first, 'phone'))
+  for (const device of ['phone', 'laptop']) assert.ok(await connects(first, device))
   const page = await visit(browser, await nodes.link('console'), { viewport: { width: 360, height: 740 } })
   const press = (/** @type {string} */ name) => page.getByRole('button', { name, exact: true }).click()
   const confirm = async () => {

@@ -271,6 +271,7 @@ def test_a_lost_phone_a_sign_out_and_a_suspension(cluster: Cluster, named: Named
 
     first = backend.create_token(ann).token
     assert connects(first, "phone")
+    assert connects(first, "laptop")
     backend.remove_device(ann, "phone", revoke=True)
     assert (connects(first, "phone"), connects(first, "laptop")) == (False, True)
     backend.sign_out(ann)
