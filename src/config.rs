@@ -120,6 +120,12 @@ pub struct Settings {
     /// All nodes of a new cluster with their peer addresses: 1=host:port,2=host:port [default: this node alone]
     #[arg(long, env = "ROOST_PEERS", value_name = "ID=HOST:PORT,…")]
     pub peers: Option<Peers>,
+    /// Whether a node without data may found a new cluster; with false it waits to be added to one [default: true]
+    #[arg(long, env = "ROOST_FOUND_CLUSTER", value_name = "BOOL", value_parser = BoolishValueParser::new())]
+    pub found_cluster: Option<bool>,
+    /// Whether a node that lost its data replaces the member at its peer address, under a new number [default: false]
+    #[arg(long, env = "ROOST_REJOIN", value_name = "BOOL", value_parser = BoolishValueParser::new())]
+    pub rejoin: Option<bool>,
     /// The folder with the cluster's shared keys [default: DATA/keys]
     #[arg(long, env = "ROOST_KEYS", value_name = "DIR", value_parser = path_parser())]
     #[serde(deserialize_with = "paths::in_file")]
@@ -282,6 +288,8 @@ impl Settings {
             acme_directory: self.acme_directory.or(other.acme_directory),
             plain_http: self.plain_http.or(other.plain_http),
             peers: self.peers.or(other.peers),
+            found_cluster: self.found_cluster.or(other.found_cluster),
+            rejoin: self.rejoin.or(other.rejoin),
             keys: self.keys.or(other.keys),
             engine: self.engine.or(other.engine),
             verify_store: self.verify_store.or(other.verify_store),
@@ -330,6 +338,8 @@ impl Settings {
             acme_directory: self.acme_directory.unwrap_or_else(|| LETS_ENCRYPT.to_owned()),
             plain_http: self.plain_http.unwrap_or(PlainHttp::Anywhere),
             peers: self.peers.unwrap_or_default().0,
+            found_cluster: self.found_cluster.unwrap_or(true),
+            rejoin: self.rejoin.unwrap_or(false),
             keys: self.keys,
             engine: self.engine.map(|engine| engine.0),
             verify_store: self.verify_store,

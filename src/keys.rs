@@ -7,11 +7,11 @@
 //!
 //! What it promises:
 //! - Nodes that start at the same time over one folder agree: it is made and read under a file lock.
-//! - A cluster key that exists is never written again. A folder that a crash left half-made is made
+//! - A cluster key that exists is replaced only by a [rotation](authority). A folder that a crash left half-made is made
 //!   anew, since no node has read it yet; one that lost a file since then is an error.
 //! - The folder has mode 0700, its files 0600, and secrets are wiped from memory when dropped.
-//! - A folder that cannot be written serves as long as it is whole: then nothing is stored, and a
-//!   missing node certificate is issued in memory.
+//! - A folder that cannot be written serves as long as it is whole: a node then keeps its changes in its
+//!   data folder.
 //!
 //! What tokens say is `auth`'s; who may connect with which certificate is the listeners'.
 
@@ -21,10 +21,9 @@ use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use rand::RngCore as _;
 use rcgen::{
-    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PublicKeyData, SanType,
+    CertificateParams, DnType, ExtendedKeyUsagePurpose, Issuer, KeyPair, KeyUsagePurpose,
+    PublicKeyData, SanType,
 };
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -33,13 +32,16 @@ use zeroize::Zeroizing;
 
 use crate::config;
 
+mod authority;
 mod error;
 mod invitations;
 mod newcomer;
 mod successor;
 mod tokens;
 
+pub(crate) use authority::{fingerprint, from_pem, hosts_of, is_issued_by, to_pem};
 pub use error::KeyError;
+pub(crate) use invitations::FILE as INVITATIONS_FILE;
 pub use invitations::{Admission, Claimed, InvitationError};
 pub use newcomer::Newcomer;
 pub(crate) use successor::{KeyFolder, successor_public_pem};
@@ -65,8 +67,10 @@ const VALID_UNTIL_YEAR: i32 = 2049;
 pub struct NodeKeys {
     /// The node that the certificate names.
     pub node_id: u64,
-    /// The authority that peers' certificates must come from.
+    /// The authority that signs.
     pub ca: CertificateDer<'static>,
+    /// Those that peers' certificates may come from: that one, and another during a rotation.
+    pub trusted: Vec<CertificateDer<'static>>,
     /// The node's certificate, for clients and peers. The authority's own is not in it: whoever
     /// checks has it already.
     pub chain: Vec<CertificateDer<'static>>,
@@ -81,6 +85,7 @@ impl Clone for NodeKeys {
         Self {
             node_id: self.node_id,
             ca: self.ca.clone(),
+            trusted: self.trusted.clone(),
             chain: self.chain.clone(),
             key: self.key.clone_key(),
             token: self.token.clone(),
@@ -97,8 +102,11 @@ pub fn node_name(node_id: u64) -> String {
 #[derive(Debug)]
 pub struct ClusterKeys {
     folder: PathBuf,
+    /// Where changes go, and is read first: the key folder, unless that is read-only.
+    writable: PathBuf,
     ca_pem: String,
-    ca: CertificateDer<'static>,
+    /// At least one.
+    trusted: Vec<CertificateDer<'static>>,
     token: TokenKeys,
 }
 
@@ -109,14 +117,14 @@ impl ClusterKeys {
     /// [`KeyError`]: the folder is incomplete, malformed, or cannot be read or made.
     pub fn open_or_create(folder: &Path) -> Result<Self, KeyError> {
         make_folder(folder)?;
-        let Some(_lock) = lock(folder)? else { return Self::read(folder) };
+        let Some(_lock) = lock(folder)? else { return Self::read(folder, folder) };
         // No node reads the folder while this mark is in it, so nothing that is lost here was used.
         let abandoned = folder.join(MAKING).exists();
         let empty = CLUSTER_FILES.iter().all(|name| !folder.join(name).exists());
         if abandoned || empty {
             make_cluster_files(folder)?;
         }
-        Self::read(folder)
+        Self::read(folder, folder)
     }
 
     /// Reads a folder that must be there, and whole: one that a crash left half-made holds no keys yet.
@@ -132,17 +140,17 @@ impl ClusterKeys {
         if folder.join(MAKING).exists() {
             return Err(missing());
         }
-        Self::read(folder)
+        Self::read(folder, folder)
     }
 
-    /// The authority's certificate in PEM, for clients that check whom they talk to.
+    /// The trusted authorities' certificates in PEM, for clients that check whom they talk to.
     pub fn ca_pem(&self) -> &str {
         &self.ca_pem
     }
 
-    /// The authority's certificate.
+    /// The certificate of the authority that signs.
     pub fn ca(&self) -> &CertificateDer<'static> {
-        &self.ca
+        &self.trusted[0]
     }
 
     /// The pair that signs tokens.
@@ -151,32 +159,34 @@ impl ClusterKeys {
     }
 
     /// A node's keys: those in the folder if their certificate names all `hosts` (IP addresses or
-    /// DNS names), else newly issued ones, stored in the folder.
+    /// DNS names) and comes from the signing authority, else newly issued ones, stored in the folder.
     ///
     /// # Errors
     /// [`KeyError`], above all if a certificate must be issued and `ca.key` is not there.
     pub fn issue_node(&self, node_id: u64, hosts: &[String]) -> Result<NodeKeys, KeyError> {
-        let lock = lock(&self.folder)?;
-        let certificate_path = self.folder.join(format!("node-{node_id}.crt"));
-        let key_path = self.folder.join(format!("node-{node_id}.key"));
+        let lock = lock(&self.writable)?;
         let names = node_host_names(node_id, hosts)?;
-        if certificate_path.exists() && key_path.exists() {
+        if let Some((certificate_path, key_path)) = self.stored_pair(node_id) {
             let keys = self.node_keys(
                 node_id,
                 (&certificate_path, read_text(&certificate_path)?.as_bytes()),
                 (&key_path, read_secret(&key_path)?.as_bytes()),
             )?;
-            if covers(&keys.chain, &names) {
+            let names_all = covers(&keys.chain, &names);
+            if names_all && is_issued_by(&keys.chain[0], self.ca()) {
                 return Ok(keys);
             }
-            if !self.folder.join("ca.key").exists() {
+            if !self.can_sign() {
                 // The others know a node by its number. Only a client that checks for a host is concerned.
-                tracing::warn!(
-                    "the certificate of node {node_id} does not name all of {hosts:?}, and there is no ca.key to make another"
-                );
+                if !names_all {
+                    tracing::warn!(
+                        "the certificate of node {node_id} does not name all of {hosts:?}, and there is no ca.key to make another"
+                    );
+                }
                 return Ok(keys);
             }
         }
+        let (certificate_path, key_path) = pair_in(&self.writable, node_id);
         let key = KeyPair::generate()?;
         let certificate_pem = self.certify(node_id, names, &key)?;
         let key_pem = Zeroizing::new(key.serialize_pem());
@@ -194,6 +204,12 @@ impl ClusterKeys {
         )
     }
 
+    /// The files of a node's certificate and key, if there are both.
+    fn stored_pair(&self, node_id: u64) -> Option<(PathBuf, PathBuf)> {
+        let pairs = [&self.writable, &self.folder].map(|folder| pair_in(folder, node_id));
+        pairs.into_iter().find(|(certificate, key)| certificate.exists() && key.exists())
+    }
+
     fn node_keys(
         &self,
         node_id: u64,
@@ -202,7 +218,8 @@ impl ClusterKeys {
     ) -> Result<NodeKeys, KeyError> {
         Ok(NodeKeys {
             node_id,
-            ca: self.ca.clone(),
+            ca: self.ca().clone(),
+            trusted: self.trusted.clone(),
             chain: vec![parse_certificate(certificate_path, certificate_pem)?],
             key: PrivateKeyDer::from_pem_slice(key_pem)
                 .map_err(|_| malformed(key_path, "a private key in PEM"))?,
@@ -217,13 +234,10 @@ impl ClusterKeys {
         names: Vec<SanType>,
         key: &impl PublicKeyData,
     ) -> Result<String, KeyError> {
-        let ca_key_path = self.folder.join("ca.key");
-        if !ca_key_path.exists() {
+        let Some(ca_key) = self.key_of(self.ca())? else {
             return Err(KeyError::NoAuthority { folder: self.folder.clone(), node_id });
-        }
-        let ca_key = KeyPair::from_pem(&read_secret(&ca_key_path)?)
-            .map_err(|_| malformed(&ca_key_path, "a private key in PEM"))?;
-        let issuer = Issuer::from_ca_cert_der(&self.ca, ca_key)?;
+        };
+        let issuer = Issuer::from_ca_cert_der(self.ca(), ca_key)?;
         let mut params = certificate_params(&node_name(node_id));
         params.subject_alt_names = names;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -234,7 +248,7 @@ impl ClusterKeys {
     }
 
     /// Reads the cluster's files, which must all be there but `ca.key`.
-    fn read(folder: &Path) -> Result<Self, KeyError> {
+    fn read(folder: &Path, writable: &Path) -> Result<Self, KeyError> {
         for name in CLUSTER_FILES.iter().filter(|name| **name != "ca.key") {
             let path = folder.join(name);
             if !path.try_exists().map_err(io_error("read", &path))? {
@@ -244,27 +258,34 @@ impl ClusterKeys {
                 });
             }
         }
-        let ca_path = folder.join("ca.crt");
+        let ca_path =
+            if writable.join("ca.crt").exists() { writable } else { folder }.join("ca.crt");
         let ca_pem = read_text(&ca_path)?;
-        let ca = parse_certificate(&ca_path, ca_pem.as_bytes())?;
+        let trusted = from_pem(&ca_pem);
+        if trusted.is_empty() {
+            return Err(malformed(&ca_path, "a certificate in PEM"));
+        }
         let token = tokens::read(folder)?;
-        Ok(Self { folder: folder.to_owned(), ca_pem, ca, token })
+        Ok(Self {
+            folder: folder.to_owned(),
+            writable: writable.to_owned(),
+            ca_pem,
+            trusted,
+            token,
+        })
     }
+}
+
+fn pair_in(folder: &Path, node_id: u64) -> (PathBuf, PathBuf) {
+    (folder.join(format!("node-{node_id}.crt")), folder.join(format!("node-{node_id}.key")))
 }
 
 /// Makes all cluster files. The caller holds the lock.
 fn make_cluster_files(folder: &Path) -> Result<(), KeyError> {
     replace(&folder.join(MAKING), b"")?;
-    let mut number = [0; 4];
-    rand::rng().fill_bytes(&mut number);
-    let ca_key = KeyPair::generate()?;
-    let mut params =
-        certificate_params(&format!("Roost cluster {:08x}", u32::from_be_bytes(number)));
-    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    let ca = params.self_signed(&ca_key)?;
-    replace(&folder.join("ca.key"), Zeroizing::new(ca_key.serialize_pem()).as_bytes())?;
-    replace(&folder.join("ca.crt"), ca.pem().as_bytes())?;
+    let (ca, key) = authority::generate()?;
+    replace(&folder.join("ca.key"), key.as_bytes())?;
+    replace(&folder.join("ca.crt"), to_pem(&[ca]).as_bytes())?;
     tokens::make(folder)?;
     remove_if_there(&folder.join(MAKING))?;
     sync_folder(folder)

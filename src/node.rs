@@ -8,6 +8,7 @@
 //!   lost.toml            after `roost recover`, where the nodes were that are lost
 //!   neighbours.toml      where the other nodes are
 //!   damaged              what is wrong with the store, until it was mended
+//!   outdated             why peers refuse it as an older copy, until it has a new number
 //!   repairs.toml         recent self-repairs
 //!   quarantine/          the corrupt files that they replaced
 //!   successor.toml, .key its number and key since it lost a log
@@ -18,8 +19,10 @@
 //! ```
 
 mod addresses;
+mod founding;
 mod mending;
 mod quarantine;
+mod rejoining;
 mod repairs;
 mod restoring;
 mod stopped;
@@ -52,8 +55,10 @@ use crate::edge::{Certificate, Edge, EdgeOptions, Hub, accept_key_files};
 use crate::keys::{ClusterKeys, KeyFolder, NodeKeys, TokenKeys};
 use crate::successor::Successor;
 
+pub(crate) use founding::check as check_founding;
 pub(crate) use mending::{MetDamage, is_due as is_mending_due};
 pub(crate) use quarantine::release as release_quarantine;
+pub(crate) use repairs::note_verified as note_repair_verified;
 pub(crate) use restoring::{Restored, Saved, check_backup, check_empty, check_part, restore};
 pub(crate) use stopped::StoppedNode;
 pub(crate) use succeeding::Renumbered;
@@ -151,27 +156,7 @@ impl Node {
         auth.verifier.accept_audiences(&config.token_audiences);
         auth.verifier.limit_application(config.token_rights);
         let hub = Hub::new();
-        let options = ClusterOptions {
-            node_id: config.node_id,
-            shard: SHARD,
-            peer_listen: config.peer_listen,
-            peer_addr: config.peer_address(),
-            client_addr: config.client_address(),
-            peers: config.peers.clone(),
-            store_id,
-            incarnation: rand::random(),
-            log_keep_entries: config.log_keep_entries,
-            expire_every: EXPIRE_EVERY,
-            measure_room: Some(Arc::new({
-                let limits = DiskLimits::from(config);
-                move |store| {
-                    quarantine::give_way(&limits);
-                    limits.usage(store, &shard_folder().join("log"))
-                }
-            })),
-            authority: Some(Arc::new(KeyFolder(config.keys_folder()))),
-            tls: PeerTls::new(keys.ca.clone(), keys.chain.clone(), keys.key.clone_key())?,
-        };
+        let options = cluster_options(config, &keys, store_id)?;
         let lost = stopped::lost_nodes(data)?;
         let (log, store) = mending::open(config, &disk, &options).await?;
         let started = Cluster::start(options, log, store.clone(), disk.clone(), hub.clone());
@@ -181,7 +166,7 @@ impl Node {
         };
         cluster.keep_out(lost);
         let mut tasks = JoinSet::new();
-        tasks.spawn(mending::know_neighbours(cluster.clone(), data.to_owned(), disk.clone()));
+        tasks.spawn(mending::know_neighbours(cluster.clone(), config.clone(), disk.clone()));
         if let Some(successor) = successor {
             tasks.spawn(cluster.succeed(successor.formerly));
         }
@@ -235,9 +220,46 @@ impl Node {
     }
 }
 
+fn cluster_options(
+    config: &NodeConfig,
+    keys: &NodeKeys,
+    store_id: u64,
+) -> anyhow::Result<ClusterOptions> {
+    Ok(ClusterOptions {
+        node_id: config.node_id,
+        shard: SHARD,
+        peer_listen: config.peer_listen,
+        peer_addr: config.peer_address(),
+        client_addr: config.client_address(),
+        peers: config.peers.clone(),
+        founding: founding::allowed(config),
+        store_id,
+        incarnation: rand::random(),
+        log_keep_entries: config.log_keep_entries,
+        expire_every: EXPIRE_EVERY,
+        measure_room: Some(Arc::new({
+            let limits = DiskLimits::from(config);
+            move |store| {
+                quarantine::give_way(&limits);
+                limits.usage(store, &shard_folder().join("log"))
+            }
+        })),
+        authority: Some(Arc::new(KeyFolder {
+            folder: config.keys_folder(),
+            data: config.data.clone(),
+        })),
+        tls: peer_tls(keys)?,
+    })
+}
+
+fn peer_tls(keys: &NodeKeys) -> anyhow::Result<PeerTls> {
+    Ok(PeerTls::new(&keys.trusted, keys.chain.clone(), keys.key.clone_key())?)
+}
+
 /// What a node proves itself with; made at its first start.
 pub(crate) fn keys(config: &NodeConfig) -> anyhow::Result<NodeKeys> {
-    let keys = ClusterKeys::open_or_create(&config.keys_folder())?;
+    founding::check(config)?;
+    let keys = ClusterKeys::open_or_create(&config.keys_folder())?.for_start(&config.data)?;
     Ok(match Successor::read(&config.data)? {
         Some(own) if !keys.can_sign() => {
             keys.of_successor(&config.data, own.node_id, &own.certificate)?

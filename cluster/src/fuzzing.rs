@@ -6,6 +6,7 @@ use roost_storage::model::{ConversationId, DeviceId, DeviceKind, ShardId, UserId
 use roost_storage::{Fault, codec};
 
 use crate::mending::StatePart;
+use crate::runs::{Greeting, Run};
 use crate::succession::{Granted, Wish};
 use crate::wire::{self, Answer, Call, Declined, Hello, Origin};
 use crate::{ClaimTime, NodeChange, OnlineDevice, OnlineUser, ReadPoint, Traced};
@@ -32,7 +33,11 @@ pub fn samples() -> Vec<Vec<u8>> {
     let client_addr = "10.0.0.1:7070".to_owned();
     let hello = Hello { node_id: 1, store_id: 2, incarnation: 3, client_addr, initialized: true };
     let time = ClaimTime { term: 9, count: 10 };
+    let runs = vec![Run { number: 4, id: 300, steps: 6 }; 2];
+    let greeting = Greeting { hello: hello.clone(), runs, reach: 300 };
     let mut calls = vec![
+        Call::Greeting(greeting.clone()),
+        Call::AuthorityKey { fingerprint: "0f".to_owned() },
         Call::Hello(hello.clone()),
         Call::Raft { shard, message: Bytes::from_static(b"raft") },
         Call::ReadIndex { shard, ttl_ms: 1_500 },
@@ -63,6 +68,7 @@ pub fn samples() -> Vec<Vec<u8>> {
         Answer::Forward(Err(Declined::NotLeader(Some(2)))),
         Answer::ReadIndex(Ok(ReadPoint { index: 300, time })),
         Answer::Claimed,
+        Answer::Greeting(greeting),
         Answer::Refused("no".to_owned()),
         Answer::Online(online),
         Answer::Heard,

@@ -13,6 +13,8 @@
 //! | [`member`], [`presence`] | answering peers; who is connected where |
 //! | [`agreement`], [`upkeep`] | whose clock and state are right, and what the leader does for all |
 //! | [`scrub`], [`mending`], [`succession`] | finding damage on the disk; taking a neighbour's state, or a new number |
+//! | [`runs`] | noticing a node that starts from an older copy of its folder |
+//! | [`authority`] | sharing the key of the certificate authority; new certificates |
 //! | [`letting_go`], [`room`] | what leaves the disks; whether they are full |
 //! | [`shortage`], [`eviction`] | whether deleting the oldest messages is the answer to a full disk, and how many |
 //! | [`nodes`], [`removal`] | who belongs to the cluster and leads it; who does no more |
@@ -28,6 +30,7 @@ pub mod fuzzing;
 mod transport;
 
 mod agreement;
+mod authority;
 mod barrier;
 mod batch;
 mod letting_go;
@@ -44,6 +47,7 @@ mod presence;
 mod propose;
 mod removal;
 mod room;
+mod runs;
 mod saving;
 mod scrub;
 mod start;
@@ -65,10 +69,11 @@ pub use roost_raft::{
     replay,
 };
 pub use shortage::{DiskUsage, EvictionBlocked};
-pub use start::{ClusterOptions, NodeOptions, StartError};
-pub use succession::{Authority, CertificateRequest, name_successor, successor_store};
+pub use start::{ClusterOptions, Founding, NodeOptions, StartError};
+pub use succession::{Authority, CertificateRequest, members_at, name_successor, successor_store};
 pub use traces::{Traced, TracedStep};
 pub use transport::{Link, LinkConnection, PEER_FILES, PeerServer, PeerTls, TlsError};
+pub use upkeep::DIVERGED;
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -177,6 +182,8 @@ pub struct ClusterStatus {
     pub eviction_blocked: Option<EvictionBlocked>,
     /// Why somebody has to look after the cluster: states of nodes differ, and nobody can tell who is right.
     pub alarm: Option<String>,
+    /// The members that this node refuses because they run on an older copy of their data folder.
+    pub outdated: Vec<NodeId>,
 }
 
 /// How a node looks from another one.
@@ -257,6 +264,7 @@ struct Inner {
     fault: Arc<OnceLock<String>>,
     /// From handing a command in until its outcome is here.
     acknowledged: Arc<Timings>,
+    runs: Arc<runs::Runs>,
 }
 
 impl Cluster {
@@ -386,6 +394,7 @@ impl Cluster {
             };
             (*id, info)
         });
+        let outdated = self.inner.runs.refused().into_iter();
         ClusterStatus {
             node: self.node_id(),
             role: status.role.to_string(),
@@ -403,6 +412,7 @@ impl Cluster {
             room: self.inner.route.upkeep.rooms.of(self.node_id()),
             eviction_blocked: self.inner.route.upkeep.rooms.blocked(),
             alarm: self.inner.route.upkeep.alarm(),
+            outdated: outdated.filter(|node| status.members.contains_key(node)).collect(),
         }
     }
 
@@ -451,6 +461,9 @@ impl Cluster {
             }
             route.replica.shutdown().await;
             route.transport.close().await;
+            let runs = self.inner.runs.clone();
+            // Fails only if the runtime ends, and then nothing writes either.
+            let _ = host::apart(move || runs.close()).await;
         })
     }
 }

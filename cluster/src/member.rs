@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -13,10 +14,11 @@ use crate::forward::{Route, Senders};
 use crate::mending::{Lent, StatePart};
 use crate::newcomer::Past;
 use crate::presence::{MAX_USERS_PER_CALL, TELL_TIMEOUT, others};
+use crate::runs::{Greeting, Refusal, Runs};
 use crate::succession::{self, Authority};
 use crate::transport::{Answers, Own, check_store};
 use crate::wire::{Answer, Call, Declined, Hello};
-use crate::{ClaimTime, NodeChange, Observer, nodes, removal, traces};
+use crate::{ClaimTime, NodeChange, Observer, authority, nodes, removal, traces};
 
 /// Longest deadline that a peer may ask for.
 const MAX_TTL: Duration = Duration::from_secs(60);
@@ -27,6 +29,9 @@ const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct Member {
     pub(crate) route: Arc<Route>,
     pub(crate) own: Own,
+    pub(crate) runs: Arc<Runs>,
+    /// Whether a node that has Raft state has greeted this one.
+    pub(crate) is_called: Arc<AtomicBool>,
     pub(crate) observer: Arc<dyn Observer>,
     pub(crate) senders: Senders,
     pub(crate) lent: Lent,
@@ -36,21 +41,39 @@ pub(crate) struct Member {
 #[async_trait]
 impl Answers for Member {
     fn greeted(&self, hello: &Hello) -> Result<Hello, Answer> {
-        if self.route.replica.has_left(hello.node_id) {
-            self.route.transport.removal().refused(hello);
-            return Err(Answer::Removed(removal::reason(hello.node_id)));
-        }
-        check_store(&self.route.replica.members(), hello).map_err(Answer::Refused)?;
+        self.admit(hello)?;
         self.route.transport.peer_restarted(hello);
         Ok((self.own.hello)())
     }
 
+    fn greeted_with_runs(&self, greeting: &Greeting) -> Result<Greeting, Answer> {
+        let hello = &greeting.hello;
+        self.admit(hello)?;
+        self.runs.judge(greeting).map_err(|refusal| match refusal {
+            Refusal::Late => Answer::Refused(refusal.reason(hello.node_id)),
+            Refusal::Outdated => Answer::Outdated(refusal.reason(hello.node_id)),
+        })?;
+        self.route.transport.peer_restarted(hello);
+        Ok(self.runs.greeting((self.own.hello)()))
+    }
+
     async fn call(&self, from: NodeId, call: Call) -> Answer {
-        if self.route.replica.has_left(from) {
+        if self.route.replica.has_left(from) && !matches!(call, Call::Members) {
             return Answer::Removed(removal::reason(from));
         }
         match call {
             Call::Hello(_) => Answer::Hello((self.own.hello)()),
+            Call::Greeting(greeting) => {
+                self.greeted_with_runs(&greeting).map_or_else(|refusal| refusal, Answer::Greeting)
+            }
+            Call::Outdated { reason } => {
+                self.runs.told(from, &reason);
+                Answer::Heard
+            }
+            Call::Members => Answer::Members(self.route.replica.members()),
+            Call::AuthorityKey { fingerprint } => Answer::AuthorityKey(
+                authority::give_key(&self.route, self.authority.clone(), from, fingerprint).await,
+            ),
             Call::Raft { shard, .. }
             | Call::Forward { shard, .. }
             | Call::ReadIndex { shard, .. }
@@ -136,6 +159,16 @@ impl Answers for Member {
 }
 
 impl Member {
+    /// Refuses a node that has left, or runs on another data folder than the one that joined.
+    fn admit(&self, hello: &Hello) -> Result<(), Answer> {
+        self.is_called.fetch_or(hello.initialized, Ordering::Relaxed);
+        if self.route.replica.has_left(hello.node_id) {
+            self.route.transport.removal().refused(hello);
+            return Err(Answer::Removed(removal::reason(hello.node_id)));
+        }
+        check_store(&self.route.replica.members(), hello).map_err(Answer::Refused)
+    }
+
     /// Passes on that a user is typing, unless the members can't be told now: then it is forgotten.
     async fn typing(&self, conversation: ConversationId, user: &UserId) {
         let (store, id) = (self.route.replica.store().clone(), conversation.clone());

@@ -153,7 +153,7 @@ pub(crate) fn caller(
         client_addr: options.client_addr.clone(),
         initialized: true,
     };
-    let own = Own { hello: Arc::new(move || hello.clone()) };
+    let own = Own { hello: Arc::new(move || hello.clone()), runs: None };
     Ok(Transport::new(link, own, neighbours.clone()))
 }
 

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -32,6 +32,7 @@ use crate::member::Member;
 use crate::mending::Lent;
 use crate::propose::Proposer;
 use crate::room::MeasureRoom;
+use crate::runs::{self, Runs};
 use crate::succession::Authority;
 use crate::traces::Traces;
 use crate::transport::{self, Link, Own, PeerServer, PeerTls, TlsError, Transport};
@@ -45,6 +46,19 @@ const FORM_EVERY: Duration = Duration::from_millis(200);
 const GREET_EVERY: Duration = Duration::from_secs(1);
 /// How long one look may take.
 const FORM_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a node listens for former peers, who call several times a second, before it founds a cluster.
+const LISTEN_FIRST: Duration = Duration::from_secs(3);
+
+/// Whether a node without Raft state may found a cluster. None does once a member of a cluster has called it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Founding {
+    /// It may.
+    Allowed,
+    /// It may, after it has listened for some seconds.
+    IfNobodyCalls,
+    /// It waits to be added to one.
+    Never,
+}
 
 /// How a node is brought up.
 pub struct ClusterOptions {
@@ -61,6 +75,8 @@ pub struct ClusterOptions {
     /// The voters of a new cluster, number → peer address; empty for this node alone. Later, the
     /// addresses win over those that the membership remembers.
     pub peers: BTreeMap<NodeId, String>,
+    /// Whether this node may found a new cluster.
+    pub founding: Founding,
     /// The random id of the data folder.
     pub store_id: u64,
     /// Drawn at each start; must differ from the last one's.
@@ -92,6 +108,8 @@ pub struct NodeOptions {
     pub client_addr: String,
     /// As in [`ClusterOptions`].
     pub peers: BTreeMap<NodeId, String>,
+    /// As in [`ClusterOptions`].
+    pub founding: Founding,
     /// The random id of the data folder.
     pub store_id: u64,
     /// Drawn at each start; must differ from the last one's.
@@ -114,6 +132,7 @@ impl From<&ClusterOptions> for NodeOptions {
             peer_addr: options.peer_addr.clone(),
             client_addr: options.client_addr.clone(),
             peers: options.peers.clone(),
+            founding: options.founding,
             store_id: options.store_id,
             incarnation: options.incarnation,
             replica: ReplicaOptions {
@@ -214,7 +233,14 @@ impl Cluster {
         observer: Arc<dyn Observer>,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async move {
-            let own = own(&options, &log);
+            let runs = {
+                let (options, disk) = (options.clone(), disk.clone());
+                let (log, store) = (log.clone(), store.clone());
+                host::blocking(move || Runs::begin(&options, disk, (&log, &store))).await
+            };
+            let unreadable = |why| StartError::Replica(format!("cannot read its runs: {why}"));
+            let runs = Arc::new(runs.map_err(unreadable)?);
+            let own = own(&options, &log, runs.clone());
             let mut addresses = options.peers.clone();
             addresses.insert(options.node_id, options.peer_addr.clone());
             let transport = Transport::new(link.clone(), own.clone(), addresses);
@@ -245,9 +271,12 @@ impl Cluster {
                 upkeep,
                 traces: Traces::default(),
             });
+            let is_called = Arc::new(AtomicBool::new(false));
             let member = Member {
+                is_called: is_called.clone(),
                 route: route.clone(),
                 own: own.clone(),
+                runs: runs.clone(),
                 observer: observer.clone(),
                 senders: Senders::default(),
                 lent: Lent::default(),
@@ -260,6 +289,7 @@ impl Cluster {
                 route,
                 fault: fault.clone(),
                 acknowledged: Arc::default(),
+                runs: runs.clone(),
             });
             let node = || Arc::downgrade(&inner);
 
@@ -268,10 +298,11 @@ impl Cluster {
             host::spawn(watch_stop(replica.clone(), observer, fault));
             letting_go::start(node, options.expire_every);
             host::spawn(upkeep::run(node()));
+            host::spawn(runs::keep(node(), runs));
             host::spawn(scrub::run(node()));
             host::spawn(removal::watch(node()));
             host::spawn(news::leaders(node()));
-            host::spawn(form(options, replica, transport, own));
+            host::spawn(form(options, replica, transport, own, is_called));
             Ok(Self { inner })
         })
     }
@@ -283,7 +314,7 @@ fn life(options: &NodeOptions) -> u64 {
     options.incarnation.wrapping_add(options.node_id.wrapping_mul(ODD))
 }
 
-fn own(options: &NodeOptions, log: &Arc<Log>) -> Own {
+fn own(options: &NodeOptions, log: &Arc<Log>, runs: Arc<Runs>) -> Own {
     // Connections may outlive the node, and must not keep its log open.
     let log = Arc::downgrade(log);
     let has_state = move || {
@@ -296,7 +327,8 @@ fn own(options: &NodeOptions, log: &Arc<Log>) -> Own {
         client_addr: options.client_addr.clone(),
         initialized: false,
     };
-    Own { hello: Arc::new(move || Hello { initialized: has_state(), ..hello.clone() }) }
+    let hello = Arc::new(move || Hello { initialized: has_state(), ..hello.clone() });
+    Own { hello, runs: Some(runs) }
 }
 
 async fn watch_stop(replica: Replica, observer: Arc<dyn Observer>, fault: Arc<OnceLock<String>>) {
@@ -308,7 +340,13 @@ async fn watch_stop(replica: Replica, observer: Arc<dyn Observer>, fault: Arc<On
 
 /// Forms the cluster if this node is the one to do it, else watches for Raft state to appear. What it waits for is
 /// said once.
-async fn form(options: NodeOptions, replica: Replica, transport: Transport, own: Own) {
+async fn form(
+    options: NodeOptions,
+    replica: Replica,
+    transport: Transport,
+    own: Own,
+    is_called: Arc<AtomicBool>,
+) {
     let first = options.peers.keys().next().copied().unwrap_or(options.node_id);
     let mut said = BTreeSet::new();
     let mut wait = |reason: String| {
@@ -317,11 +355,15 @@ async fn form(options: NodeOptions, replica: Replica, transport: Transport, own:
             said.insert(reason);
         }
     };
+    if options.founding == Founding::IfNobodyCalls && !replica.is_initialized().await {
+        tokio::time::sleep(LISTEN_FIRST).await;
+    }
     while !replica.is_initialized().await {
         if replica.status().role == Role::Stopped {
             return;
         }
-        if first == options.node_id {
+        let is_called = is_called.load(Ordering::Relaxed);
+        if first == options.node_id && options.founding != Founding::Never && !is_called {
             match members(&options, &transport, &own).await {
                 Ok(members) => match replica.initialize(members).await {
                     Ok(()) => {
@@ -333,9 +375,17 @@ async fn form(options: NodeOptions, replica: Replica, transport: Transport, own:
             }
             tokio::time::sleep(FORM_EVERY).await;
         } else {
-            wait(format!(
-                "node {first} forms a new cluster; a standing one takes in a node that is added"
-            ));
+            wait(if first == options.node_id && is_called {
+                "a member of a cluster calls this node, which has no data, so it founds none. If its data was lost, \
+                 start it with --rejoin true, or replace it".to_owned()
+            } else if first == options.node_id {
+                "this node founds no cluster: found_cluster is false, or a file in its key folder (node-N.member, \
+                 invitations.toml) shows an earlier membership".to_owned()
+            } else {
+                format!(
+                    "node {first} forms a new cluster; a standing one takes in a node that is added"
+                )
+            });
             greet_all(&options, &transport).await;
             tokio::time::sleep(GREET_EVERY).await;
         }

@@ -19,26 +19,31 @@ use futures_util::future::BoxFuture;
 use roost_raft::{MemberNode, NodeId, host};
 use roost_storage::model::ShardId;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::forward::Route;
 use crate::mending::caller;
 use crate::nodes::{is_anywhere, newest_number};
-use crate::transport::Transport;
+use crate::transport::{self, Transport};
 use crate::wire::{Answer, Call};
-use crate::{Cluster, ClusterOptions, NodeChange, NodeChangeError, NodeChanged};
+use crate::{Cluster, ClusterOptions, NodeChange, NodeChangeError, NodeChanged, PeerTls};
 
 /// Time for the leader to change the members.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for a neighbour's answer, with such a change.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(6);
+/// Time for a node to say that it is there.
+const GREETING: Duration = Duration::from_secs(1);
 /// Between two attempts to take the place.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// The cluster's certificate authority, as a node has it. Both calls may wait for the disk.
+/// The cluster's certificate authority, as a node has it. All calls may wait for the disk.
 pub trait Authority: Send + Sync + 'static {
     /// Whether its key is on this machine.
     fn is_here(&self) -> bool;
+
+    /// The private key of the authority with this fingerprint in PEM, if it is on this machine.
+    fn key(&self, fingerprint: &str) -> Option<String>;
 
     /// Certifies that a key is this node's, in PEM.
     ///
@@ -78,6 +83,20 @@ pub(crate) enum Granted {
 /// The store id of the successor of a node with this one.
 pub fn successor_store(store_id: u64) -> u64 {
     store_id.wrapping_add(1)
+}
+
+/// The members that the node at a peer address knows. A node that lost all of its data finds its place among them.
+///
+/// # Errors
+/// Why there is no answer.
+pub fn members_at<'a>(
+    tls: &'a PeerTls,
+    address: &'a str,
+) -> BoxFuture<'a, Result<BTreeMap<NodeId, MemberNode>, String>> {
+    Box::pin(async move {
+        let asked = timeout(GREETING * 2, transport::members_at(tls, address)).await;
+        asked.unwrap_or_else(|_| Err(format!("{address} does not answer")))
+    })
 }
 
 /// Gets a number and a certificate for the successor of a node that does not run.
@@ -194,6 +213,13 @@ async fn reserve(route: &Route, old: NodeId, peer_addr: String) -> Result<NodeId
     let stays = !route.replica.store().retired_nodes().contains(&old);
     let known = route.replica.members().remove(&old).filter(|_| stays);
     let known = known.ok_or(NodeChangeError::NotFound(old))?;
+    if is_running(route, old, &known).await {
+        // The caller runs on a copy of its folder or of its keys.
+        return Err(NodeChangeError::Refused(format!(
+            "node {old} still runs at {}",
+            known.peer_addr
+        )));
+    }
     let member = MemberNode {
         peer_addr: if is_anywhere(&peer_addr) { known.peer_addr } else { peer_addr },
         client_addr: known.client_addr,
@@ -208,6 +234,13 @@ async fn reserve(route: &Route, old: NodeId, peer_addr: String) -> Result<NodeId
     }
     tracing::warn!("node {old} has lost its log, and goes on as node {node}");
     Ok(node)
+}
+
+/// Whether a member answers, on the data folder that it joined with.
+async fn is_running(route: &Route, node: NodeId, member: &MemberNode) -> bool {
+    let greeted = route.transport.greet(node, Some(member), Instant::now() + GREETING);
+    node == route.node_id
+        || matches!(greeted.await, Ok(Answer::Hello(hello)) if hello.store_id == member.store_id)
 }
 
 impl Cluster {

@@ -3,7 +3,7 @@
 //! Each node asks the others for their clock, the newest rules of the log that they know, and digests of
 //! their state ([`Standing`]). From the answers ([`agreement`]) follows:
 //!
-//! - A node whose state a majority contradicts stops and says why. Where nobody can tell who is right,
+//! - A node whose state a majority contradicts stops, to take a neighbour's. Where nobody can tell who is right,
 //!   all raise the alarm and serve on.
 //! - A node whose clock a majority contradicts does not stand for election, and leaves the lead. Where no
 //!   majority can tell, one leads all the same.
@@ -37,6 +37,9 @@ use crate::room::{MeasureRoom, Room, Rooms};
 use crate::shortage::Gauge;
 use crate::wire::{Answer, Call, millis};
 use crate::{Inner, PeerStatus};
+
+/// What the fault of a node says whose state a majority contradicts.
+pub const DIVERGED: &str = "a majority of the nodes has another state than this one";
 
 /// Between two looks.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
@@ -382,9 +385,9 @@ fn compare_histories(
             ));
         }
         (_, Histories::Wrong(index)) => {
-            return stop(format!(
-                "after entry {index} a majority of the nodes has another state than this one"
-            ));
+            // It followed the same leaders. A repair still refuses a state that contradicts its log.
+            let fault = Fault::corrupt(format!("after entry {index} {DIVERGED}"));
+            return route.replica.store().fail(&fault);
         }
         (Histories::Differ(term, nodes), _) => Some(format!(
             "in term {term} this node and {nodes:?} followed different leaders, and no majority says who is \

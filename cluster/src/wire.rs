@@ -1,9 +1,10 @@
 //! What nodes say to each other, as bytes: versioned by the store's codec, and capped.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use roost_raft::NodeId;
+use roost_raft::{MemberNode, NodeId};
 use roost_storage::command::{Command, Outcome};
 use roost_storage::model::{ConversationId, DeviceId, ShardId, UserId};
 use roost_storage::{Fault, codec};
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::agreement::Standing;
 use crate::mending::StatePart;
 use crate::newcomer::Past;
+use crate::runs::Greeting;
 use crate::succession::{Granted, Wish};
 use crate::{ClaimTime, NodeChange, NodeChangeError, NodeChanged, OnlineUser, ReadPoint, Traced};
 
@@ -78,6 +80,15 @@ pub(crate) enum Call {
     Traced { shard: ShardId, requests: Vec<Traced> },
     /// The called node is to be added, and has Raft state: where is that from?
     Past { shard: ShardId },
+    /// In the place of [`Call::Hello`]. This call and those after it are for peers of
+    /// [`PEER_VERSION`](crate::transport::PEER_VERSION) only.
+    Greeting(Greeting),
+    /// The called node runs on an older copy of its data folder.
+    Outdated { reason: String },
+    /// Who are the members? Asked in the place of a greeting, by a node without data.
+    Members,
+    /// Give me the private key of this certificate authority.
+    AuthorityKey { fingerprint: String },
 }
 
 /// Why a leader's work was not done.
@@ -124,6 +135,14 @@ pub(crate) enum Answer {
     Granted(Granted),
     /// To [`Call::Past`].
     Past(Past),
+    /// To [`Call::Greeting`].
+    Greeting(Greeting),
+    /// To [`Call::Greeting`] of a node that runs on an older copy of its data folder.
+    Outdated(String),
+    /// To [`Call::Members`].
+    Members(BTreeMap<NodeId, MemberNode>),
+    /// To [`Call::AuthorityKey`]: the key in PEM, if the called node has it.
+    AuthorityKey(Option<String>),
 }
 
 /// Which kind of call [`Call::Raft`] is, as `serde` counts them.
@@ -169,6 +188,7 @@ mod tests {
 
     use super::*;
     use crate::room::Room;
+    use crate::runs::Run;
     use crate::{CertificateRequest, OnlineDevice};
 
     fn hex<T: Serialize>(value: &T) -> String {
@@ -257,6 +277,24 @@ mod tests {
             assert_eq!(codec::encode(&decode_call(&bytes.clone().into()).unwrap()), bytes);
         }
         pinned(calls.map(|(call, golden)| (hex(&call), golden)));
+    }
+
+    #[test]
+    fn calls_and_answers_of_the_second_version_keep_their_bytes() {
+        let runs = vec![Run { number: 4, id: 5, steps: 6 }];
+        let greeting = Greeting { hello: hello(), runs, reach: 7 };
+        let (peer_addr, client_addr) = ("a".to_owned(), "b".to_owned());
+        let members = BTreeMap::from([(1, MemberNode { peer_addr, client_addr, store_id: 2 })]);
+        pinned([
+            (hex(&Call::Greeting(greeting.clone())), "010f01020303613a31010104050607"),
+            (hex(&Call::Outdated { reason: "no".to_owned() }), "0110026e6f"),
+            (hex(&Call::Members), "0111"),
+            (hex(&Call::AuthorityKey { fingerprint: "f".to_owned() }), "01120166"),
+            (hex(&Answer::Greeting(greeting)), "010e01020303613a31010104050607"),
+            (hex(&Answer::Outdated("no".to_owned())), "010f026e6f"),
+            (hex(&Answer::Members(members)), "011001010161016202"),
+            (hex(&Answer::AuthorityKey(Some("k".to_owned()))), "011101016b"),
+        ]);
     }
 
     #[test]

@@ -6,6 +6,8 @@
 mod common;
 #[path = "three_nodes/eviction.rs"]
 mod eviction;
+#[path = "three_nodes/folders.rs"]
+mod folders;
 #[path = "three_nodes/membership.rs"]
 mod membership;
 

@@ -17,21 +17,19 @@ use crate::keys::CLUSTER_NAME;
 pub(crate) struct Access {
     /// Empty for questions that anybody may ask.
     pub(crate) token: Arc<str>,
-    pub(crate) authority: Option<CertificateDer<'static>>,
+    /// Two during a rotation.
+    pub(crate) authorities: Vec<CertificateDer<'static>>,
 }
 
 impl Access {
     /// TLS that believes the cluster's nodes, by whichever address, and whoever the system believes.
     pub(crate) fn tls(&self) -> anyhow::Result<ClientConfig> {
         let provider = Arc::new(ring::default_provider());
-        let cluster = match &self.authority {
-            Some(authority) => {
-                let mut roots = RootCertStore::empty();
-                roots.add(authority.clone())?;
-                Some(verifier(roots, &provider)?)
-            }
-            None => None,
-        };
+        let mut roots = RootCertStore::empty();
+        for authority in &self.authorities {
+            roots.add(authority.clone())?;
+        }
+        let cluster = (!roots.is_empty()).then(|| verifier(roots, &provider)).transpose()?;
         let known = Known { cluster, public: OnceLock::new(), provider: Arc::clone(&provider) };
         Ok(ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?

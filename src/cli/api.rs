@@ -129,7 +129,7 @@ impl Api {
             http,
             addresses: addresses.into(),
             token: access.token.clone(),
-            secured: access.authority.is_some(),
+            secured: !access.authorities.is_empty(),
             met: Arc::default(),
             headers: HeaderMap::new(),
         })

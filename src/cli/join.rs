@@ -17,7 +17,6 @@ use bytes::Bytes;
 use clap::Args;
 use reqwest::Method;
 use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use serde::Deserialize;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
@@ -31,7 +30,7 @@ use crate::config::{
     DEFAULT_DATA, DEFAULT_LISTEN, DEFAULT_PEER_LISTEN, NodeConfig, Settings, host_of,
 };
 use crate::joined::{Joined, Pending};
-use crate::keys::{ClusterKeys, Newcomer};
+use crate::keys::{ClusterKeys, Newcomer, from_pem, to_pem};
 use crate::node::IDENTITY_FILE;
 
 /// Time for the node that invited to answer.
@@ -101,6 +100,8 @@ pub(super) fn digest(authority: &CertificateDer<'_>) -> String {
 struct Certified {
     node: u64,
     certificate: String,
+    /// All that are trusted, in PEM; older nodes do not say.
+    authorities: Option<String>,
     peers: BTreeMap<u64, String>,
 }
 
@@ -166,12 +167,12 @@ async fn prepare(
     let reached_at = if peer_listen.ip().is_unspecified() { own } else { peer_listen.ip() };
     let peer_addr = SocketAddr::new(reached_at, peer_listen.port()).to_string();
 
-    let (pem, authority) = authority(invitation).await?;
+    let authority = [authority(invitation).await?];
     let newcomer = Newcomer::open_or_create(keys)?;
     let public_key = newcomer.public_pem();
     let wish =
         json!({ "secret": invitation.secret, "public_key": public_key, "peer_addr": peer_addr });
-    let api = api(invitation, authority)?;
+    let api = api(invitation, authority.to_vec())?;
     let deadline = Instant::now() + PATIENCE;
     let certified: Certified =
         api.ask(0, Method::POST, "/v1/join", Some(Bytes::from(wish.to_string())), deadline).await?;
@@ -179,6 +180,7 @@ async fn prepare(
     let joined = Joined::new(certified.node, (listen, peer_listen), &certified.peers, pending);
     // The keys last: what comes before may be repeated.
     joined.write(data)?;
+    let pem = certified.authorities.unwrap_or_else(|| to_pem(&authority));
     newcomer.finish(certified.node, &pem, &certified.certificate)?;
     note!("this is node {} from now on", certified.node);
     Ok(())
@@ -197,7 +199,7 @@ async fn own_address(node: &str) -> anyhow::Result<IpAddr> {
 }
 
 /// The cluster's authority, which the invitation names: whoever answers.
-async fn authority(invitation: &Invitation) -> anyhow::Result<(String, CertificateDer<'static>)> {
+async fn authority(invitation: &Invitation) -> anyhow::Result<CertificateDer<'static>> {
     let anybody = reqwest::Client::builder()
         .no_proxy()
         .danger_accept_invalid_certs(true)
@@ -207,15 +209,17 @@ async fn authority(invitation: &Invitation) -> anyhow::Result<(String, Certifica
     let answer = anybody.get(url).send().await.and_then(reqwest::Response::error_for_status);
     let unreached = || format!("{}, which invited this node, does not answer", invitation.address);
     let pem = answer.with_context(unreached)?.text().await?;
-    let found = CertificateDer::from_pem_slice(pem.as_bytes()).ok();
-    match found.filter(|found| digest(found) == invitation.authority) {
-        Some(found) => Ok((pem, found)),
-        None => bail!("{} is no node of the cluster that invited this one", invitation.address),
+    match from_pem(&pem).into_iter().find(|found| digest(found) == invitation.authority) {
+        Some(found) => Ok(found),
+        None => bail!(
+            "{} is no node of the cluster that invited this one, or its CA was rotated since",
+            invitation.address
+        ),
     }
 }
 
-fn api(invitation: &Invitation, authority: CertificateDer<'static>) -> anyhow::Result<Api> {
-    let access = Access { authority: Some(authority), ..Access::default() };
+fn api(invitation: &Invitation, authorities: Vec<CertificateDer<'static>>) -> anyhow::Result<Api> {
+    let access = Access { authorities, ..Access::default() };
     Api::new(&[format!("https://{}", invitation.address)], &access)
 }
 
@@ -223,13 +227,13 @@ fn api(invitation: &Invitation, authority: CertificateDer<'static>) -> anyhow::R
 pub(super) async fn finish(
     data: &Path,
     peer_addr: &str,
-    authority: CertificateDer<'static>,
+    authorities: Vec<CertificateDer<'static>>,
     votes: impl Fn() -> bool,
 ) {
     let Ok(Some(joined)) = Joined::read(data) else { return };
     let Some(Pending { invitation, public_key }) = &joined.pending else { return };
     let Ok(invitation) = invitation.parse::<Invitation>() else { return };
-    let Ok(api) = api(&invitation, authority) else { return };
+    let Ok(api) = api(&invitation, authorities) else { return };
     let wish = json!({
         "secret": invitation.secret, "public_key": public_key, "peer_addr": peer_addr, "runs": true,
     });

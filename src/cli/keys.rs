@@ -10,11 +10,13 @@ use tokio::time::Instant;
 
 use super::connect::PATIENCE;
 use super::output::say;
+use super::rotate_ca::RotateCa;
+use super::serve::data_flag;
 use super::target::Target;
-use crate::config::{DEFAULT_DATA, Peers, host_of, path_parser};
+use crate::config::{DEFAULT_DATA, NodeConfig, Peers, host_of, path_parser};
 use crate::keys::ClusterKeys;
 
-/// Make the keys of a cluster ahead of its first start, or retire one that signs tokens
+/// Make the keys of a cluster ahead of its first start, retire a token key, or rotate the CA
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Keys {
@@ -34,17 +36,24 @@ enum KeysCommand {
     /// has a token that it signed needs a new one.
     Retire {
         /// Its name in tokens (`kid`) [default: that of the key folder's]
+        #[arg(allow_hyphen_values = true)]
         kid: Option<String>,
         #[command(flatten)]
         target: Target,
     },
+    /// Replace the cluster's certificate authority while it runs
+    ///
+    /// `start` has all nodes trust a new CA beside the old one. Give both certificates to clients that pin the CA, then
+    /// run `finish`. Each step waits for every node, also for one that is down.
+    RotateCa(RotateCa),
 }
 
 const EXAMPLES: &str = "\
 Examples:
   roost keys init --out ./keys
   roost keys init --out ./keys --nodes 1=10.0.0.1:7071,2=10.0.0.2:7071,3=10.0.0.3:7071
-  roost keys retire --data /var/lib/roost";
+  roost keys retire --data /var/lib/roost
+  roost keys rotate-ca start";
 
 const INIT_EXAMPLES: &str = "\
 Examples:
@@ -74,6 +83,7 @@ impl Keys {
         match self.command {
             KeysCommand::Init(init) => init.run(),
             KeysCommand::Retire { kid, target } => retire(kid, &target).await,
+            KeysCommand::RotateCa(rotate) => rotate.run().await,
         }
     }
 }
@@ -87,6 +97,36 @@ async fn retire(kid: Option<String>, target: &Target) -> anyhow::Result<()> {
     let deadline = Instant::now() + PATIENCE;
     target.api()?.ask::<Value>(0, Method::DELETE, &path, None, deadline).await?;
     say!("tokens that {kid} signed are refused from now on");
+    Ok(())
+}
+
+/// Makes restored keys fit for the node, and says which keys of the old cluster are still trusted.
+pub(super) fn after_restore(
+    config: &NodeConfig,
+    with_keys: bool,
+    token_keys: &[String],
+) -> anyhow::Result<()> {
+    let data = data_flag(&config.data);
+    if let Ok(keys) = ClusterKeys::open(&config.keys_folder()) {
+        match (keys.can_sign(), with_keys && keys.complete_for(config.node_id)?) {
+            (_, true) => say!(
+                "The saved keys have no ca.key, so the cluster has a new CA: give its ca.crt to clients that pin the CA."
+            ),
+            (true, false) => say!(
+                "The CA in the key folder stays trusted. To replace it: roost keys rotate-ca start{data}"
+            ),
+            (false, false) => say!(
+                "The key folder has no ca.key. To invite nodes, put it there, or make a new CA: roost keys rotate-ca \
+                 start{data}"
+            ),
+        }
+    }
+    if !token_keys.is_empty() {
+        say!(
+            "Tokens of the old cluster stay valid: its token keys are still trusted. To retire them once the node runs:"
+        );
+        token_keys.iter().for_each(|kid| say!("  roost keys retire {kid}{data}"));
+    }
     Ok(())
 }
 

@@ -36,6 +36,7 @@ mod disk;
 mod user;
 mod check;
 mod backup;
+mod rotate_ca;
 mod schedule;
 mod token;
 mod keys;

@@ -52,7 +52,7 @@ enum Wish {
     },
     /// Print what a new machine joins with, once: `roost join …`
     ///
-    /// It is made where the cluster's ca.key is, on a machine whose node runs.
+    /// It is made on any machine whose node runs, and is good at that node.
     Invite {
         /// How long it may be used
         #[arg(long, value_name = "TIME", default_value = "1h", value_parser = crate::config::duration::parse)]
@@ -209,11 +209,6 @@ async fn invite(
         note!(
             "note: the token key of node {node} stays valid, and so do the tokens that it signed. --retire-keys \
              retires it when the node leaves"
-        );
-    }
-    if replaces == Some(cluster.node) {
-        note!(
-            "note: ca.key, with which nodes are let in, is on this machine. Keep a copy elsewhere before you give it up"
         );
     }
     if is_loopback(&invitation.address) {

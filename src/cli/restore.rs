@@ -90,10 +90,11 @@ impl Restore {
         let near = std::path::absolute(&config.data)?;
         let near =
             near.ancestors().find(|it| it.is_dir()).context("the data folder has no place")?;
-        let Restored { counts, .. } = chosen.restore(&config, &key, near).await?;
+        let Restored { counts, token_keys, .. } = chosen.restore(&config, &key, near).await?;
         if let Some(old_keys) = &old_keys {
             write_keys(old_keys, &keys)?;
         }
+        super::keys::after_restore(&config, self.with_keys, &token_keys)?;
         let (messages, users) = (number(counts.messages), number(counts.users));
         say!(
             "{data} has {messages} messages of {users} users now. Start it: roost serve --data {data}"

@@ -154,7 +154,7 @@ async fn run_node(
 ) -> anyhow::Result<Option<String>> {
     join::refuse_unfinished(config)?;
     let keys = node::keys(config)?;
-    let authority = keys.ca.clone();
+    let authority = keys.trusted.clone();
     // Recovery may take a while, and may be broken off: it can always begin again.
     let mut edge = EdgeOptions::from(config);
     edge.supervisor = supervised.then(supervisor);
@@ -186,14 +186,15 @@ async fn run_node(
         std::future::pending::<()>().await;
     };
     let failure = tokio::select! {
-        () = &mut stop => None,
-        () = join => None,
-        reason = node.failed() => Some(reason),
-        () = ready => None,
+        () = &mut stop => Ok(None),
+        () = join => Ok(None),
+        reason = node.failed() => Ok(Some(reason)),
+        renumbered = node.rejoined(config) => Err(renumbered.into()),
+        () = ready => Ok(None),
     };
     tell_systemd(&[NotifyState::Stopping]);
     node.shutdown().await;
-    Ok(failure)
+    failure
 }
 
 /// Tells systemd how the node is, if that started it and waits to hear.

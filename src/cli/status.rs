@@ -117,6 +117,10 @@ fn print_tables(answers: &[Answer]) {
             say!("node {}: state {} at {}", status.node, digest.value, shown(digest.applied));
         }
     }
+    let newest = statuses(answers).max_by_key(|status| status.applied);
+    if let Some(rotation) = newest.and_then(|status| status.ca_rotation.as_ref()) {
+        say!("{rotation}");
+    }
     if let Some(Health { state, last_ms, reason }) = backups(answers) {
         let state = match state {
             State::Ok => "ok".to_owned(),
@@ -173,6 +177,13 @@ pub(super) fn troubles(answers: &[Answer]) -> Vec<Trouble> {
             troubles.push(trouble(format!("node {}: {what}", status.node), to_do));
         }
     }
+    let outdated: BTreeSet<_> = statuses(answers).flat_map(|it| &it.outdated_nodes).collect();
+    troubles.extend(outdated.into_iter().map(|node| {
+        trouble(
+            format!("node {node} runs on an older copy of its data folder, and its votes are refused"),
+            format!("It rejoins under a new number if most of the others run; else: roost node replace {node}"),
+        )
+    }));
     troubles.extend(difference(answers));
     if let Some(Health { state: State::Failing, reason, .. }) = backups(answers) {
         let why = super::output::one_line(reason.as_deref().unwrap_or_default());

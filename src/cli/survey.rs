@@ -34,6 +34,12 @@ pub(crate) struct NodeStatus {
     /// Why it does not belong to the cluster any more, if it does not.
     #[serde(default)]
     pub(crate) removed: Option<String>,
+    /// The members that it refuses because they run on an older copy of their data folder.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) outdated_nodes: Vec<u64>,
+    /// The rotation of the cluster's CA that is under way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) ca_rotation: Option<super::rotate_ca::Rotation>,
     /// What it runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) build: Option<String>,

@@ -85,8 +85,18 @@ impl Folders {
 
     /// Opens the keys.
     pub(crate) fn open_keys(&self) -> anyhow::Result<ClusterKeys> {
-        ClusterKeys::open(&self.keys_folder()?)
-            .context("no token can be made (name the data folder with --data)")
+        let folder = self.keys_folder()?;
+        let keys = ClusterKeys::open(&folder)
+            .context("no token can be made (name the data folder with --data)")?;
+        // `--keys` may name those of another cluster than the data folder's.
+        let uses_them = |data: &PathBuf| {
+            let found = Description::find(data).ok().flatten();
+            found.is_some_and(|found| found.keys.canonicalize().ok() == folder.canonicalize().ok())
+        };
+        match self.data().ok().filter(uses_them) {
+            Some(data) => Ok(keys.of_node(&data)?),
+            None => Ok(keys),
+        }
     }
 
     /// The key that signs tokens: the key folder's, or if that is retired the node's own.
@@ -229,8 +239,8 @@ impl Target {
 
     /// Access to what anybody may ask.
     pub(crate) fn guest(&self) -> Access {
-        let authority = self.folders.open_keys().ok().map(|keys| keys.ca().clone());
-        Access { authority, ..Access::default() }
+        let authorities = self.folders.open_keys().map(|keys| keys.trusted().to_vec());
+        Access { authorities: authorities.unwrap_or_default(), ..Access::default() }
     }
 
     /// The administrators' API of these nodes.

@@ -20,6 +20,7 @@
 //! | [`policies`] | what the cluster leaves to its users |
 //! | [`settings`] | what administrators set for all nodes at once |
 //! | [`signers`] | whose tokens nodes accept of each other |
+//! | [`authority`] | the cluster's certificate authority: sharing its key, and rotating it |
 //! | [`providers`] | which keys identity providers sign tokens with |
 //! | [`traces`] | where a request's time went, for OpenTelemetry |
 //! | [`pages`] | what a browser sees: chat, console, the API's reference |
@@ -35,6 +36,7 @@ mod reads;
 mod session;
 mod settings;
 mod signers;
+mod authority;
 mod timed;
 mod providers;
 mod acme;
@@ -75,6 +77,7 @@ use signals::presence;
 use signals::typing::Typists;
 use traces::Traces;
 
+pub(crate) use authority::about as authority_setting;
 pub use events::call::LocalReceiver;
 pub use listeners::local::LocalEdge;
 pub(crate) use listeners::tls::check as check_certificate;
@@ -83,6 +86,7 @@ pub use pages::dev::Supervisor;
 pub(crate) use process::cpu_seconds;
 pub(crate) use providers::accept_files as accept_key_files;
 pub use signals::hub::Hub;
+pub(crate) use signers::valid_in as valid_token_keys;
 
 /// What every connection of this node shares.
 pub(crate) struct Context {
@@ -179,6 +183,12 @@ pub struct Certificate {
     pub key: PrivateKeyDer<'static>,
 }
 
+impl Certificate {
+    fn copy(&self) -> Self {
+        Self { chain: self.chain.clone(), key: self.key.clone_key() }
+    }
+}
+
 impl From<&NodeKeys> for Certificate {
     fn from(keys: &NodeKeys) -> Self {
         Self { chain: keys.chain.clone(), key: keys.key.clone_key() }
@@ -230,7 +240,7 @@ impl Edge {
             Certificate { chain: certificate.chain.clone(), key: certificate.key.clone_key() };
         let tls = tls::acceptor(tls, options.tls.clone());
         let (tls, certificates) = tls.map_err(EdgeError::Certificate)?;
-        let config = quic::server_config(certificate, &options)?;
+        let config = quic::server_config(certificate.copy(), &options)?;
         let (listener, quic) = listeners::bind(options.listen, &config).await?;
         let address = listener
             .local_addr()
@@ -244,6 +254,10 @@ impl Edge {
         context.filter.call_with(caller.clone());
         // A key that was retired before this start counts for nobody. If this fails, each request tries again.
         let _ = settings::active::load(&context);
+        let https = Arc::clone(&certificates);
+        let in_use =
+            authority::InUse { certificate, trusted: Vec::new(), https, quic: quic.clone() };
+        host::spawn(authority::follow(Arc::clone(&context), in_use));
         host::spawn(settings::follow(Arc::clone(&context)));
         host::spawn(providers::follow(Arc::clone(&context)));
         host::spawn(acme::follow(Arc::clone(&context), certificates));

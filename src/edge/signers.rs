@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 
 use roost_cluster::{NodeId, host};
 use roost_protocol::{ErrorBody, ErrorCode};
-use roost_storage::Gather as _;
 use roost_storage::limits::MAX_NOTE_BYTES;
 use roost_storage::model::SettingId;
 use roost_storage::note::About;
+use roost_storage::store::Store;
+use roost_storage::{Fault, Gather as _};
 
 use super::Context;
 use super::errors::{bad_request, error};
@@ -114,6 +115,14 @@ fn about(page: usize) -> About {
 fn known(context: &Context) -> Result<Signers, ErrorBody> {
     let pages = (0..PAGES).map_while(|page| stored(context, &about(page)).transpose());
     pages.collect::<Result<_, _>>().map(Signers)
+}
+
+/// The names of the keys whose tokens a store accepts.
+pub(crate) fn valid_in(store: &Store) -> Result<Vec<String>, Fault> {
+    let notes = (0..PAGES).map_while(|page| store.view(|view| view.note(&about(page))).transpose());
+    let pages = notes.map(|note| Ok(decode(Some(&note?)).unwrap_or_default()));
+    let keys = Signers(pages.collect::<Result<_, Fault>>()?).keys().into_iter();
+    Ok(keys.filter(|(_, key)| !key.is_retired()).map(|(kid, _)| kid).collect())
 }
 
 /// The write that makes a change of one key.

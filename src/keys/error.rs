@@ -49,14 +49,17 @@ pub enum KeyError {
     },
     /// New nodes are to be invited, and the key that signs their certificates is kept elsewhere.
     #[error(
-        "{folder} has no ca.key: invitations are made where that is kept, on a machine with a running node"
+        "{folder} has no ca.key. Put it into the key folder of any running node, and the others get it from there; \
+         if it is lost, make a new one with `roost keys rotate-ca`"
     )]
     NoInvitations {
         /// The key folder.
         folder: PathBuf,
     },
     /// A node is to join with new keys, and there are some.
-    #[error("{folder} has a cluster's keys already; a node joins with an empty data folder")]
+    #[error(
+        "{folder} has a cluster's keys already; a node joins with an empty data folder and key folder"
+    )]
     Taken {
         /// The key folder.
         folder: PathBuf,
@@ -69,6 +72,9 @@ pub enum KeyError {
         /// What it should hold.
         expected: &'static str,
     },
+    /// A peer gave a key that is not the one that it was asked for.
+    #[error("the key does not belong to the certificate authority")]
+    WrongKey,
     /// A host that no certificate can name.
     #[error("{0:?} is neither an IP address nor a DNS name")]
     Host(String),

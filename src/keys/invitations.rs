@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 
 use super::{ClusterKeys, KeyError, lock, malformed, node_host_names, read_text, replace};
 
-const FILE: &str = "invitations.toml";
+pub(crate) const FILE: &str = "invitations.toml";
 /// How long a node that claimed its invitation keeps others waiting, and may repeat its claim after the invitation
 /// has expired.
 const CLAIM_LASTS: Duration = Duration::from_secs(10 * 60);
@@ -154,11 +154,6 @@ impl ClusterKeys {
         })
     }
 
-    /// Whether `ca.key` is here.
-    pub fn can_sign(&self) -> bool {
-        self.folder.join("ca.key").exists()
-    }
-
     /// Exchanges a secret for a certificate of a node's public key. `next` is the lowest number that may be given to
     /// a new node, above those of all `members`. The same key gets the same again.
     ///
@@ -231,8 +226,8 @@ impl ClusterKeys {
         &self,
         change: impl FnOnce(&mut Vec<Invitation>) -> T,
     ) -> Result<T, KeyError> {
-        let _lock = lock(&self.folder)?;
-        let path: PathBuf = self.folder.join(FILE);
+        let _lock = lock(&self.writable)?;
+        let path: PathBuf = self.writable.join(FILE);
         let mut found: Invitations = match path.exists() {
             true => toml::from_str(&read_text(&path)?)
                 .map_err(|_| malformed(&path, "invitations; remove it, and make new ones"))?,

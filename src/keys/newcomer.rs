@@ -1,4 +1,4 @@
-//! The keys of a node that joins a cluster: it makes them itself, so that no private key travels.
+//! The keys of a node that joins a cluster: it makes them itself, so that its private keys never travel.
 
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,5 @@
 //! The keys of a node that goes on under a new number. It makes a key in its data folder, and has it certified by whichever
-//! node has `ca.key`: no private key travels.
+//! node has `ca.key`.
 
 use std::path::{Path, PathBuf};
 
@@ -7,7 +7,9 @@ use rcgen::SubjectPublicKeyInfo;
 use roost_cluster::{Authority, CertificateRequest};
 
 use super::newcomer::own_key;
-use super::{CLUSTER_NAME, ClusterKeys, KeyError, NodeKeys, node_host_names, read_secret};
+use super::{
+    CLUSTER_NAME, ClusterKeys, KeyError, NodeKeys, fingerprint, node_host_names, read_secret,
+};
 
 const KEY: &str = "successor.key";
 
@@ -34,11 +36,27 @@ impl ClusterKeys {
 }
 
 /// A key folder, which may have the authority's key now or later.
-pub(crate) struct KeyFolder(pub(crate) PathBuf);
+pub(crate) struct KeyFolder {
+    pub(crate) folder: PathBuf,
+    /// The node's data folder.
+    pub(crate) data: PathBuf,
+}
+
+impl KeyFolder {
+    fn open(&self) -> Result<ClusterKeys, KeyError> {
+        ClusterKeys::open(&self.folder)?.of_node(&self.data)
+    }
+}
 
 impl Authority for KeyFolder {
     fn is_here(&self) -> bool {
-        ClusterKeys::open(&self.0).is_ok_and(|keys| keys.can_sign())
+        self.open().is_ok_and(|keys| keys.can_sign())
+    }
+
+    fn key(&self, wanted: &str) -> Option<String> {
+        let keys = self.open().ok()?;
+        let ca = keys.trusted().iter().find(|ca| fingerprint(ca) == wanted)?;
+        Some(keys.key_of(ca).ok()??.serialize_pem())
     }
 
     fn certify(&self, node: u64, request: &CertificateRequest) -> Result<String, String> {
@@ -48,7 +66,7 @@ impl Authority for KeyFolder {
         hosts.retain(|host| !host.to_ascii_lowercase().ends_with(&of_nodes));
         let certified = || {
             let key = SubjectPublicKeyInfo::from_pem(&request.public_key)?;
-            ClusterKeys::open(&self.0)?.certify(node, node_host_names(node, &hosts)?, &key)
+            self.open()?.certify(node, node_host_names(node, &hosts)?, &key)
         };
         certified().map_err(|why: KeyError| why.to_string())
     }
@@ -66,7 +84,8 @@ mod tests {
         let public_key = successor_public_pem(data.path()).unwrap();
         let hosts = vec!["10.0.0.3".to_owned(), "node-1.roost".to_owned()];
         let request = CertificateRequest { public_key, hosts: hosts.clone() };
-        let certificate = KeyFolder(office.path().to_owned()).certify(4, &request).unwrap();
+        let folder = KeyFolder { folder: office.path().to_owned(), data: data.path().to_owned() };
+        let certificate = folder.certify(4, &request).unwrap();
         let chain = keys.of_successor(data.path(), 4, &certificate).unwrap().chain;
         assert!(covers(&chain, &node_host_names(4, &hosts[..1]).unwrap()));
         assert!(!covers(&chain, &node_host_names(1, &[]).unwrap()));

@@ -4,7 +4,7 @@
 //! [quarantine], and that state takes their place. Its log and its vote stay, and with them all that it had promised. From the first sign of
 //! damage on a note in the data folder says so: wherever a crash breaks this off, the next start begins it again.
 //!
-//! Without a whole log it [goes on under a new number](super::succeeding). Neither is tried again once
+//! Without a whole log, or on an older copy of its folder, it [goes on under a new number](super::succeeding). Neither is tried again once
 //! [earlier repairs](super::repairs) have not helped.
 
 use std::collections::BTreeMap;
@@ -13,11 +13,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, ensure};
 use futures_util::future::BoxFuture;
-use roost_cluster::{Cluster, ClusterOptions, fetch_state, host, recovery};
+use roost_cluster::{Cluster, ClusterOptions, DIVERGED, fetch_state, host, recovery};
 use roost_storage::Gather as _;
-use roost_storage::engine;
+use roost_storage::engine::{self, EngineKind};
 use roost_storage::fs::Disk;
 use roost_storage::log::{Log, LogOptions};
 use roost_storage::store::{Store, check_snapshot_file};
@@ -26,13 +26,16 @@ use tokio::time::{Instant, sleep};
 
 use super::repairs::{Incident, Repairs};
 use super::{
-    SHARD, addresses, open_storage, open_store, quarantine, replace, shard_folder, succeeding,
+    SHARD, addresses, founding, open_storage, open_store, quarantine, replace, shard_folder,
+    succeeding,
 };
 use crate::config::NodeConfig;
 use crate::disk::{DiskLimits, allocated_bytes, is_full_disk};
 
 /// Says that the store is damaged, and how.
 const NOTE_FILE: &str = "damaged";
+/// Says why peers refuse the folder as an older copy.
+const OUTDATED_FILE: &str = "outdated";
 /// Where the other nodes are: a store that does not open can't say it. It is there only once the log has a vote.
 const NEIGHBOURS_FILE: &str = "neighbours.toml";
 /// A neighbour's state on its way.
@@ -51,9 +54,13 @@ const ASK_AGAIN: Duration = Duration::from_secs(1);
 #[error("this node met damage while it replayed its log")]
 pub(crate) struct MetDamage;
 
-/// Notes it if a node stopped since its store is damaged, and has neighbours.
+/// Notes it if a node stopped since it is outdated, or since its store is damaged and it has neighbours.
 pub(super) async fn look(cluster: &Cluster, data: &Path, disk: &Arc<dyn Disk>, reason: &str) {
-    if !cluster.peers().is_empty() && !is_full_disk(&anyhow!(reason.to_owned())) {
+    if let Some(why) = cluster.outdated() {
+        if let Err(error) = replace(disk.as_ref(), OUTDATED_FILE, why) {
+            tracing::error!(%error, "cannot write {OUTDATED_FILE}");
+        }
+    } else if !cluster.peers().is_empty() && !is_full_disk(&anyhow!(reason.to_owned())) {
         note_any(cluster.store().clone(), data.to_owned(), disk.clone()).await;
     }
 }
@@ -93,12 +100,13 @@ fn note(data: &Path, disk: &dyn Disk, incident: &Incident) -> anyhow::Result<()>
 
 /// Whether that is noted.
 pub(crate) fn is_due(data: &Path) -> bool {
-    data.join(NOTE_FILE).exists()
+    data.join(NOTE_FILE).exists() || data.join(OUTDATED_FILE).exists()
 }
 
 /// Takes the note back, and drops what a repair had fetched.
 pub(super) fn forget(disk: &dyn Disk) -> anyhow::Result<()> {
     remove(disk, STATE_FILE)?;
+    remove(disk, OUTDATED_FILE)?;
     remove(disk, NOTE_FILE)
 }
 
@@ -133,11 +141,15 @@ fn helpers(config: &NodeConfig, neighbours: BTreeMap<u64, String>) -> BTreeMap<u
 }
 
 /// Writes down where the neighbours are, whenever that changes.
-pub(super) async fn know_neighbours(cluster: Cluster, data: PathBuf, disk: Arc<dyn Disk>) {
-    let mut known = neighbours(&data);
+pub(super) async fn know_neighbours(cluster: Cluster, config: NodeConfig, disk: Arc<dyn Disk>) {
+    let (mut known, mut recorded) = (neighbours(&config.data), BTreeMap::new());
     loop {
         let nodes = cluster.status().nodes.into_iter().filter(|(id, _)| *id != cluster.node_id());
         let now: BTreeMap<_, _> = nodes.map(|(id, node)| (id, node.peer_addr)).gather();
+        if recorded != now && !now.is_empty() {
+            founding::record(&config.keys_folder(), config.node_id, now.clone());
+            recorded.clone_from(&now);
+        }
         if known != now && cluster.applied() > 0 {
             match addresses::write(disk.as_ref(), NEIGHBOURS_FILE, &now) {
                 Ok(()) => known = now,
@@ -158,6 +170,9 @@ pub(super) async fn open(
     let known = neighbours(&config.data);
     let had_log = !known.is_empty();
     let neighbours = helpers(config, known);
+    if let Ok(why) = fs::read_to_string(config.data.join(OUTDATED_FILE)) {
+        return Err(give_up_copy(config, disk.as_ref(), options, neighbours, &why).await?.into());
+    }
     let noted =
         fs::read_to_string(config.data.join(NOTE_FILE)).ok().filter(|_| !neighbours.is_empty());
     let mut repairs = Repairs::read(&config.data);
@@ -197,6 +212,11 @@ pub(super) async fn open(
         opened => opened?,
     };
     note(&config.data, disk.as_ref(), &incident)?;
+    if engine::whose_files(&config.data.join(shard_folder()).join("engine"))
+        == Some(EngineKind::Sled)
+    {
+        repairs.set_verified_apart();
+    }
     repairs.admit(&incident, &config.data)?;
     tracing::error!("this node's store is damaged, so it takes a neighbour's: {}", incident.fault);
     let why = match take(config, disk, options, (&neighbours, &log), incident.clone()).await {
@@ -210,6 +230,10 @@ pub(super) async fn open(
         Err(why) => why,
     };
     drop(log);
+    if incident.fault.contains(DIVERGED) {
+        let advice = "If it comes from another backup than theirs, replace this node";
+        return Err(why.context(format!("{}, and it got no other. {advice}", incident.fault)));
+    }
     // What was damaged may be a part that is seldom needed.
     let opened = open_storage(config, disk).await;
     let opened = opened.with_context(|| format!("no neighbour has a whole state: {why:#}"))?;
@@ -218,6 +242,29 @@ pub(super) async fn open(
         "this node goes on with its damaged store, since no neighbour has a whole one: {why:#}"
     );
     Ok(opened)
+}
+
+/// Gets a new number for a node whose folder is an older copy: it has forgotten what it promised, as with a lost log.
+async fn give_up_copy(
+    config: &NodeConfig,
+    disk: &dyn Disk,
+    options: &ClusterOptions,
+    mut neighbours: BTreeMap<u64, String>,
+    why: &str,
+) -> anyhow::Result<succeeding::Renumbered> {
+    // The copy may be from before there were others.
+    neighbours.extend(founding::recorded(config));
+    neighbours.remove(&config.node_id);
+    let advice = "Put its newest data folder back, or replace it (roost node replace); if the other nodes are lost \
+                  for good, run roost recover";
+    ensure!(!neighbours.is_empty(), "{why}. {advice}");
+    tracing::error!("{why}. This node asks for a new number");
+    let renumbered = succeeding::renumber(config, options, neighbours).await;
+    let renumbered = renumbered.with_context(|| format!("{why}. {advice}"))?;
+    let mut repairs = Repairs::read(&config.data);
+    repairs.finish(Incident::now(why));
+    repairs.write(disk)?;
+    Ok(renumbered)
 }
 
 fn is_damage(failure: &anyhow::Error) -> bool {

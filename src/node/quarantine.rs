@@ -30,7 +30,7 @@ pub(super) fn set_aside(data: &Path, parts: &[&str], incident: &Incident) -> any
     let shard = data.join(shard_folder());
     match move_parts(&shard, parts, &copy, &incident.fault) {
         Ok(()) => tracing::warn!(
-            "the corrupt files are kept in {} while there is disk space",
+            "the replaced files are kept in {} while there is disk space",
             copy.display()
         ),
         Err(why) => tracing::warn!("cannot keep the corrupt files in {}: {why}", copy.display()),
@@ -109,7 +109,7 @@ mod tests {
     }
 
     fn repair(data: &Path, found_ms: u64) {
-        let incident = Incident { found_ms, fault: "a flipped bit".to_owned() };
+        let incident = Incident { found_ms, fault: "a flipped bit".to_owned(), verified: false };
         set_aside(data, &["engine", "state"], &incident).unwrap();
         assert!(!data.join("shards/0/engine").exists());
     }

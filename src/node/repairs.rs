@@ -11,7 +11,7 @@ use anyhow::{Context as _, bail};
 use roost_storage::fs::Disk;
 use serde::{Deserialize, Serialize};
 
-use super::{quarantine, replace};
+use super::{open_disk, quarantine, replace};
 
 const FILE: &str = "repairs.toml";
 const VERSION: u32 = 1;
@@ -28,12 +28,15 @@ pub(super) struct Incident {
     pub(super) found_ms: u64,
     /// Its description.
     pub(super) fault: String,
+    /// Whether a full check has passed since its repair.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) verified: bool,
 }
 
 impl Incident {
     /// One that was found just now.
     pub(super) fn now(fault: &str) -> Self {
-        Self { found_ms: roost_cluster::host::unix_ms(), fault: fault.to_owned() }
+        Self { found_ms: roost_cluster::host::unix_ms(), fault: fault.to_owned(), verified: false }
     }
 
     /// The description without numbers: offsets, checksums and file numbers differ each time.
@@ -56,11 +59,37 @@ pub(super) struct Repairs {
     /// Recent repairs, the oldest first.
     #[serde(default)]
     pub(super) repaired: Vec<Incident>,
+    /// Whether a fault after a verified repair counts as another one, whatever its description.
+    #[serde(skip)]
+    verified_apart: bool,
+}
+
+/// Notes that a node's store has passed a full check, so its repairs so far have helped.
+pub(crate) fn note_verified(data: &Path) {
+    let mut repairs = Repairs::read(data);
+    if repairs.repaired.iter().all(|incident| incident.verified) {
+        return;
+    }
+    repairs.repaired.iter_mut().for_each(|incident| incident.verified = true);
+    if let Err(why) = open_disk(data).and_then(|disk| repairs.write(disk.as_ref())) {
+        tracing::warn!("{why:#}");
+    }
 }
 
 impl Repairs {
     fn new(build: &str) -> Self {
-        Self { version: VERSION, build: build.to_owned(), pending: None, repaired: Vec::new() }
+        Self {
+            version: VERSION,
+            build: build.to_owned(),
+            pending: None,
+            repaired: Vec::new(),
+            verified_apart: false,
+        }
+    }
+
+    /// For sled, where unrelated damage has the same description: it drops what it cannot read, and says nothing.
+    pub(super) fn set_verified_apart(&mut self) {
+        self.verified_apart = true;
     }
 
     /// Reads the record of a data folder. It is empty if it is missing, unreadable, or another build's.
@@ -90,7 +119,10 @@ impl Repairs {
     /// Refuses a repair that earlier ones show to be futile, with the reason and what the operator can do.
     pub(super) fn admit(&self, incident: &Incident, data: &Path) -> anyhow::Result<()> {
         let mut recent = self.repaired.iter().filter(|earlier| earlier.is_recent_at(incident));
-        let why = if recent.clone().any(|earlier| earlier.kind() == incident.kind()) {
+        let is_same = |earlier: &Incident| {
+            earlier.kind() == incident.kind() && !(earlier.verified && self.verified_apart)
+        };
+        let why = if recent.clone().any(is_same) {
             "the same fault came back after a repair".to_owned()
         } else if recent.nth(MAX_REPAIRS - 1).is_some() {
             format!("this node was repaired {MAX_REPAIRS} times in {WINDOW_HOURS} hours")
@@ -113,12 +145,11 @@ impl Repairs {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::open_disk;
 
     const HOUR: u64 = 60 * 60 * 1_000;
 
     fn at(hours: u64, fault: &str) -> Incident {
-        Incident { found_ms: hours * HOUR, fault: fault.to_owned() }
+        Incident { found_ms: hours * HOUR, fault: fault.to_owned(), verified: false }
     }
 
     #[test]
@@ -133,6 +164,21 @@ mod tests {
         );
         repairs.admit(&at(2, "a file is gone"), data).unwrap();
         repairs.admit(&at(25, "table 7 has checksum 123"), data).unwrap();
+    }
+
+    #[test]
+    fn on_sled_a_fault_after_a_verified_repair_is_another_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let (data, mut repairs) = (folder.path(), Repairs::new(BUILD));
+        repairs.finish(at(1, "a"));
+        repairs.set_verified_apart();
+        assert!(repairs.admit(&at(2, "a"), data).is_err());
+        repairs.write(open_disk(data).unwrap().as_ref()).unwrap();
+        note_verified(data);
+        let mut repairs = Repairs::read(data);
+        assert!(repairs.admit(&at(2, "a"), data).is_err());
+        repairs.set_verified_apart();
+        repairs.admit(&at(2, "a"), data).unwrap();
     }
 
     #[test]

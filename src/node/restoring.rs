@@ -23,6 +23,7 @@ use super::{
 use crate::backups::{Outcome, Record, Schedule, Source, Writer, descendant};
 use crate::config::NodeConfig;
 use crate::disk::remove_folder;
+use crate::edge::{authority_setting, valid_token_keys};
 
 /// Why webhooks of a restored cluster are silent: two clusters would tell the same receivers.
 const PAUSED: &str = "the cluster was restored from a backup";
@@ -89,6 +90,8 @@ pub(crate) struct Restored {
     pub(crate) last: Option<LogPosition>,
     /// What it holds.
     pub(crate) counts: Counts,
+    /// The old cluster's token keys that stay valid.
+    pub(crate) token_keys: Vec<String>,
 }
 
 /// Refuses a data folder that belongs to a node.
@@ -168,9 +171,13 @@ fn build(
     let mut first = vec![Command::Life { id: rand::random() }];
     first.extend(silence(&store)?);
     first.extend(new_backup_identity(&store)?);
+    // The key folder says which authority is trusted: it may be from another time than the backup.
+    if store.view(|view| view.note(&authority_setting()))?.is_some() {
+        first.push(Command::Note { about: authority_setting(), value: None });
+    }
     recovery::restored(config.node_id, own, (&log, &store), first)?;
     write_identity(disk.as_ref(), config.node_id, store_id)?;
-    Ok(Restored { last, counts })
+    Ok(Restored { last, counts, token_keys: valid_token_keys(&store)? })
 }
 
 /// Whether a state and a part of the log that leaves no gap after it can be of one history. Without the part's lineage only

@@ -21,7 +21,15 @@ use crate::successor::Successor;
 /// The node did not start since it has another number now: its settings are to be loaded again.
 #[derive(Debug, thiserror::Error)]
 #[error("this node goes on as node {0}, with what the others have")]
-pub(crate) struct Renumbered(u64);
+pub(crate) struct Renumbered(pub(super) u64);
+
+/// What a successor has certified.
+pub(super) fn certificate_request(config: &NodeConfig) -> anyhow::Result<CertificateRequest> {
+    Ok(CertificateRequest {
+        public_key: successor_public_pem(&config.data)?,
+        hosts: config.hosts(),
+    })
+}
 
 /// Asks the neighbours for a new number, and writes it down.
 pub(super) async fn renumber(
@@ -29,31 +37,35 @@ pub(super) async fn renumber(
     options: &ClusterOptions,
     neighbours: BTreeMap<u64, String>,
 ) -> anyhow::Result<Renumbered> {
-    let request = CertificateRequest {
-        public_key: successor_public_pem(&config.data)?,
-        hosts: config.hosts(),
-    };
+    let request = certificate_request(config)?;
     let named = patiently(|| name_successor(options, &neighbours, request.clone())).await.context(
-        "this node's log is damaged, and it got no new number. That takes a majority of the other nodes, and ca.key in \
+        "this node's log is damaged or outdated, and it got no new number. That takes a majority of the other nodes, and ca.key in \
          one node's key folder; or remove this node, and add a new one",
     )?;
     let node = named.0;
-    Successor::appoint(config, named, neighbours)?;
+    Successor::appoint(config, named, neighbours, None)?;
     Ok(Renumbered(node))
 }
 
 /// Empties a folder that is still the predecessor's, and makes it the successor's.
 pub(super) fn move_in(disk: &dyn Disk, data: &Path, successor: &Successor) -> anyhow::Result<()> {
     let old = read_identity(&data.join(IDENTITY_FILE))?;
-    if !successor.formerly.contains(&old.node_id) {
-        return Ok(());
-    }
+    let (store_id, fault) = match &successor.emptied {
+        Some(emptied) if emptied.node_id == old.node_id => {
+            let store_id = u64::from_str_radix(&emptied.store_id, 16);
+            (store_id.context("successor.toml: store_id")?, "the data folder was empty")
+        }
+        _ if successor.formerly.contains(&old.node_id) => {
+            (successor_store(old.store_id()?), "the log is corrupt")
+        }
+        _ => return Ok(()),
+    };
     let incident = Repairs::read(data).repaired.pop();
-    let incident = incident.unwrap_or_else(|| Incident::now("the log is corrupt"));
+    let incident = incident.unwrap_or_else(|| Incident::now(fault));
     quarantine::set_aside(data, &["log", "engine", "state"], &incident)?;
     let shard = shard_folder();
     remove_folder(&data.join(&shard)).context("the damaged log can't be removed")?;
     disk.sync_dir(shard.parent().expect("shards have a folder"))?;
     mending::begin_anew(disk)?;
-    write_identity(disk, successor.node_id, successor_store(old.store_id()?))
+    write_identity(disk, successor.node_id, store_id)
 }

@@ -104,6 +104,8 @@ impl TestNode {
             acme_directory: String::new(),
             plain_http: PlainHttp::Anywhere,
             peers,
+            found_cluster: true,
+            rejoin: false,
             keys: None,
             engine: Some(EngineKind::Sled),
             verify_store: None,

@@ -21,6 +21,8 @@ mod reconnect;
 mod catch_up;
 mod mending;
 mod lost_nodes;
+mod folders;
+mod authority;
 mod hooks;
 mod otlp;
 mod told;

@@ -193,7 +193,7 @@ fn log_of_killed(cluster: &mut Cluster, node: usize) -> PathBuf {
 }
 
 /// Waits until a node knows these members and no others, all with a vote.
-fn await_voters(cluster: &Cluster, node: usize, voters: [&str; 3]) {
+pub(crate) fn await_voters(cluster: &Cluster, node: usize, voters: [&str; 3]) {
     eventually("the voters", || {
         let status = cluster.status(node)?;
         let members = status["nodes"].as_object()?;
@@ -202,7 +202,7 @@ fn await_voters(cluster: &Cluster, node: usize, voters: [&str; 3]) {
     });
 }
 
-fn await_words(cluster: &Cluster, node: usize, words: &str) {
+pub(crate) fn await_words(cluster: &Cluster, node: usize, words: &str) {
     eventually(words, || cluster.printed(node).contains(words).then_some(()));
 }
 

@@ -14,8 +14,9 @@ use roost_storage::command::Command;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
+use super::greeting::{greet, judge};
 use super::link::{Link, LinkConnection};
-use super::{Own, check_store};
+use super::{Own, PEER_VERSION, check_store};
 use crate::removal::Removal;
 use crate::wire::{self, Answer, Call, Hello};
 
@@ -114,6 +115,15 @@ impl Transport {
         &self.inner.removal
     }
 
+    /// Who this node is.
+    pub(crate) fn own_hello(&self) -> Hello {
+        (self.inner.own.hello)()
+    }
+
+    pub(crate) fn link(&self) -> &dyn Link {
+        &*self.inner.link
+    }
+
     fn peer(&self, target: NodeId) -> Arc<Peer> {
         self.inner.peers.lock().entry(target).or_default().clone()
     }
@@ -183,6 +193,26 @@ impl Transport {
         self.send(target, node, encoded(call), deadline).await
     }
 
+    /// A call that older peers do not know, and are not sent. `None` for them, and if there is no answer.
+    pub(crate) async fn call_new(
+        &self,
+        target: NodeId,
+        node: &MemberNode,
+        call: &Call,
+        deadline: Instant,
+    ) -> Option<Answer> {
+        let call = encoded(call);
+        let live = timeout_at(deadline, self.connection(target, Some(node), &call)).await;
+        live.ok()?.ok().filter(|live| live.connection.version() >= PEER_VERSION)?;
+        self.send(target, Some(node), call, deadline).await.ok()
+    }
+
+    fn told_outdated(&self, peer: NodeId, reason: &str) {
+        if let Some(runs) = &self.inner.own.runs {
+            runs.told(peer, reason);
+        }
+    }
+
     /// [`Transport::call`] with a call that was encoded.
     pub(crate) async fn send(
         &self,
@@ -216,6 +246,10 @@ impl Transport {
         match answer {
             Answer::Removed(reason) => {
                 self.inner.removal.told(target, &reason);
+                Err(unreachable(reason))
+            }
+            Answer::Outdated(reason) => {
+                self.told_outdated(target, &reason);
                 Err(unreachable(reason))
             }
             answer => Ok(answer),
@@ -301,8 +335,17 @@ impl Transport {
         is_known: bool,
     ) -> Result<Arc<Live>, String> {
         let connection = self.inner.link.connect(target, address).await?;
-        let greeted = match greet(&*connection, &(self.inner.own.hello)()).await {
+        let greeted = match greet(&*connection, &self.inner.own).await {
             Ok(Answer::Hello(hello)) => Ok(hello),
+            Ok(Answer::Greeting(greeting)) => {
+                judge(&*connection, &self.inner.own, (target, &greeting))
+                    .await
+                    .map(|()| greeting.hello)
+            }
+            Ok(Answer::Outdated(reason)) => {
+                self.told_outdated(target, &reason);
+                Err(reason)
+            }
             Ok(Answer::Removed(_)) if !is_known => {
                 Err("it belongs to a cluster already, in which this node is no member".to_owned())
             }
@@ -358,111 +401,5 @@ fn encoded(call: &Call) -> Vec<Bytes> {
     vec![bytes.into()]
 }
 
-async fn greet(connection: &dyn LinkConnection, own: &Hello) -> Result<Answer, String> {
-    let greeting = encoded(&Call::Hello(own.clone()));
-    let answer = connection.exchange(greeting).await.map_err(|error| error.to_string())?;
-    wire::decode("peer answer", &answer).map_err(|error| error.to_string())
-}
-
 #[cfg(test)]
-mod tests {
-    use async_trait::async_trait;
-    use tokio::sync::Semaphore;
-
-    use super::super::link::PeerServer;
-    use super::*;
-
-    fn hello(node_id: NodeId) -> Hello {
-        let client_addr = "a:1".to_owned();
-        Hello { node_id, store_id: 1, incarnation: 1, client_addr, initialized: true }
-    }
-
-    /// A peer that takes what comes over one connection in its order, and never gets done with a long call.
-    struct Thorough(tokio::sync::Mutex<()>);
-
-    #[async_trait]
-    impl Link for Thorough {
-        async fn connect(&self, _: NodeId, _: &str) -> Result<Arc<dyn LinkConnection>, String> {
-            Ok(Arc::new(Self(tokio::sync::Mutex::default())))
-        }
-        async fn serve(&self, _: PeerServer) {}
-        async fn close(&self) {}
-    }
-
-    #[async_trait]
-    impl LinkConnection for Thorough {
-        async fn exchange(&self, request: Vec<Bytes>) -> Result<Bytes, TransportError> {
-            let _turn = self.0.lock().await;
-            if request.concat().len() >= LONG_CALL_BYTES {
-                std::future::pending::<()>().await;
-            }
-            Ok(codec::encode(&Answer::Hello(hello(2))).into())
-        }
-        fn is_closed(&self) -> bool {
-            false
-        }
-        fn close(&self) {}
-    }
-
-    #[tokio::test]
-    async fn a_long_call_holds_up_no_short_one() {
-        let own = Own { hello: Arc::new(|| hello(1)) };
-        let link = Arc::new(Thorough(tokio::sync::Mutex::default()));
-        let transport = Transport::new(link, own, BTreeMap::from([(2, "peer:1".to_owned())]));
-        let deadline = Instant::now() + Duration::from_secs(60);
-        let long = transport.send(2, None, vec![vec![0; LONG_CALL_BYTES].into()], deadline);
-        let short = transport.hello(2, deadline);
-        tokio::select! {
-            biased;
-            _ = long => panic!("it has no end"),
-            answer = short => assert_eq!(answer.unwrap(), hello(2)),
-        }
-    }
-
-    /// A peer that answers a greeting only when it is let.
-    struct Reluctant {
-        answers: Arc<Semaphore>,
-        asked: Arc<Semaphore>,
-    }
-
-    #[async_trait]
-    impl Link for Reluctant {
-        async fn connect(&self, _: NodeId, _: &str) -> Result<Arc<dyn LinkConnection>, String> {
-            let (answers, asked) = (self.answers.clone(), self.asked.clone());
-            Ok(Arc::new(Self { answers, asked }))
-        }
-        async fn serve(&self, _: PeerServer) {}
-        async fn close(&self) {}
-    }
-
-    #[async_trait]
-    impl LinkConnection for Reluctant {
-        async fn exchange(&self, _: Vec<Bytes>) -> Result<Bytes, TransportError> {
-            self.asked.add_permits(1);
-            self.answers.acquire().await.unwrap().forget();
-            Ok(codec::encode(&Answer::Hello(hello(2))).into())
-        }
-        fn is_closed(&self) -> bool {
-            false
-        }
-        fn close(&self) {}
-    }
-
-    /// The peer answers this node's greeting only once its own was answered: as two nodes do that
-    /// lost each other and connect at the same time.
-    #[tokio::test]
-    async fn a_greeting_is_answered_while_this_node_waits_for_its_own() {
-        let (answers, asked) = (Arc::new(Semaphore::new(0)), Arc::new(Semaphore::new(0)));
-        let link = Reluctant { answers: answers.clone(), asked: asked.clone() };
-        let own = Own { hello: Arc::new(|| hello(1)) };
-        let peers = BTreeMap::from([(2, "peer:1".to_owned())]);
-        let transport = Transport::new(Arc::new(link), own, peers);
-        let calling = transport.clone();
-        let deadline = Instant::now() + Duration::from_secs(60);
-        let call = tokio::spawn(async move { calling.hello(2, deadline).await });
-        asked.acquire().await.unwrap().forget();
-        transport.peer_restarted(&hello(2));
-        answers.add_permits(2);
-        assert_eq!(call.await.unwrap().unwrap(), hello(2));
-    }
-}
+mod tests;

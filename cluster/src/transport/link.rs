@@ -11,6 +11,8 @@ use bytes::Bytes;
 use roost_raft::{NodeId, TransportError};
 use roost_storage::codec;
 
+use super::{PEER_VERSION, PeerTls, TlsError};
+use crate::runs::Greeting;
 use crate::wire::{self, Answer, Call, Hello};
 
 /// The network between nodes, as one of them has it.
@@ -31,6 +33,14 @@ pub trait Link: Send + Sync + 'static {
 
     /// Ends all connections and lets nobody in any more.
     async fn close(&self);
+
+    /// Uses other certificates from now on, if it uses any; with `reconnects`, ends the present connections.
+    ///
+    /// # Errors
+    /// [`TlsError::Setup`].
+    fn renew(&self, _tls: &PeerTls, _reconnects: bool) -> Result<(), TlsError> {
+        Ok(())
+    }
 }
 
 /// A connection to a peer, as its calling side has it.
@@ -39,6 +49,11 @@ pub trait LinkConnection: Send + Sync + 'static {
     /// One request, which comes in pieces, with its answer. Requests of one connection may pass each
     /// other.
     async fn exchange(&self, request: Vec<Bytes>) -> Result<Bytes, TransportError>;
+
+    /// The newest version of the peer protocol that both ends speak.
+    fn version(&self) -> u8 {
+        PEER_VERSION
+    }
 
     /// Whether it has ended.
     fn is_closed(&self) -> bool;
@@ -52,6 +67,9 @@ pub trait LinkConnection: Send + Sync + 'static {
 pub(crate) trait Answers: Send + Sync + 'static {
     /// Takes a peer's greeting, or gives the answer that refuses it.
     fn greeted(&self, hello: &Hello) -> Result<Hello, Answer>;
+
+    /// The same for a greeting with runs.
+    fn greeted_with_runs(&self, greeting: &Greeting) -> Result<Greeting, Answer>;
 
     /// Answers one call of a peer that was greeted.
     async fn call(&self, from: NodeId, call: Call) -> Answer;
@@ -72,19 +90,19 @@ impl PeerServer {
     /// # Errors
     /// What is wrong with the request; it gets no answer.
     pub async fn greet(&self, from: NodeId, request: &Bytes) -> Result<(Vec<u8>, bool), String> {
-        let Call::Hello(hello) = decode(request)? else { return Err("no greeting".to_owned()) };
-        if hello.node_id != from {
-            return Err(format!("node {from} greeted as node {}", hello.node_id));
-        }
-        let (answer, welcome) = self.greeted(&hello);
-        Ok((codec::encode(&answer), welcome))
-    }
-
-    fn greeted(&self, hello: &Hello) -> (Answer, bool) {
-        match self.0.greeted(hello) {
-            Ok(own) => (Answer::Hello(own), true),
-            Err(refusal) => (refusal, false),
-        }
+        let answer = match decode(request)? {
+            Call::Hello(hello) | Call::Greeting(Greeting { hello, .. })
+                if hello.node_id != from =>
+            {
+                return Err(format!("node {from} greeted as node {}", hello.node_id));
+            }
+            Call::Hello(hello) => self.0.greeted(&hello).map(Answer::Hello),
+            Call::Greeting(greeting) => self.0.greeted_with_runs(&greeting).map(Answer::Greeting),
+            Call::Members => Err(self.0.call(from, Call::Members).await),
+            _ => return Err("no greeting".to_owned()),
+        };
+        let welcome = answer.is_ok();
+        Ok((codec::encode(&answer.unwrap_or_else(|last| last)), welcome))
     }
 
     /// Answers a request of a peer that was greeted.

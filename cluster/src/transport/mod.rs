@@ -9,10 +9,11 @@
 //! so that a peer that was killed and restarted is found again at once.
 //!
 //! In reading order: `link` (what is needed of the network), `client` (calling peers over any
-//! link), then TCP's: `tcp`, `frames`, `tls`.
+//! link), `greeting`, then TCP's: `tcp`, `frames`, `tls`.
 
 mod link;
 mod client;
+mod greeting;
 mod frames;
 mod tcp;
 mod tls;
@@ -31,12 +32,20 @@ pub use tcp::PEER_FILES;
 pub(crate) use tcp::TcpLink;
 pub use tls::{PeerTls, TlsError};
 
-use crate::wire::Hello;
+use crate::runs::Runs;
+use crate::wire::{Answer, Call, Hello};
+
+/// The version of the peer protocol that this build speaks. It also speaks version 1, which has fewer calls.
+pub(crate) const PEER_VERSION: u8 = 2;
+/// In the place of a number: whichever node of the cluster answers at an address.
+const ANY_NODE: NodeId = 0;
 
 /// Who this node is, for its peers.
 #[derive(Clone)]
 pub(crate) struct Own {
     pub(crate) hello: Arc<dyn Fn() -> Hello + Send + Sync>,
+    /// None for a node whose replica does not run.
+    pub(crate) runs: Option<Arc<Runs>>,
 }
 
 /// Binds the peer port.
@@ -54,6 +63,22 @@ pub(crate) fn calling(tls: &PeerTls) -> Result<TcpLink, TlsError> {
     Ok(TcpLink::new(None, tls.server_config()?, tls.client_config()?))
 }
 
+/// Asks whichever node is at a peer address for the members that it knows.
+pub(crate) async fn members_at(
+    tls: &PeerTls,
+    address: &str,
+) -> Result<BTreeMap<NodeId, MemberNode>, String> {
+    let link = calling(tls).map_err(|error| error.to_string())?;
+    let connection = link.connect(ANY_NODE, address).await?;
+    if connection.version() < PEER_VERSION {
+        return Err(format!("{address} runs an older version"));
+    }
+    match greeting::ask(&*connection, &Call::Members).await? {
+        Answer::Members(members) => Ok(members),
+        _ => Err("unexpected answer".to_owned()),
+    }
+}
+
 /// Whether a data folder is the one that the membership names for this node.
 ///
 /// A member without a known folder is accepted: it was just configured and is not formed yet.
@@ -64,8 +89,9 @@ pub(crate) fn check_store(
     match members.get(&hello.node_id) {
         Some(_) if planted::is(Bug::WipedTakenBack) => Ok(()),
         Some(member) if member.store_id != hello.store_id => Err(format!(
-            "node {0} runs on another data folder than the one that joined. If its data was lost, remove node {0} from \
-             the cluster, and start it on an empty folder under a number that no node ever had",
+            "node {0} runs on another data folder than the one that joined. If its data was lost, start it with \
+             --rejoin true; or remove node {0} from the cluster, and start it on an empty folder under a number that no \
+             node ever had",
             hello.node_id
         )),
         _ => Ok(()),

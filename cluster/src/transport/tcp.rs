@@ -24,7 +24,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::frames::{self, read_body, read_head};
 use super::link::{Link, LinkConnection, PeerServer};
-use super::tls::{node_name, peer_of};
+use super::tls::{PeerTls, TlsError, node_name, peer_of, version_of};
 use crate::wire::MAX_FRAME_BYTES;
 
 /// Silence after which the system gives a connection up, also one with bytes under way.
@@ -57,8 +57,9 @@ type Stream = TlsStream<BufReader<TcpStream>>;
 pub(crate) struct TcpLink {
     /// Until somebody serves; none where nobody will.
     listener: Mutex<Option<TcpListener>>,
-    acceptor: TlsAcceptor,
-    connector: TlsConnector,
+    acceptor: Mutex<TlsAcceptor>,
+    connector: Mutex<TlsConnector>,
+    /// Any change of it, also to the same value, ends the present connections.
     closed: watch::Sender<bool>,
 }
 
@@ -70,8 +71,8 @@ impl TcpLink {
     ) -> Self {
         Self {
             listener: Mutex::new(listener),
-            acceptor: Arc::new(server).into(),
-            connector: Arc::new(client).into(),
+            acceptor: Mutex::new(Arc::new(server).into()),
+            connector: Mutex::new(Arc::new(client).into()),
             closed: watch::Sender::new(false),
         }
     }
@@ -80,9 +81,12 @@ impl TcpLink {
     fn spawn(&self, connection: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
         let mut closed = self.closed.subscribe();
         let task = tokio::spawn(async move {
+            if *closed.borrow() {
+                return;
+            }
             tokio::select! {
                 () = connection => {}
-                _ = closed.wait_for(|closed| *closed) => {}
+                _ = closed.changed() => {}
             }
         });
         task.abort_handle()
@@ -99,13 +103,15 @@ impl Link for TcpLink {
         let connecting = async {
             let stream = prepared(TcpStream::connect(address).await?)?;
             let name = ServerName::try_from(node_name(target)).map_err(io::Error::other)?;
-            self.connector.connect(name, stream).await
+            let connector = self.connector.lock().clone();
+            connector.connect(name, stream).await
         };
         let stream = connecting.await.map_err(|error| format!("{address}: {error}"))?;
+        let version = version_of(stream.get_ref().1.alpn_protocol());
         let (read, write) = tokio::io::split(stream.into());
         let shared = Arc::new(Shared { calls: Calls::default(), outlet: Outlet::new(write) });
         let task = self.spawn(Answers(shared.clone()).take_in(read));
-        Ok(Arc::new(TcpConnection { shared, task }))
+        Ok(Arc::new(TcpConnection { shared, task, version }))
     }
 
     async fn serve(&self, server: PeerServer) {
@@ -119,6 +125,14 @@ impl Link for TcpLink {
 
     async fn close(&self) {
         self.closed.send_replace(true);
+    }
+
+    fn renew(&self, tls: &PeerTls, reconnects: bool) -> Result<(), TlsError> {
+        let (server, client) = (tls.server_config()?, tls.client_config()?);
+        *self.acceptor.lock() = Arc::new(server).into();
+        *self.connector.lock() = Arc::new(client).into();
+        self.closed.send_if_modified(|_| reconnects);
+        Ok(())
     }
 }
 
@@ -145,7 +159,7 @@ impl TcpLink {
             };
             refused = false;
             let (acceptor, server, places) =
-                (self.acceptor.clone(), server.clone(), places.clone());
+                (self.acceptor.lock().clone(), server.clone(), places.clone());
             let displaced = arrivals.add();
             self.spawn(async move {
                 let greeting = async {
@@ -304,6 +318,7 @@ impl Drop for Pending<'_> {
 struct TcpConnection {
     shared: Arc<Shared>,
     task: AbortHandle,
+    version: u8,
 }
 
 #[async_trait]
@@ -316,6 +331,10 @@ impl LinkConnection for TcpConnection {
         let _pending = Pending(&self.shared.calls, call);
         self.shared.outlet.write(call, &request).await.map_err(|error| lost(&error))?;
         answer.await.map_err(|_| ended())
+    }
+
+    fn version(&self) -> u8 {
+        self.version
     }
 
     fn is_closed(&self) -> bool {

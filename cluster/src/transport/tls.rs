@@ -8,7 +8,10 @@ use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 
-const ALPN: &[u8] = b"roost-peer/1";
+use super::{ANY_NODE, PEER_VERSION};
+
+/// The versions of the peer protocol, the preferred one first.
+const ALPN: [&[u8]; 2] = [b"roost-peer/2", b"roost-peer/1"];
 
 /// Why peers can't be talked to at all.
 #[derive(Debug, thiserror::Error)]
@@ -30,17 +33,19 @@ pub struct PeerTls {
 }
 
 impl PeerTls {
-    /// The cluster's authority, this node's certificate chain and its key.
+    /// The authorities that peers' certificates may come from, this node's certificate chain and its key.
     ///
     /// # Errors
-    /// [`TlsError::Setup`] if the authority's certificate does not read.
+    /// [`TlsError::Setup`] if an authority's certificate does not read.
     pub fn new(
-        ca: CertificateDer<'static>,
+        authorities: &[CertificateDer<'static>],
         chain: Vec<CertificateDer<'static>>,
         key: PrivateKeyDer<'static>,
     ) -> Result<Self, TlsError> {
         let mut roots = RootCertStore::empty();
-        roots.add(ca).map_err(setup)?;
+        for authority in authorities {
+            roots.add(authority.clone()).map_err(setup)?;
+        }
         Ok(Self { roots: Arc::new(roots), chain, key })
     }
 
@@ -56,7 +61,7 @@ impl PeerTls {
             .with_client_cert_verifier(verifier)
             .with_single_cert(self.chain.clone(), self.key.clone_key())
             .map_err(setup)?;
-        config.alpn_protocols = vec![ALPN.to_vec()];
+        config.alpn_protocols = ALPN.map(<[u8]>::to_vec).into();
         // Nobody resumes: connections last, and each proves anew who it is.
         config.send_tls13_tickets = 0;
         Ok(config)
@@ -70,7 +75,7 @@ impl PeerTls {
             .with_root_certificates(self.roots.clone())
             .with_client_auth_cert(self.chain.clone(), self.key.clone_key())
             .map_err(setup)?;
-        config.alpn_protocols = vec![ALPN.to_vec()];
+        config.alpn_protocols = ALPN.map(<[u8]>::to_vec).into();
         config.resumption = rustls::client::Resumption::disabled();
         Ok(config)
     }
@@ -82,7 +87,12 @@ fn setup(error: impl std::fmt::Display) -> TlsError {
 
 /// The name that a node's certificate carries.
 pub(crate) fn node_name(id: NodeId) -> String {
-    format!("node-{id}.roost")
+    if id == ANY_NODE { "roost".to_owned() } else { format!("node-{id}.roost") }
+}
+
+/// The version of the peer protocol that a handshake agreed on.
+pub(crate) fn version_of(protocol: Option<&[u8]>) -> u8 {
+    if protocol == Some(ALPN[0]) { PEER_VERSION } else { 1 }
 }
 
 /// Which node a verified certificate chain names.

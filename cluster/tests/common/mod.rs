@@ -9,7 +9,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use roost_cluster::{
-    ClaimTime, Cluster, ClusterOptions, DiskUsage, Link, NodeId, Observer, OnlineUser, PeerTls,
+    ClaimTime, Cluster, ClusterOptions, DiskUsage, Founding, Link, NodeId, Observer, OnlineUser,
+    PeerTls,
 };
 use roost_storage::command::{Attempt, Command, Effect, Target};
 use roost_storage::engine::Engine as _;
@@ -101,7 +102,8 @@ impl Town {
         let params = CertificateParams::new(vec![format!("node-{id}.roost")]).unwrap();
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
         let key = rustls::pki_types::PrivatePkcs8KeyDer::from(key.serialize_der()).into();
-        PeerTls::new(self.ca.der().clone(), vec![certificate.der().clone()], key).unwrap()
+        PeerTls::new(std::slice::from_ref(self.ca.der()), vec![certificate.der().clone()], key)
+            .unwrap()
     }
 
     pub(crate) async fn start(&self, id: NodeId, place: &Place) -> (Cluster, Arc<Seen>) {
@@ -128,6 +130,7 @@ impl Town {
             peer_addr: self.peers[&id].clone(),
             client_addr: format!("client-{id}"),
             peers: self.peers.clone(),
+            founding: Founding::Allowed,
             store_id: place.store_id,
             incarnation: rand_u64(),
             log_keep_entries: 1_000,

@@ -15,7 +15,7 @@ use crate::cli::output::{name, say};
 use crate::config::{NodeConfig, PlainHttp};
 use crate::edge;
 use crate::keys::{ClusterKeys, KeyError};
-use crate::node::check_identity;
+use crate::node::{check_founding, check_identity};
 
 /// Says what the settings are, if a node can use them.
 pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
@@ -35,6 +35,8 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
     if config.plain_http == PlainHttp::Loopback {
         settings.push(("plain_http", "loopback".to_owned()));
     }
+    settings.extend((!config.found_cluster).then(|| ("found_cluster", "false".to_owned())));
+    settings.extend(config.rejoin.then(|| ("rejoin", "true".to_owned())));
     settings.extend(config.peers.iter().map(|(id, address)| ("peers", format!("{id}={address}"))));
     settings.extend(config.token_public_keys.iter().map(|file| ("token_public_keys", path(file))));
     settings.extend(config.token_secrets.iter().map(|file| ("token_secrets", path(file))));
@@ -56,6 +58,7 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
 fn tried(config: &NodeConfig) -> anyhow::Result<()> {
     refuse_cluster_folder(&config.data)?;
     check_identity(&config.data, config.node_id)?;
+    check_founding(config)?;
     match ClusterKeys::open(&config.keys_folder()) {
         // The first start makes them.
         Ok(_) | Err(KeyError::Missing { .. }) => {}

@@ -50,10 +50,15 @@ fn begin(context: &Context) -> watch::Receiver<Found> {
     let (tell, found) = watch::channel(None);
     let store = Arc::clone(context.cluster.store());
     let has_neighbours = !context.cluster.peers().is_empty();
+    let data = context.options.data.clone();
     host::spawn(async move {
         let checked = Arc::clone(&store);
         let inspected = host::background(move || checked.inspect()).await;
         let wrong = inspected.as_ref().ok().and_then(|found| found.wrong.clone());
+        if let Some(data) = data.filter(|_| inspected.is_ok() && wrong.is_none()) {
+            // Fails only if the runtime ends.
+            let _ = host::apart(move || crate::node::note_repair_verified(&data)).await;
+        }
         // Whoever asked may be gone; the next one is told.
         tell.send_replace(Some(inspected.map(Arc::new).map_err(|why: io::Error| why.to_string())));
         // A neighbour's state takes its place. A node alone has nothing better.

@@ -19,7 +19,7 @@ use super::ApiError;
 use super::input::{JsonBody, Params};
 use super::unknown::NoBody;
 use crate::auth::Identity;
-use crate::edge::{Context, signers};
+use crate::edge::{Context, authority, signers};
 
 /// `GET /v1/cluster`: the status, what the store holds, and the digest of its state. Two nodes with
 /// digests of the same `applied` have the same digest.
@@ -42,6 +42,8 @@ pub(super) async fn show(State(context): State<Arc<Context>>) -> Result<Json<Val
         "ready": context.cluster.is_ready(),
         "node": status.node,
         "role": status.role,
+        "outdated_nodes": status.outdated,
+        "ca_rotation": authority::shown_rotation(&context),
         "removed": context.cluster.removed(),
         "leader": status.leader,
         "term": status.term,

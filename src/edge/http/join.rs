@@ -1,4 +1,4 @@
-//! New nodes that were invited: what they get of the node where the cluster's authority is.
+//! New nodes that were invited: what they get of the node that invited them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
-use roost_cluster::{NodeChange, NodeChanged, NodeId, host};
+use roost_cluster::{NodeChange, NodeChanged, NodeId};
 use roost_protocol::ErrorCode;
 use roost_storage::Gather as _;
 use serde::Deserialize;
@@ -18,14 +18,14 @@ use super::ApiError;
 use super::cluster::{change, remove};
 use super::input::JsonBody;
 use crate::config::host_of;
-use crate::edge::Context;
 use crate::edge::listeners::origin::is_local;
+use crate::edge::{Context, authority};
 use crate::keys::{Admission, ClusterKeys, InvitationError, KeyError};
 
 /// Whose wish it is, in the log.
 const INVITATION: &str = "an invitation";
 
-/// `GET /v1/authority`: the certificate of the cluster's authority. It is no secret; who asks knows its digest.
+/// `GET /v1/authority`: the certificate of the cluster's authority, and a second one during a rotation. It is no secret; who asks knows its digest.
 pub(super) async fn authority(
     State(context): State<Arc<Context>>,
 ) -> Result<impl IntoResponse, ApiError> {
@@ -91,12 +91,13 @@ pub(super) async fn join(
     let retired = context.cluster.store().retired_nodes();
     let next = numbers.iter().chain(&retired).max().map_or(1, |newest| newest + 1);
     let claimed = with_keys(&context, move |keys| {
-        keys.claim(&secret, &public_key, &[host], (&numbers, next))
+        Ok((keys.claim(&secret, &public_key, &[host], (&numbers, next))?, keys.ca_pem().to_owned()))
     });
-    let claimed = claimed.await?;
+    let (claimed, trusted) = claimed.await?;
     peers.insert(claimed.node, peer_addr);
-    let answer =
-        json!({ "node": claimed.node, "certificate": claimed.certificate, "peers": peers });
+    let answer = json!({
+        "node": claimed.node, "certificate": claimed.certificate, "authorities": trusted, "peers": peers,
+    });
     Ok((StatusCode::OK, Json(answer)))
 }
 
@@ -105,10 +106,7 @@ async fn with_keys<T: Send + 'static>(
     context: &Context,
     work: impl FnOnce(&ClusterKeys) -> Result<T, InvitationError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    let folder = context.options.keys.clone().unwrap_or_default();
-    let done = host::apart(move || work(&ClusterKeys::open(&folder)?)).await;
-    let interrupted = |_| ApiError::new(ErrorCode::Internal, "the key folder could not be read");
-    done.map_err(interrupted)?.map_err(|why| {
+    authority::with_keys(context, move |keys| work(&keys)).await.map_err(|why| {
         let code = match &why {
             InvitationError::Unknown | InvitationError::Used => ErrorCode::Unauthorized,
             InvitationError::NoKey => ErrorCode::BadRequest,

@@ -29,6 +29,7 @@ mod events;
 mod filter;
 mod policies;
 mod queues;
+mod authority;
 mod backup;
 pub(crate) mod check;
 
@@ -218,6 +219,10 @@ fn routes() -> Vec<Route> {
         route(Method::PUT, "/v1/cluster/nodes/{id}", Some(Admin), cluster::move_node),
         route(Method::DELETE, "/v1/cluster/nodes/{id}", Some(Admin), cluster::remove_node),
         route(Method::POST, "/v1/cluster/leader", Some(Admin), cluster::move_leader),
+        route(Method::GET, "/v1/cluster/ca", Some(Admin), authority::show),
+        route(Method::POST, "/v1/cluster/ca/rotation", Some(Admin), authority::start),
+        route(Method::DELETE, "/v1/cluster/ca/rotation", Some(Admin), authority::cancel),
+        route(Method::POST, "/v1/cluster/ca/rotation/finish", Some(Admin), authority::finish),
         route(Method::GET, "/v1/token-keys", Some(Admin), token_keys::list),
         route(Method::DELETE, "/v1/token-keys/{kid}", Some(Admin), token_keys::retire),
         route(Method::GET, "/v1/authority", None, join::authority),

@@ -46,7 +46,7 @@ struct Own {
 /// What clients are shown.
 #[derive(Debug)]
 pub(crate) struct Certificates {
-    clusters: Arc<CertifiedKey>,
+    clusters: RwLock<Arc<CertifiedKey>>,
     own: RwLock<Option<Own>>,
     /// What authorities are shown, by the name that they ask for.
     answers: RwLock<BTreeMap<String, Arc<CertifiedKey>>>,
@@ -66,6 +66,16 @@ impl Certificates {
         let key = CertifiedKey::from_der(chain, key, &ring::default_provider());
         let key = Arc::new(key.map_err(|why| why.to_string())?);
         *self.own.write() = Some(Own { text: String::new(), key, names_addresses });
+        Ok(())
+    }
+
+    /// Replaces the certificate that the cluster's authority signed.
+    pub(crate) fn set_clusters(
+        &self,
+        Certificate { chain, key }: Certificate,
+    ) -> Result<(), String> {
+        let key = CertifiedKey::from_der(chain, key, &ring::default_provider());
+        *self.clusters.write() = Arc::new(key.map_err(|why| why.to_string())?);
         Ok(())
     }
 
@@ -94,7 +104,7 @@ impl ResolvesServerCert for Certificates {
             Some(name) => !is_clusters(name),
             None => own.names_addresses,
         });
-        Some(own.map_or_else(|| Arc::clone(&self.clusters), |own| Arc::clone(&own.key)))
+        Some(own.map_or_else(|| Arc::clone(&self.clusters.read()), |own| Arc::clone(&own.key)))
     }
 }
 
@@ -116,7 +126,7 @@ pub(crate) fn acceptor(
     let clusters = CertifiedKey::from_der(certificate.chain, certificate.key, &provider)
         .map_err(|why| why.to_string())?;
     let own = files.as_ref().map(read).transpose()?;
-    let (clusters, own) = (Arc::new(clusters), RwLock::new(own));
+    let (clusters, own) = (RwLock::new(Arc::new(clusters)), RwLock::new(own));
     let certificates = Arc::new(Certificates { clusters, own, answers: RwLock::default() });
     if let Some(files) = files {
         host::spawn(follow(Arc::downgrade(&certificates), files));

@@ -14,7 +14,7 @@ use roost::auth::Auth;
 use roost::edge::{EdgeOptions, Hub, LocalEdge};
 use roost::keys::TokenKeys;
 use roost::node::GRACE;
-use roost_cluster::{Cluster, NodeChange, NodeOptions, ReplicaOptions, host};
+use roost_cluster::{Cluster, Founding, NodeChange, NodeOptions, ReplicaOptions, host};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::Disk;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk, Trouble};
@@ -30,7 +30,7 @@ use crate::link::SimLink;
 use crate::net::{Net, Place};
 use crate::plan::{Plan, Since};
 use crate::random::Random;
-use crate::roster::Outcome;
+use crate::roster::{DiskCopy, Outcome};
 use crate::sessions;
 use crate::space::Disks;
 use crate::webhooks::Receiver;
@@ -125,7 +125,11 @@ pub(crate) struct Node {
     pub(crate) running: Option<Running>,
     /// What it keeps.
     pub(crate) disk: SimDisk,
-    engine: Arc<MemoryEngine>,
+    pub(crate) engine: Arc<MemoryEngine>,
+    /// What it kept earlier.
+    pub(crate) copy: Option<DiskCopy>,
+    /// Whether it runs on such a copy.
+    pub(crate) is_rewound: bool,
     /// Its clock.
     pub(crate) clock: Clock,
     /// Until when it stands still.
@@ -142,7 +146,8 @@ pub(crate) struct Node {
     pub(crate) lost: bool,
     /// When it was seen to have failed.
     pub(crate) failed_ms: Option<u64>,
-    incarnation: u64,
+    /// Counts its starts.
+    pub(crate) incarnation: u64,
     /// The id of its data folder.
     store_id: u64,
     sync_ms: Arc<AtomicU64>,
@@ -159,6 +164,8 @@ impl Node {
             running: None,
             disk: SimDisk::new(),
             engine: engine(plan),
+            copy: None,
+            is_rewound: false,
             clock: Clock::default(),
             paused_until: None,
             missed_ms: 0,
@@ -296,6 +303,7 @@ impl Node {
             peer_addr: format!("node-{}", self.id),
             client_addr: format!("node-{}", self.id),
             peers,
+            founding: Founding::Allowed,
             store_id: self.store_id,
             incarnation: self.incarnation,
             replica: ReplicaOptions {

@@ -59,6 +59,10 @@ pub(crate) enum Step {
     Leave { node: Place, dead: bool },
     /// A node loses its disk, and is started on an empty one as if nothing had been.
     Wipe { node: Place },
+    /// A node is killed, its disk is copied, and it runs on until all others have seen that.
+    Copy { node: Place },
+    /// A node is started on that copy, until another one notices.
+    Rewind { node: Place },
 }
 
 /// A fault.
@@ -328,6 +332,12 @@ impl Plan {
                     members.push(leaves);
                     vec![join]
                 }
+                _ if wiped && !damage && random.fork("copy").percent(50) => vec![
+                    Step::Copy { node: leaves },
+                    Step::Rewind { node: leaves },
+                    Step::Leave { node: leaves, dead: false },
+                    join,
+                ],
                 _ if wiped && !damage => {
                     vec![
                         Step::Wipe { node: leaves },

@@ -8,9 +8,11 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use roost_cluster::{NodeChange, NodeChangeError, NodeChanged};
+use roost_storage::engine::memory::MemoryEngine;
+use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 
 use crate::net::Place;
-use crate::node::Part;
+use crate::node::{Part, Running};
 use crate::plan::Step;
 use crate::world::World;
 
@@ -21,6 +23,14 @@ const PAUSE_MS: u64 = 300;
 
 /// What came of a wish, once it is known.
 pub(crate) type Outcome = Arc<Mutex<Option<Result<NodeChanged, NodeChangeError>>>>;
+
+/// What a node kept at some time.
+pub(crate) struct DiskCopy {
+    disk: SimDisk,
+    engine: Arc<MemoryEngine>,
+    /// Its last run before that.
+    incarnation: u64,
+}
 
 /// The operator's list.
 #[derive(Default)]
@@ -55,7 +65,11 @@ impl World {
             self.begin_step(step);
         }
         let wish = match step {
-            Step::Wipe { .. } => return self.finish_step(),
+            Step::Copy { node } if !self.have_seen_later_run(node) => return,
+            Step::Rewind { node } if !self.is_refused(node) => return,
+            Step::Wipe { .. } | Step::Copy { .. } | Step::Rewind { .. } => {
+                return self.finish_step();
+            }
             Step::Join { node, dies_after_ms } => {
                 if dies_after_ms.is_some_and(|after| self.has_lasted(after)) {
                     self.kill(node, true, self.now_ms + PAUSE_MS);
@@ -80,6 +94,21 @@ impl World {
         if self.now_ms >= self.roster.again_ms {
             self.ask_for(wish);
         }
+    }
+
+    /// Whether all other members know a run of this node that is not on the copy of its disk.
+    fn have_seen_later_run(&mut self, id: Place) -> bool {
+        let node = self.node(id);
+        let run = node.incarnation;
+        let has_seen = |other: &Running| other.cluster.has_recorded(id, run);
+        let is_later = node.copy.as_ref().is_some_and(|copy| run > copy.incarnation);
+        let mut others = self.members().into_iter().filter(|other| *other != id);
+        is_later && others.all(|other| self.running(other).is_some_and(has_seen))
+    }
+
+    fn is_refused(&self, id: Place) -> bool {
+        let mut members = self.members().into_iter().filter_map(|other| self.running(other));
+        members.any(|member| member.cluster.status().outdated.contains(&id))
     }
 
     /// Whether the current step lasted so long just now.
@@ -107,6 +136,25 @@ impl World {
                 node.wipe(&plan, &net);
                 (node.part, node.start_at) = (Part::Leaves, Some(now_ms + PAUSE_MS));
             }
+            Step::Copy { node } => {
+                self.kill(node, false, now_ms + PAUSE_MS);
+                let node = self.node(node);
+                let (disk, engine) = (node.disk.crash(CrashPolicy::KeepAll), node.engine.crash(0));
+                node.copy = Some(DiskCopy {
+                    disk,
+                    engine: Arc::new(engine),
+                    incarnation: node.incarnation,
+                });
+            }
+            Step::Rewind { node } => {
+                self.kill(node, false, now_ms + PAUSE_MS);
+                let node = self.node(node);
+                if let Some(copy) = node.copy.take() {
+                    (node.disk, node.engine) = (copy.disk, copy.engine);
+                }
+                node.part = Part::Leaves;
+                node.is_rewound = true;
+            }
         }
     }
 
@@ -117,7 +165,7 @@ impl World {
         match step {
             Step::Join { node, .. } => self.node(node).part = Part::Member,
             Step::Leave { node, .. } => self.node(node).part = Part::Left,
-            Step::Wipe { .. } => {}
+            Step::Wipe { .. } | Step::Copy { .. } | Step::Rewind { .. } => {}
         }
     }
 

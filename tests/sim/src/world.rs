@@ -335,13 +335,17 @@ impl World {
             return;
         }
         self.trace.line(&format!("node {id} stopped: {reason}"));
-        if !node.excused && !node.damaged {
+        // No crash and no failed disk may make a node look like an older copy of itself.
+        let is_outdated = node.running.as_ref().is_some_and(|it| it.cluster.outdated().is_some());
+        let has_reason = if is_outdated { node.is_rewound } else { node.excused };
+        node.lost |= is_outdated && node.damaged;
+        if !has_reason && !node.damaged {
             self.trace.violate("fail-stop", format!("node {id} stopped for no reason: {reason}"));
         }
         // A dead process loses nothing that it wrote; a power cut is told by its fault.
         let power = self.random.percent(50);
         node.kill(&self.net, power);
-        node.start_at = Some(self.now_ms + OPERATOR_MS);
+        node.start_at = (!node.lost).then_some(self.now_ms + OPERATOR_MS);
     }
 
     /// A node that was told to stop does, and then its power may go.

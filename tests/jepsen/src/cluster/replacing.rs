@@ -13,7 +13,7 @@ use super::{Cluster, PATIENCE, POLL};
 use crate::network::{self, CLIENT_PORT};
 use crate::shell::sh;
 
-/// The node at which others are invited: the authority's key is there, so nobody takes its place.
+/// The node at which others are invited, so nobody takes its place.
 const OFFICE: u64 = 1;
 /// For how long a node that lost its disk tries to be the old one.
 const PRETENDS: Duration = Duration::from_secs(2);

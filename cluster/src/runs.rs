@@ -1,0 +1,434 @@
+//! Noticing a node that starts from an older copy of its data folder.
+//!
+//! A copy has the folder's store id, but has forgotten the votes and entries that came after it was made. So each node
+//! records its *runs*, one for each start, and counts *steps* within a run as its term and log advance. It tells peers only
+//! what is durable, so a crash never takes anything back. Peers record what they were told, and refuse a node whose
+//! history does not continue it. A leader also refuses a node that starts without committed entries that it had
+//! acknowledged. The refused node is told why and stops.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use roost_raft::{NodeId, ReplicaStatus, Role, host};
+use roost_storage::fs::{Disk, OpenMode};
+use roost_storage::log::Log;
+use roost_storage::store::Store;
+use roost_storage::{Fault, codec};
+use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout};
+
+use crate::forward::Route;
+use crate::presence::others;
+use crate::wire::{self, Call, Hello, MAX_FRAME_BYTES};
+use crate::{Cluster, Inner, NodeOptions};
+
+const FILE: &str = "runs";
+const DRAFT: &str = "runs.tmp";
+/// A peer that missed more starts than this cannot tell, and accepts the node.
+const MAX_RUNS: usize = 256;
+/// How often term and log are looked at.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The least time between two steps for a log that grows. A new term is a step at once.
+const STEP_EVERY: Duration = Duration::from_secs(5);
+/// How long a peer may take to hear of a step.
+const TELL_TIMEOUT: Duration = Duration::from_millis(500);
+/// The operating system's code for a failed disk.
+const EIO: i32 = 5;
+
+/// One start of a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Run {
+    /// One more than that of the run before.
+    pub(crate) number: u64,
+    /// The incarnation: a copy reaches the same numbers with other ids.
+    pub(crate) id: u64,
+    pub(crate) steps: u64,
+}
+
+/// What a node says of itself when it connects, and after each step.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Greeting {
+    pub(crate) hello: Hello,
+    /// Its durable runs, the oldest first.
+    pub(crate) runs: Vec<Run>,
+    /// The index of the newest entry in its log or its state.
+    pub(crate) reach: u64,
+}
+
+/// Why a greeting is not accepted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// It was delayed, and comes from a process that has ended since.
+    Late,
+    /// The node runs on an older copy of its folder.
+    Outdated,
+}
+
+impl Refusal {
+    pub(crate) fn reason(self, node: NodeId) -> String {
+        match self {
+            Self::Late => format!("node {node} has been restarted since this greeting"),
+            Self::Outdated => format!(
+                "node {node} runs on an older copy of its data folder, and may have forgotten votes and \
+                 acknowledged entries"
+            ),
+        }
+    }
+}
+
+/// Compares the runs that a node tells with those that it told earlier.
+fn compare(known: &[Run], told: &[Run]) -> Result<(), Refusal> {
+    let Some(last) = known.last() else { return Ok(()) };
+    let Some((current, earlier)) = told.split_last() else { return Err(Refusal::Late) };
+    let is_continued = current.id == last.id
+        || earlier.iter().any(|run| run.id == last.id && run.steps >= last.steps)
+        || told[0].number > last.number;
+    if is_continued {
+        Ok(())
+    } else if known.iter().any(|run| run.id == current.id && run.steps >= current.steps) {
+        Err(Refusal::Late)
+    } else {
+        Err(Refusal::Outdated)
+    }
+}
+
+/// What the file holds.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Record {
+    own: Vec<Run>,
+    /// By node and store id.
+    peers: BTreeMap<(NodeId, u64), Vec<Run>>,
+}
+
+impl Record {
+    fn encode(&self) -> Vec<u8> {
+        let mut bytes = codec::encode(self);
+        bytes.extend(checksum(&bytes));
+        bytes
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let (body, sum) = bytes.split_last_chunk()?;
+        (checksum(body) == *sum).then(|| wire::decode(FILE, body).ok())?
+    }
+}
+
+/// FNV-1a.
+fn checksum(bytes: &[u8]) -> [u8; 8] {
+    let mix = |sum: u64, byte: &u8| (sum ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, mix).to_be_bytes()
+}
+
+/// This node's runs, and what it knows of its peers'.
+pub(crate) struct Runs {
+    disk: Arc<dyn Disk>,
+    folder: PathBuf,
+    // Connections may outlive the node, and must not keep its files open.
+    log: Weak<Log>,
+    store: Weak<Store>,
+    route: OnceLock<Weak<Route>>,
+    state: Mutex<State>,
+    /// Held during a write. False after the shutdown: the next run may be writing by then.
+    is_open: Mutex<bool>,
+    changed: Notify,
+    /// Why a peer refuses this node.
+    outdated: OnceLock<String>,
+}
+
+#[derive(Default)]
+struct State {
+    record: Record,
+    durable: Record,
+    /// The incarnation with which each peer was last accepted.
+    met: BTreeMap<NodeId, u64>,
+    /// The newest committed entry that each has acknowledged to this process, by node and store id.
+    acknowledged: BTreeMap<(NodeId, u64), u64>,
+    /// Peers that run on an older copy.
+    refused: BTreeSet<NodeId>,
+}
+
+impl Runs {
+    /// Reads the record, and adds this run. Blocks on the disk.
+    pub(crate) fn begin(
+        options: &NodeOptions,
+        disk: Arc<dyn Disk>,
+        (log, store): (&Arc<Log>, &Arc<Store>),
+    ) -> io::Result<Self> {
+        let folder = PathBuf::from(format!("shards/{}", options.shard.0));
+        let read = read(disk.as_ref(), &folder.join(FILE))?;
+        let number = match &read {
+            Some(record) => record.own.last().map_or(1, |last| last.number + 1),
+            None => {
+                tracing::warn!("the record of this node's runs is corrupt, and begins anew");
+                // Above any number that peers know, as if the earlier runs had been dropped.
+                host::unix_ms()
+            }
+        };
+        let durable = read.unwrap_or_default();
+        let mut record = durable.clone();
+        record.own.push(Run { number, id: options.incarnation, steps: 0 });
+        record.own.drain(..record.own.len().saturating_sub(MAX_RUNS));
+        let runs = Self {
+            disk,
+            folder,
+            log: Arc::downgrade(log),
+            store: Arc::downgrade(store),
+            route: OnceLock::new(),
+            state: Mutex::new(State { record, durable, ..State::default() }),
+            is_open: Mutex::new(true),
+            changed: Notify::new(),
+            outdated: OnceLock::new(),
+        };
+        runs.save();
+        Ok(runs)
+    }
+
+    /// Writes the record; whether that succeeded. Without disk space or file handles it is tried again later.
+    fn save(&self) -> bool {
+        let is_open = self.is_open.lock();
+        let record = self.state.lock().record.clone();
+        if !*is_open {
+            return false;
+        }
+        match self.write(&record.encode()) {
+            Ok(()) => {
+                self.state.lock().durable = record;
+                return true;
+            }
+            Err(error) if error.raw_os_error() == Some(EIO) => {
+                if let Some(store) = self.store.upgrade() {
+                    store.fail(&Fault::io(format!("write {FILE}"), error));
+                }
+            }
+            Err(error) => tracing::debug!(%error, "cannot record this node's runs yet"),
+        }
+        false
+    }
+
+    fn write(&self, bytes: &[u8]) -> io::Result<()> {
+        let draft = self.folder.join(DRAFT);
+        if !self.disk.exists(&self.folder.join(FILE))? {
+            self.disk.create_dir_all(&self.folder)?;
+        }
+        let file = self.disk.open(&draft, OpenMode::Truncate)?;
+        file.write_at(0, bytes)?;
+        file.sync()?;
+        self.disk.rename(&draft, &self.folder.join(FILE))?;
+        self.disk.sync_dir(&self.folder)
+    }
+
+    /// Waits for a write that is under way, and allows no more.
+    pub(crate) fn close(&self) {
+        *self.is_open.lock() = false;
+    }
+
+    pub(crate) fn greeting(&self, hello: Hello) -> Greeting {
+        let reach = self.log.upgrade().zip(self.store.upgrade()).map(|(log, store)| {
+            let ends = [log.state().last, store.applied_state().applied];
+            ends.into_iter().flatten().map(|end| end.index).max().unwrap_or(0)
+        });
+        let runs = self.state.lock().durable.own.clone();
+        Greeting { hello, runs, reach: reach.unwrap_or(u64::MAX) }
+    }
+
+    /// Notes what peers have acknowledged to this node, if it leads. Only committed entries count: no log drops those.
+    fn note_acknowledged(&self, status: &ReplicaStatus) {
+        let mut state = self.state.lock();
+        for (node, member) in &status.members {
+            let matched = status.matched.get(node).copied().flatten().map(|at| at.index);
+            if let Some(index) = matched.min(status.committed) {
+                let known = state.acknowledged.entry((*node, member.store_id)).or_default();
+                *known = index.max(*known);
+            }
+        }
+    }
+
+    /// Accepts a peer's greeting and records its runs, or refuses it.
+    pub(crate) fn judge(&self, greeting: &Greeting) -> Result<(), Refusal> {
+        let Greeting { hello, runs, reach } = greeting;
+        let node = hello.node_id;
+        if let Some(route) = self.route.get().and_then(Weak::upgrade) {
+            self.note_acknowledged(&route.replica.status());
+        }
+        let mut state = self.state.lock();
+        let acknowledged = state.acknowledged.get(&(node, hello.store_id)).copied();
+        let State { record, met, refused, .. } = &mut *state;
+        let known = record.peers.entry((node, hello.store_id)).or_default();
+        let mut verdict = compare(known, runs);
+        let is_new_run = runs.last().map(|run| run.id) != known.last().map(|run| run.id);
+        // Before its first accepted greeting, this process has acknowledged nothing itself.
+        let is_first = is_new_run && met.get(&node) != Some(&hello.incarnation);
+        if let (Ok(()), Some(last)) = (verdict, known.last_mut())
+            && is_first
+            && acknowledged > Some(*reach)
+        {
+            // No copy has so many, so it is refused also after this node restarts.
+            last.steps = u64::MAX;
+            verdict = Err(Refusal::Outdated);
+        }
+        match verdict {
+            Ok(()) => {
+                if is_new_run
+                    || runs.last().map(|run| run.steps) > known.last().map(|run| run.steps)
+                {
+                    *known = runs[runs.len().saturating_sub(MAX_RUNS)..].to_vec();
+                }
+                met.insert(node, hello.incarnation);
+                refused.remove(&node);
+                if is_new_run {
+                    self.changed.notify_one();
+                }
+            }
+            Err(refusal @ Refusal::Outdated) if refused.insert(node) => {
+                tracing::error!("{}: its votes are refused", refusal.reason(node));
+            }
+            Err(_) => {}
+        }
+        verdict
+    }
+
+    /// The peers that were refused as outdated.
+    pub(crate) fn refused(&self) -> BTreeSet<NodeId> {
+        self.state.lock().refused.clone()
+    }
+
+    /// A peer says that this node is outdated.
+    pub(crate) fn told(&self, peer: NodeId, reason: &str) {
+        // The first reason stays.
+        let _ = self.outdated.set(format!("node {peer} refuses this node: {reason}"));
+        self.changed.notify_one();
+    }
+
+    /// Takes a step if one is due, and forgets nodes that left; whether the record is to be written.
+    fn tidy(&self, route: &Route, takes_step: bool) -> bool {
+        let mut state = self.state.lock();
+        if let Some(run) = state.record.own.last_mut().filter(|_| takes_step) {
+            run.steps += 1;
+        }
+        state.record.peers.retain(|(node, _), _| !route.replica.has_left(*node));
+        state.record != state.durable
+    }
+}
+
+/// The record in a file: empty without the file, `None` if that is corrupt.
+fn read(disk: &dyn Disk, path: &Path) -> io::Result<Option<Record>> {
+    if !disk.exists(path)? {
+        return Ok(Some(Record::default()));
+    }
+    let file = disk.open(path, OpenMode::Existing)?;
+    let len = usize::try_from(file.len()?).unwrap_or(usize::MAX);
+    let mut bytes = vec![0; len.min(MAX_FRAME_BYTES)];
+    file.read_at(0, &mut bytes)?;
+    Ok(Record::decode(&bytes))
+}
+
+/// Keeps the record and tells the peers; stops this node once it learns that it is outdated.
+pub(crate) async fn keep(node: Weak<Inner>, runs: Arc<Runs>) {
+    let (mut stepped, mut stepped_at) = (None, Instant::now());
+    loop {
+        let Some(route) = node.upgrade().map(|inner| inner.route.clone()) else { return };
+        runs.route.get_or_init(|| Arc::downgrade(&route));
+        if let Some(reason) = runs.outdated.get() {
+            tracing::error!("this node stops: {reason}");
+            return route.replica.stop(reason).await;
+        }
+        let status = route.replica.status();
+        if status.role == Role::Stopped {
+            return;
+        }
+        runs.note_acknowledged(&status);
+        let (term, last_log) = *stepped.get_or_insert((status.term, status.last_log));
+        let has_grown = last_log != status.last_log && stepped_at.elapsed() >= STEP_EVERY;
+        let takes_step = route.replica.has_peers() && (term != status.term || has_grown);
+        if takes_step {
+            (stepped, stepped_at) = (Some((status.term, status.last_log)), Instant::now());
+        }
+        if runs.tidy(&route, takes_step) {
+            let (before, saving) = (runs.state.lock().durable.own.last().copied(), runs.clone());
+            let is_saved = host::apart(move || saving.save()).await.unwrap_or(false);
+            if is_saved && before != runs.state.lock().durable.own.last().copied() {
+                host::spawn(tell(route.clone(), runs.clone()));
+            }
+        }
+        drop(route);
+        // It looks whether anything was noted or not.
+        let _ = timeout(LOOK_EVERY, runs.changed.notified()).await;
+    }
+}
+
+async fn tell(route: Arc<Route>, runs: Arc<Runs>) {
+    let call = Call::Greeting(runs.greeting(route.transport.own_hello()));
+    let deadline = Instant::now() + TELL_TIMEOUT;
+    let (transport, call) = (&route.transport, &call);
+    // A peer that is not reached hears it with the next connection.
+    let told = others(&route)
+        .map(|(id, member)| async move { transport.call_new(id, &member, call, deadline).await });
+    join_all(told).await;
+}
+
+impl Cluster {
+    /// Why this node has stopped, if a peer found that it runs on an older copy of its data folder.
+    pub fn outdated(&self) -> Option<&str> {
+        self.inner.runs.outdated.get().map(String::as_str)
+    }
+
+    /// Whether this node has durably recorded that run of a peer, and so refuses any copy from before it.
+    pub fn has_recorded(&self, peer: NodeId, incarnation: u64) -> bool {
+        let state = self.inner.runs.state.lock();
+        let of_peer = state.durable.peers.iter().filter(|((node, _), _)| *node == peer);
+        of_peer.flat_map(|(_, runs)| runs).any(|run| run.id == incarnation)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Runs from their ids and steps, numbered from `first`.
+    fn runs(first: u64, runs: &[(u64, u64)]) -> Vec<Run> {
+        (first..).zip(runs).map(|(number, &(id, steps))| Run { number, id, steps }).collect()
+    }
+
+    #[test]
+    fn only_a_history_that_continues_the_known_one_is_accepted() {
+        let known = runs(1, &[(10, 3), (20, 5)]);
+        for (first, told, verdict) in [
+            (1, &[(10, 3), (20, 4)][..], Ok(())),
+            (1, &[(10, 3), (20, 5), (30, 0)], Ok(())),
+            (2, &[(20, 9), (30, 0), (40, 0)], Ok(())),
+            // It has dropped the known run.
+            (3, &[(30, 0)], Ok(())),
+            (1, &[(10, 2)], Err(Refusal::Late)),
+            // Copies of the stopped node, however often they were started, and one from before there was a record.
+            (1, &[(10, 3), (21, 0)], Err(Refusal::Outdated)),
+            (1, &[(10, 3), (21, 9), (31, 9), (41, 9)], Err(Refusal::Outdated)),
+            (1, &[(11, 0)], Err(Refusal::Outdated)),
+            // A copy of the running node.
+            (1, &[(10, 3), (20, 4), (30, 0)], Err(Refusal::Outdated)),
+        ] {
+            assert_eq!(compare(&known, &runs(first, told)), verdict, "{told:?}");
+        }
+        assert_eq!(compare(&[], &runs(1, &[(10, 0)])), Ok(()));
+    }
+
+    #[test]
+    fn the_record_keeps_its_bytes_and_any_flipped_bit_is_noticed() {
+        let peers = BTreeMap::from([((2, 9), runs(4, &[(8, 0)]))]);
+        let record = Record { own: runs(1, &[(7, 3)]), peers };
+        let bytes = record.encode();
+        assert_eq!(bytes[..12], [1, 1, 1, 7, 3, 1, 2, 9, 1, 4, 8, 0]);
+        assert_eq!(checksum(b"a"), 0xaf63_dc4c_8601_ec8c_u64.to_be_bytes());
+        assert_eq!(Record::decode(&bytes), Some(record));
+        for bit in 0..bytes.len() * 8 {
+            let mut flipped = bytes.clone();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            assert_eq!(Record::decode(&flipped), None);
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Calls to peers that are slow to answer.
+
+use async_trait::async_trait;
+use tokio::sync::Semaphore;
+
+use super::super::link::PeerServer;
+use super::*;
+
+fn hello(node_id: NodeId) -> Hello {
+    let client_addr = "a:1".to_owned();
+    Hello { node_id, store_id: 1, incarnation: 1, client_addr, initialized: true }
+}
+
+/// A peer that takes what comes over one connection in its order, and never gets done with a long call.
+struct Thorough(tokio::sync::Mutex<()>);
+
+#[async_trait]
+impl Link for Thorough {
+    async fn connect(&self, _: NodeId, _: &str) -> Result<Arc<dyn LinkConnection>, String> {
+        Ok(Arc::new(Self(tokio::sync::Mutex::default())))
+    }
+    async fn serve(&self, _: PeerServer) {}
+    async fn close(&self) {}
+}
+
+#[async_trait]
+impl LinkConnection for Thorough {
+    async fn exchange(&self, request: Vec<Bytes>) -> Result<Bytes, TransportError> {
+        let _turn = self.0.lock().await;
+        if request.concat().len() >= LONG_CALL_BYTES {
+            std::future::pending::<()>().await;
+        }
+        Ok(codec::encode(&Answer::Hello(hello(2))).into())
+    }
+    fn is_closed(&self) -> bool {
+        false
+    }
+    fn close(&self) {}
+}
+
+#[tokio::test]
+async fn a_long_call_holds_up_no_short_one() {
+    let own = Own { hello: Arc::new(|| hello(1)), runs: None };
+    let link = Arc::new(Thorough(tokio::sync::Mutex::default()));
+    let transport = Transport::new(link, own, BTreeMap::from([(2, "peer:1".to_owned())]));
+    let deadline = Instant::now() + Duration::from_secs(60);
+    let long = transport.send(2, None, vec![vec![0; LONG_CALL_BYTES].into()], deadline);
+    let short = transport.hello(2, deadline);
+    tokio::select! {
+        biased;
+        _ = long => panic!("it has no end"),
+        answer = short => assert_eq!(answer.unwrap(), hello(2)),
+    }
+}
+
+/// A peer that answers a greeting only when it is let.
+struct Reluctant {
+    answers: Arc<Semaphore>,
+    asked: Arc<Semaphore>,
+}
+
+#[async_trait]
+impl Link for Reluctant {
+    async fn connect(&self, _: NodeId, _: &str) -> Result<Arc<dyn LinkConnection>, String> {
+        let (answers, asked) = (self.answers.clone(), self.asked.clone());
+        Ok(Arc::new(Self { answers, asked }))
+    }
+    async fn serve(&self, _: PeerServer) {}
+    async fn close(&self) {}
+}
+
+#[async_trait]
+impl LinkConnection for Reluctant {
+    async fn exchange(&self, _: Vec<Bytes>) -> Result<Bytes, TransportError> {
+        self.asked.add_permits(1);
+        self.answers.acquire().await.unwrap().forget();
+        Ok(codec::encode(&Answer::Hello(hello(2))).into())
+    }
+    fn is_closed(&self) -> bool {
+        false
+    }
+    fn close(&self) {}
+}
+
+/// The peer answers this node's greeting only once its own was answered: as two nodes do that
+/// lost each other and connect at the same time.
+#[tokio::test]
+async fn a_greeting_is_answered_while_this_node_waits_for_its_own() {
+    let (answers, asked) = (Arc::new(Semaphore::new(0)), Arc::new(Semaphore::new(0)));
+    let link = Reluctant { answers: answers.clone(), asked: asked.clone() };
+    let own = Own { hello: Arc::new(|| hello(1)), runs: None };
+    let peers = BTreeMap::from([(2, "peer:1".to_owned())]);
+    let transport = Transport::new(Arc::new(link), own, peers);
+    let calling = transport.clone();
+    let deadline = Instant::now() + Duration::from_secs(60);
+    let call = tokio::spawn(async move { calling.hello(2, deadline).await });
+    asked.acquire().await.unwrap().forget();
+    transport.peer_restarted(&hello(2));
+    answers.add_permits(2);
+    assert_eq!(call.await.unwrap().unwrap(), hello(2));
+}
