@@ -82,12 +82,12 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use roost_storage::Gather as _;
 use roost_storage::command::{Command, Effect, Rejection, Reply};
 use roost_storage::model::{ConversationId, DeviceId, LogPosition, Members, UserId};
 use roost_storage::planted::{self, Bug};
-use roost_storage::store::{Store, Times};
+use roost_storage::store::{Store, Times, View};
 use roost_storage::timings::Timings;
+use roost_storage::{Fault, Gather as _};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -242,6 +242,18 @@ pub trait Observer: Send + Sync + 'static {
     fn asked_online(&self, peer: NodeId, users: &[UserId]) -> Vec<OnlineUser>;
     /// These devices of these users are connected to a peer now, and no others.
     fn peer_online(&self, peer: NodeId, users: Vec<OnlineUser>);
+    /// The members who may be told that this one is typing.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the store.
+    fn typing_audience(
+        &self,
+        view: &View<'_>,
+        conversation: &ConversationId,
+        _user: &UserId,
+    ) -> Result<Arc<Members>, Fault> {
+        view.company(conversation)
+    }
     /// A member of this conversation is typing, at another node.
     fn typing(&self, conversation: &ConversationId, user: &UserId, members: &Members);
     /// This node stopped at a fault and neither votes nor serves any more.

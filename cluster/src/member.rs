@@ -172,8 +172,10 @@ impl Member {
     /// Passes on that a user is typing, unless the members can't be told now: then it is forgotten.
     async fn typing(&self, conversation: ConversationId, user: &UserId) {
         let (store, id) = (self.route.replica.store().clone(), conversation.clone());
-        let found =
-            host::blocking(move || Ok::<_, io::Error>(store.try_view(|view| view.company(&id))));
+        let (observer, typist) = (Arc::clone(&self.observer), user.clone());
+        let found = host::blocking(move || {
+            Ok::<_, io::Error>(store.try_view(|view| observer.typing_audience(view, &id, &typist)))
+        });
         if let Ok(Some(Ok(members))) = found.await {
             self.observer.typing(&conversation, user, &members);
         }

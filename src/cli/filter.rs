@@ -4,6 +4,7 @@ use anyhow::Context as _;
 use bytes::Bytes;
 use clap::{Args, Subcommand, ValueEnum};
 use reqwest::Method;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::output::{name, pretty_json, say};
@@ -21,6 +22,7 @@ const PATH: &str = "/v1/filter";
 Examples:
   roost filter set http://127.0.0.1:5000/filter
   roost filter set https://shop.example/filter --timeout-ms 300 --otherwise refuse
+  roost filter set https://shop.example/filter --kinds profile,conversation,relation
   roost filter status")]
 pub(crate) struct Filter {
     #[command(subcommand)]
@@ -42,6 +44,9 @@ enum Wish {
         /// Ask it about what back ends send, too
         #[arg(long)]
         back_ends: bool,
+        /// What else to ask it about; messages and edits are always included
+        #[arg(long, value_enum, value_delimiter = ',', ignore_case = true)]
+        kinds: Vec<Kind>,
         #[command(flatten)]
         target: Target,
     },
@@ -73,17 +78,31 @@ enum Otherwise {
     Refuse,
 }
 
+#[derive(Debug, Clone, Copy, ValueEnum, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Kind {
+    /// Users' names, pictures and data
+    Profile,
+    /// Conversations' names, pictures and data
+    Conversation,
+    /// Contact requests
+    Relation,
+    /// Reactions, which may be any short text
+    Reaction,
+}
+
 impl Filter {
     /// Does what is wished.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         match self.wish {
-            Wish::Set { url, timeout_ms, otherwise, back_ends, target } => {
+            Wish::Set { url, timeout_ms, otherwise, back_ends, kinds, target } => {
                 let otherwise = match otherwise {
                     Otherwise::Pass => "pass",
                     Otherwise::Refuse => "refuse",
                 };
                 let wanted = json!({
                     "url": url, "timeout_ms": timeout_ms, "otherwise": otherwise, "back_ends": back_ends,
+                    "kinds": kinds,
                 });
                 tell(&ask(&target.api()?, Method::PUT, PATH, Some(wanted)).await?)
             }

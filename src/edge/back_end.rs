@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::bounds::budget::Ticket;
 use super::filter::{self, By};
 use super::settings::active;
-use super::{Context, commands};
+use super::{Context, commands, policies};
 
 impl Context {
     /// Submits a command within the node's budget. Its references count towards the share of the user in whose name
@@ -40,6 +40,7 @@ fn acting_user(command: &Command) -> Option<UserId> {
         | Command::Revise { user, .. }
         | Command::React { user, .. }
         | Command::Read { user, .. }
+        | Command::ReadPrivately { user, .. }
         | Command::Leave { user, .. }
         | Command::Relate { user, .. }
         | Command::Wish { user, .. }
@@ -55,19 +56,19 @@ fn acting_user(command: &Command) -> Option<UserId> {
     }
 }
 
-/// Carries out a command, after the filter that is in force has seen it if it is a message or an edit.
+/// Carries out a command under the settings in force: the filter may want to see it, and a read mark may be private.
 pub(crate) async fn carry_out(
     context: &Context,
     mut command: Command,
     deadline: Instant,
 ) -> Result<OkBody, ErrorBody> {
-    if filter::is_content(&command) {
+    if filter::is_content(&command) || matches!(command, Command::Read { .. }) {
         let known = context.settings.get();
         if let Some(version) = known.version
             && filter::concerned(&known, &command, By::BackEnd).is_none()
         {
-            let checked = command.clone().only_if(Condition::Settings(version));
-            match context.submit(checked, deadline).await {
+            let checked = policies::adapt(context, &known.policies, command.clone());
+            match context.submit(checked.only_if(Condition::Settings(version)), deadline).await {
                 Err(SubmitError::Rejected(Rejection::Changed)) => {}
                 result => return commands::answer(result),
             }
@@ -76,6 +77,7 @@ pub(crate) async fn carry_out(
         if let Some(settings) = filter::concerned(&fresh, &command, By::BackEnd) {
             command = filter::ask(context, settings, command).await?;
         }
+        command = policies::adapt(context, &fresh.policies, command);
     }
     commands::answer(context.submit(command, deadline).await)
 }

@@ -5,22 +5,27 @@
 //! repetition is not asked about, since it changes nothing. Who gives no answer holds nobody up for long: after some
 //! failures in a row the rule for that case holds at once, with a call now and then to see whether it is back.
 
+mod question;
+
+use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
-use roost_storage::command::{Command, Revision, Target, Wanted};
+use roost_storage::command::{Command, Wanted};
 use roost_storage::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES};
-use roost_storage::model::{Extras, SettingId, UserId};
+use roost_storage::model::{Extras, SettingId};
 use roost_storage::note::About;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
+pub(crate) use self::question::Kind;
+use self::question::question;
 use super::Context;
-use super::convert::{body_field, message_body};
+use super::convert::message_body;
 use super::errors::error;
 use super::events::call::{Call, Caller, Outcome};
 use super::settings::active::Active;
@@ -31,6 +36,8 @@ const FAILURES: u32 = 5;
 const REST: Duration = Duration::from_secs(5);
 /// Calls of one node at a time. Who comes beyond finds the filter silent.
 const MAX_CALLS: usize = 1_024;
+/// Fields of an answer by which a filter may try to change what is no message.
+const CONTENT: [&str; 7] = ["body", "body_base64", "name", "picture", "data", "text", "reaction"];
 
 /// What an administrator says of the filter; the cluster keeps it as a note.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +52,9 @@ pub(crate) struct Settings {
     pub(crate) otherwise: Otherwise,
     /// Whether it is asked about what back ends send, too.
     pub(crate) back_ends: bool,
+    /// What it is asked about besides messages and edits.
+    #[serde(default)]
+    pub(crate) kinds: BTreeSet<Kind>,
 }
 
 /// The rule for a filter without an answer.
@@ -148,13 +158,18 @@ impl Filter {
         self.standing.lock().clone()
     }
 
-    async fn hear(&self, settings: &Settings, question: &Value) -> Result<Verdict, String> {
+    async fn hear(
+        &self,
+        settings: &Settings,
+        kind: Kind,
+        question: &Value,
+    ) -> Result<Verdict, String> {
         let caller = self.caller.get().ok_or("this node makes no calls")?;
         let Ok(_place) = self.calls.try_acquire() else {
             return Err("too many questions wait for it".to_owned());
         };
         self.standing.lock().admit()?;
-        let found = call(settings, caller, question).await;
+        let found = call(settings, caller, question).await.and_then(|answer| read(kind, &answer));
         self.standing.lock().heard(found.as_ref().err());
         found
     }
@@ -162,17 +177,15 @@ impl Filter {
 
 /// Whether a command is of a kind that a filter sees.
 pub(crate) fn is_content(command: &Command) -> bool {
-    matches!(
-        command,
-        Command::Send { .. }
-            | Command::Post { .. }
-            | Command::Revise { revision: Revision::Edit { .. }, .. }
-    )
+    Kind::of(command).is_some()
 }
 
 /// The filter, if it has a word in a command of this origin.
 pub(crate) fn concerned<'a>(active: &'a Active, command: &Command, by: By) -> Option<&'a Settings> {
-    active.filter.as_ref().filter(|set| is_content(command) && (by == By::User || set.back_ends))
+    let set = active.filter.as_ref().filter(|set| by == By::User || set.back_ends)?;
+    Kind::of(command)
+        .is_some_and(|kind| kind.has_body() || set.kinds.contains(&kind))
+        .then_some(set)
 }
 
 /// Asks a filter that is [`concerned`] what is to become of a command.
@@ -184,15 +197,15 @@ pub(crate) async fn ask(
     settings: &Settings,
     command: Command,
 ) -> Result<Command, ErrorBody> {
-    let Some((user, question)) = question(&command) else { return Ok(command) };
-    if is_repetition(context, &command, &user).await? {
+    let Some(kind) = Kind::of(&command) else { return Ok(command) };
+    if is_repetition(context, &command).await? {
         return Ok(command);
     }
     let began = Instant::now();
-    let verdict = context.filter.hear(settings, &question).await;
+    let verdict = context.filter.hear(settings, kind, &question(kind, &command)).await;
     let (outcome, result) = match (verdict, settings.otherwise) {
         (Ok(Verdict::Pass), _) => ("passed", Ok(command)),
-        (Ok(Verdict::Change(change)), _) => ("changed", Ok(changed(command, user, change))),
+        (Ok(Verdict::Change(change)), _) => ("changed", Ok(changed(command, change))),
         (Ok(Verdict::Refuse(why)), _) => ("refused", Err(why)),
         (Err(_), Otherwise::Pass) => ("silent", Ok(command)),
         (Err(_), Otherwise::Refuse) => {
@@ -205,69 +218,24 @@ pub(crate) async fn ask(
 }
 
 /// Whether the answer to a request is known already: it will be given again.
-async fn is_repetition(
-    context: &Context,
-    command: &Command,
-    user: &UserId,
-) -> Result<bool, ErrorBody> {
-    let (Command::Send { client_id, .. }
-    | Command::Post { client_id, .. }
-    | Command::Revise { client_id, .. }) = command
+pub(super) async fn is_repetition(context: &Context, command: &Command) -> Result<bool, ErrorBody> {
+    let (Command::Send { sender: user, client_id, .. }
+    | Command::Post { user, client_id, .. }
+    | Command::Revise { user, client_id, .. }
+    | Command::CreateConversation { owner: user, client_id, .. }) = command
     else {
         return Ok(false);
     };
-    let (user, client_id) = (user.clone(), client_id.clone());
-    context.reads.view(move |view| view.remembers(&user, &client_id)).await
+    let (user, client_id, clock_ms) = (user.clone(), client_id.clone(), context.cluster.unix_ms());
+    context.reads.view(move |view| view.remembers(&user, &client_id, clock_ms)).await
 }
 
-/// What the filter is told, and in whose name the command is.
-fn question(command: &Command) -> Option<(UserId, Value)> {
-    let (user, mut told, body) = match command {
-        Command::Send { sender, target, client_id, body, content_type, ttl_ms, .. }
-        | Command::Post {
-            user: sender,
-            client_id,
-            wanted: Wanted::Message { target, body, content_type, ttl_ms, .. },
-            ..
-        } => {
-            let place = match target {
-                Target::Conversation(id) => ("conversation", id.as_str()),
-                Target::User(id) => ("to", id.as_str()),
-            };
-            let told = json!({
-                "kind": "message", "sender": sender, "client_id": client_id, place.0: place.1,
-                "content_type": content_type, "ttl_ms": ttl_ms,
-            });
-            (sender, told, body)
-        }
-        Command::Revise {
-            user,
-            conversation,
-            seq,
-            client_id,
-            revision: Revision::Edit { body },
-            ..
-        } => {
-            let told = json!({
-                "kind": "edit", "sender": user, "client_id": client_id, "conversation": conversation,
-                "seq": seq,
-            });
-            (user, told, body)
-        }
-        _ => return None,
-    };
-    let fields: &mut Map<String, Value> = told.as_object_mut()?;
-    fields.retain(|_, value| !value.is_null());
-    fields.extend([body_field(body)]);
-    Some((user.clone(), told))
-}
-
-async fn call(settings: &Settings, caller: &Caller, question: &Value) -> Result<Verdict, String> {
+async fn call(settings: &Settings, caller: &Caller, question: &Value) -> Result<Vec<u8>, String> {
     let id = format!("flt_{:032x}", rand::random::<u128>());
     let Settings { url, secrets, timeout_ms, .. } = settings;
     let call = Call { url, secrets, id: &id, body: question.to_string(), is_asked: true };
     match timeout(Duration::from_millis(*timeout_ms), caller.call(call)).await {
-        Ok(Outcome::Taken { answer }) => read(&answer),
+        Ok(Outcome::Taken { answer }) => Ok(answer),
         Ok(Outcome::Gone) => Err("it answered 410 Gone".to_owned()),
         Ok(Outcome::Failed(why)) => Err(why),
         Err(_) => Err(format!("no answer within {timeout_ms} ms")),
@@ -290,11 +258,18 @@ enum Refusal {
     Coded { code: Option<String>, message: String },
 }
 
-fn read(answer: &[u8]) -> Result<Verdict, String> {
-    let Ok(answer @ Value::Object(_)) = serde_json::from_slice(answer) else {
+fn read(kind: Kind, answer: &[u8]) -> Result<Verdict, String> {
+    let answer = answer.strip_prefix("\u{feff}".as_bytes()).unwrap_or(answer).trim_ascii();
+    // What web frameworks send for a handler that returns nothing, or only a status.
+    let empty = ["", "null", "ok", "\"ok\"", "created", "accepted"];
+    if empty.iter().any(|word| answer.eq_ignore_ascii_case(word.as_bytes())) {
         return Ok(Verdict::Pass);
-    };
+    }
     let wrong = |why: &str| format!("its answer: {why}");
+    let Ok(answer @ Value::Object(_)) = serde_json::from_slice(answer) else {
+        return Err(wrong("it is neither empty nor a JSON object"));
+    };
+    let wants_change = CONTENT.iter().any(|field| !answer[field].is_null());
     let Answer { refuse, body, body_base64, content_type } =
         serde_json::from_value(answer).map_err(|why| wrong(&why.to_string()))?;
     if let Some(refusal) = refuse {
@@ -308,6 +283,10 @@ fn read(answer: &[u8]) -> Result<Verdict, String> {
         }
         return Ok(Verdict::Refuse(error(code, message)));
     }
+    if wants_change && !kind.has_body() {
+        // It cannot be changed, and the filter did not want it as it is.
+        return Ok(Verdict::Refuse(error(ErrorCode::Forbidden, "the filter does not accept this")));
+    }
     if body.is_none() && body_base64.is_none() {
         return Ok(Verdict::Pass);
     }
@@ -320,25 +299,36 @@ fn read(answer: &[u8]) -> Result<Verdict, String> {
 }
 
 /// The command with what the filter made of it. What the user asked for stays what tells a repetition.
-fn changed(command: Command, user: UserId, change: Change) -> Command {
+fn changed(command: Command, change: Change) -> Command {
     let Some(asked) = command.fingerprint() else { return command };
     let Change { body, content_type: new_type } = change;
-    let (client_id, attempt, wanted) = match command {
-        Command::Send { target, client_id, attempt, content_type, ttl_ms, .. } => {
+    let (user, client_id, attempt, wanted) = match command {
+        Command::Send { sender, target, client_id, attempt, content_type, ttl_ms, .. } => {
             let (content_type, extras) = (new_type.or(content_type), Extras::default());
-            (client_id, attempt, Wanted::Message { target, body, content_type, ttl_ms, extras })
+            (
+                sender,
+                client_id,
+                attempt,
+                Wanted::Message { target, body, content_type, ttl_ms, extras },
+            )
         }
         Command::Post {
+            user,
             client_id,
             attempt,
             wanted: Wanted::Message { target, content_type, ttl_ms, extras, .. },
             ..
         } => {
             let content_type = new_type.or(content_type);
-            (client_id, attempt, Wanted::Message { target, body, content_type, ttl_ms, extras })
+            (
+                user,
+                client_id,
+                attempt,
+                Wanted::Message { target, body, content_type, ttl_ms, extras },
+            )
         }
-        Command::Revise { conversation, seq, client_id, attempt, .. } => {
-            (client_id, attempt, Wanted::Edit { conversation, seq, body })
+        Command::Revise { user, conversation, seq, client_id, attempt, .. } => {
+            (user, client_id, attempt, Wanted::Edit { conversation, seq, body })
         }
         other => return other,
     };
@@ -353,7 +343,10 @@ mod tests {
 
     #[test]
     fn an_answer_passes_changes_or_refuses() {
-        for pass in ["", "ok", "{}", r#"{"ok": true}"#, r#"{"refuse": null}"#] {
+        let read = |answer: &[u8]| read(Kind::Message, answer);
+        for pass in
+            ["", " \r\n", "ok", "OK\n", "null", "{}", r#"{"ok": true}"#, r#"{"refuse": null}"#]
+        {
             assert_eq!(read(pass.as_bytes()), Ok(Verdict::Pass), "{pass}");
         }
         let changed = read(br#"{"body": "****"}"#);
@@ -370,6 +363,25 @@ mod tests {
         for wrong in [r#"{"body": 7}"#, r#"{"refuse": {"code": "xyz", "message": ""}}"#, &long] {
             assert!(read(wrong.as_bytes()).is_err());
         }
+    }
+
+    #[test]
+    fn an_unreadable_answer_is_a_failure() {
+        for wrong in
+            [r#"{"refuse": "no lin"#, "<html></html>", "[]", "false", "\"no\"", "0", "{} {}"]
+        {
+            assert!(read(Kind::Message, wrong.as_bytes()).is_err(), "{wrong}");
+        }
+        let marked = read(Kind::Message, "\u{feff}{\"refuse\": \"no\"}".as_bytes());
+        assert!(matches!(marked, Ok(Verdict::Refuse(_))));
+    }
+
+    #[test]
+    fn what_cannot_be_changed_is_refused_instead() {
+        for answer in [r#"{"name": "****"}"#, r#"{"body": "****"}"#] {
+            assert!(matches!(read(Kind::Profile, answer.as_bytes()), Ok(Verdict::Refuse(_))));
+        }
+        assert_eq!(read(Kind::Profile, br#"{"ok": true}"#), Ok(Verdict::Pass));
     }
 
     #[tokio::test(start_paused = true)]

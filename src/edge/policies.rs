@@ -3,26 +3,33 @@
 //! One setting for all nodes, kept as a note; an administrator changes it while people talk. What a back end does is
 //! never judged by it.
 
+mod blocks;
+
 use std::collections::HashMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::Fault;
-use roost_storage::command::{Actor, Command, Target, Wanted};
-use roost_storage::model::{Contact, ConversationKind, SettingId, UserId};
+use roost_storage::command::{Actor, Command, Ground, Revision, Target, Wanted};
+use roost_storage::model::{Contact, ConversationId, ConversationKind, SettingId, UserId};
 use roost_storage::note::About;
 use roost_storage::store::View;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::Context;
-use super::errors::error;
+pub(crate) use self::blocks::{adapt, hide_read_marks, typing_audience};
+use super::errors::{error, submit_error};
+use super::{Context, filter};
 
 /// Of what a minute allows, so much may come at once.
 const BURST: u32 = 6;
 /// And so many requests at least.
 const MIN_BURST: u32 = 5;
+/// Read marks have an allowance of their own, this many times the rate.
+const READ_RATE_FACTOR: u32 = 10;
+/// And at least this many a minute: marking a long list of conversations as read is one tap.
+const MIN_READ_RATE: u32 = 1_800;
 /// Users whose pace is remembered before those are forgotten who are slow enough.
 const FEW_USERS: usize = 1_024;
 
@@ -135,7 +142,27 @@ pub(crate) struct Rates {
 /// The pace of this node's users.
 #[derive(Debug, Default)]
 pub(crate) struct Paces {
-    users: Mutex<HashMap<UserId, Pace>>,
+    users: Mutex<HashMap<UserId, Allowances>>,
+}
+
+/// The paces of a user or a connection: reading never uses up the allowance for other changes.
+#[derive(Debug, Default)]
+pub(crate) struct Allowances {
+    changes: Pace,
+    reads: Pace,
+}
+
+impl Allowances {
+    fn take(&mut self, is_read: bool, rate: u32, now: Instant) -> Result<(), Duration> {
+        match is_read {
+            true => self.reads.take(rate.saturating_mul(READ_RATE_FACTOR).max(MIN_READ_RATE), now),
+            false => self.changes.take(rate, now),
+        }
+    }
+
+    fn is_idle(&self, now: Instant) -> bool {
+        self.changes.is_idle(now) && self.reads.is_idle(now)
+    }
 }
 
 /// How soon somebody may go on, and at which rate that was counted.
@@ -170,22 +197,24 @@ impl Paces {
         &self,
         rates: Rates,
         user: &UserId,
-        connection: &Mutex<Pace>,
+        connection: &Mutex<Allowances>,
+        command: &Command,
         now: Instant,
     ) -> Result<(), ErrorBody> {
+        let is_read = matches!(command, Command::Read { .. });
         let wait = |left: Duration| {
             let message = "more requests than this cluster takes of one user";
             error(ErrorCode::RateLimited, message).after_ms(left.as_millis() as u64 + 1)
         };
         if let Some(rate) = rates.connection {
-            connection.lock().take(rate, now).map_err(wait)?;
+            connection.lock().take(is_read, rate, now).map_err(wait)?;
         }
         let Some(rate) = rates.user else { return Ok(()) };
         let mut users = self.users.lock();
         if users.len() >= FEW_USERS && users.len() == users.capacity() {
             users.retain(|_, pace| !pace.is_idle(now));
         }
-        users.entry(user.clone()).or_default().take(rate, now).map_err(wait)
+        users.entry(user.clone()).or_default().take(is_read, rate, now).map_err(wait)
     }
 }
 
@@ -193,15 +222,16 @@ impl Paces {
 struct Deed<'a> {
     user: &'a UserId,
     others: &'a [UserId],
-    kind: DeedKind,
+    kind: DeedKind<'a>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum DeedKind {
+enum DeedKind<'a> {
     WriteTo,
     MakeGroup,
     Add,
     ShowItself,
+    EditIn(&'a ConversationId),
 }
 
 fn deed(command: &Command) -> Option<Deed<'_>> {
@@ -218,6 +248,10 @@ fn deed(command: &Command) -> Option<Deed<'_>> {
             (user, &members[..], DeedKind::Add)
         }
         Command::Note { about: About::User(user), .. } => (user, &[][..], DeedKind::ShowItself),
+        Command::Revise { user, conversation, revision: Revision::Edit { .. }, .. }
+        | Command::Post { user, wanted: Wanted::Edit { conversation, .. }, .. } => {
+            (user, &[][..], DeedKind::EditIn(conversation))
+        }
         _ => return None,
     };
     Some(Deed { user, others, kind })
@@ -231,82 +265,104 @@ pub(crate) fn concern(set: &Policies, command: &Command) -> bool {
         DeedKind::MakeGroup => (set.groups, set.add) != (Whom::Anyone, Whom::Anyone),
         DeedKind::Add => set.add != Whom::Anyone,
         DeedKind::ShowItself => set.profiles != Whom::Anyone,
+        DeedKind::EditIn(_) => set.edits == Edits::Writers,
     }
 }
 
-/// Judges a command that the policies [`concern`].
+/// Judges a command that the policies [`concern`] by this node's store. Returns the facts that allow it, which must still
+/// be true when it is applied.
 ///
 /// # Errors
-/// `forbidden`, with what it may not do.
+/// `forbidden`, with what it may not do; for an edit, what a `send` would be refused with.
 pub(crate) async fn judge(
     context: &Context,
     set: &Policies,
     command: &Command,
-) -> Result<(), ErrorBody> {
-    let Some(Deed { user, others, kind }) = deed(command) else { return Ok(()) };
-    let refused = |message: &str| Err(error(ErrorCode::Forbidden, message));
+) -> Result<Vec<Ground>, ErrorBody> {
+    let judged = judge_new(context, set, command).await;
+    // What was done already is answered as before, whatever has changed since.
+    if judged.is_err() && filter::is_repetition(context, command).await? {
+        return Ok(Vec::new());
+    }
+    judged
+}
+
+async fn judge_new(
+    context: &Context,
+    set: &Policies,
+    command: &Command,
+) -> Result<Vec<Ground>, ErrorBody> {
+    let Some(Deed { user, others, kind }) = deed(command) else { return Ok(Vec::new()) };
+    let refused = |message: &str| error(ErrorCode::Forbidden, message);
+    let (user, others) = (user.clone(), others.to_vec());
     let (whom, what) = match kind {
         DeedKind::MakeGroup if set.groups != Whom::Anyone => {
-            return refused("this cluster's back end alone makes groups");
+            return Err(refused("this cluster's back end alone makes groups"));
         }
-        DeedKind::ShowItself => return refused("this cluster's back end alone sets profiles"),
+        DeedKind::ShowItself => return Err(refused("this cluster's back end alone sets profiles")),
+        DeedKind::EditIn(conversation) => {
+            let (id, now_ms) = (conversation.clone(), context.cluster.unix_ms());
+            let why = context.reads.view(move |view| view.why_not_write(&user, &id, now_ms));
+            return match why.await? {
+                Some(why) => Err(submit_error(&why.into())),
+                None => Ok(vec![Ground::Writer(conversation.clone())]),
+            };
+        }
         DeedKind::WriteTo => (set.direct, "write to"),
         DeedKind::MakeGroup | DeedKind::Add => (set.add, "add"),
     };
-    let (user, others) = (user.clone(), others.to_vec());
+    let is_direct = kind == DeedKind::WriteTo;
     let judged = context.reads.view(move |view| {
-        // Who talks already goes on.
-        if kind == DeedKind::WriteTo
-            && let [other] = &others[..]
-            && view.direct(&user, other)?.is_some()
-        {
-            return Ok(true);
+        let mut grounds = Vec::new();
+        for other in others.into_iter().filter(|other| *other != user && whom != Whom::Anyone) {
+            // Who talks already goes on.
+            let talk = if is_direct { view.direct(&user, &other)? } else { None };
+            let ground = match talk {
+                Some(id) => Some(Ground::Shared(other, id)),
+                None => ground(view, &user, whom, &other)?,
+            };
+            let Some(ground) = ground else { return Ok(None) };
+            grounds.push(ground);
         }
-        Ok(allowed(view, &user, whom, &others)?.len() == others.len())
+        Ok(Some(grounds))
     });
-    if judged.await? {
-        return Ok(());
-    }
-    refused(&format!("this cluster does not let you {what} this user"))
+    judged.await?.ok_or_else(|| refused(&format!("this cluster does not let you {what} this user")))
 }
 
-/// Those of others to whom a user may do what is left to `whom`.
-fn allowed(
+/// The fact that makes another user one of `whom`. [`Whom::Anyone`] needs none, and has none.
+fn ground(
     view: &View<'_>,
     user: &UserId,
     whom: Whom,
-    others: &[UserId],
-) -> Result<Vec<UserId>, Fault> {
-    let mut allowed = Vec::with_capacity(others.len());
-    for other in others {
-        let is_allowed = user == other
-            || match whom {
-                Whom::Anyone => true,
-                Whom::BackEnd => false,
-                Whom::Contacts => view.relation(user, other)?.contact == Contact::Yes,
-                Whom::Shared => {
-                    view.relation(user, other)?.contact == Contact::Yes || view.meet(user, other)?
-                }
-            };
-        if is_allowed {
-            allowed.push(other.clone());
+    other: &UserId,
+) -> Result<Option<Ground>, Fault> {
+    Ok(match whom {
+        Whom::Contacts | Whom::Shared if view.relation(user, other)?.contact == Contact::Yes => {
+            Some(Ground::Contact(other.clone()))
         }
-    }
-    Ok(allowed)
+        Whom::Shared => view.shared(user, other)?.map(|id| Ground::Shared(other.clone(), id)),
+        Whom::Anyone | Whom::Contacts | Whom::BackEnd => None,
+    })
 }
 
-/// Those of others whom a user may see come and go.
+/// Those of others whom a user may see come and go under this `presence` policy, in the same order.
 pub(crate) async fn visible(
     context: &Context,
-    set: &Policies,
+    whom: Whom,
     user: &UserId,
     others: Vec<UserId>,
 ) -> Result<Vec<UserId>, ErrorBody> {
-    let (whom, user) = (set.presence, user.clone());
+    let user = user.clone();
     let seen = context.reads.view(move |view| {
         let barred = view.barred_by(&user)?;
-        let others: Vec<_> = others.into_iter().filter(|other| !barred.contains(other)).collect();
-        if whom == Whom::Anyone { Ok(others) } else { allowed(view, &user, whom, &others) }
+        let mut seen = Vec::with_capacity(others.len());
+        for other in others.into_iter().filter(|other| !barred.contains(other)) {
+            if whom == Whom::Anyone || other == user || ground(view, &user, whom, &other)?.is_some()
+            {
+                seen.push(other);
+            }
+        }
+        Ok(seen)
     });
     seen.await
 }
@@ -335,13 +391,22 @@ mod tests {
     }
 
     #[test]
+    fn read_marks_have_a_larger_allowance_of_their_own() {
+        let (mut allowances, now) = (Allowances::default(), Instant::now());
+        let mut taken =
+            |is_read| (0..1_000).filter(|_| allowances.take(is_read, 12, now).is_ok()).count();
+        assert_eq!((taken(true), taken(false)), (300, 5));
+    }
+
+    #[test]
     fn who_is_slow_is_forgotten() {
         let (standing, rates) = (Paces::default(), Rates { user: Some(60), connection: None });
-        let mut now = Instant::now();
+        let (mut now, group) = (Instant::now(), ConversationId::new("g").unwrap());
         for n in 0..100_000 {
             now += Duration::from_millis(10);
             let user = UserId::new(format!("u{n}")).unwrap();
-            standing.take(rates, &user, &Mutex::default(), now).unwrap();
+            let read = Command::Read { user: user.clone(), conversation: group.clone(), seq: 1 };
+            standing.take(rates, &user, &Mutex::default(), &read, now).unwrap();
         }
         assert!(standing.users.lock().len() <= 4 * FEW_USERS);
     }

@@ -207,8 +207,11 @@ impl Reads {
         let id = conversation_id(&request.conversation)?;
         let after = request.after.as_deref().map(user_id).transpose()?;
         let applied = self.cluster.applied();
+        let clock_ms = self.cluster.unix_ms();
         let found = self.view(move |view| match check_reader(view, &id, reader.as_ref())? {
-            Ok(()) => members_piece(view, &id, after.as_ref(), limit).map(Ok),
+            Ok(()) => {
+                members_piece(view, clock_ms, reader.as_ref(), &id, after.as_ref(), limit).map(Ok)
+            }
             Err(refusal) => Ok(Err(refusal)),
         });
         let (members, more) = found.await??;
@@ -286,7 +289,10 @@ impl Reads {
     }
 
     /// Looks at a few records, in place.
-    fn look<T>(&self, look: impl FnOnce(&View<'_>) -> Result<T, Fault>) -> Result<T, ErrorBody> {
+    pub(crate) fn look<T>(
+        &self,
+        look: impl FnOnce(&View<'_>) -> Result<T, Fault>,
+    ) -> Result<T, ErrorBody> {
         outcome(self.cluster.store().try_view(look))
     }
 

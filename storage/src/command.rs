@@ -13,7 +13,7 @@ use bytes::Bytes;
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
-pub use self::condition::{Condition, Guarded};
+pub use self::condition::{Condition, Ground, Guarded};
 pub use self::facts::Reach;
 pub use self::outcome::{Effect, Outcome, Rejection, Reply};
 pub(crate) use self::parts::copied;
@@ -453,5 +453,14 @@ pub enum Command {
         next: u64,
         /// Its last event from now on.
         to: u64,
+    },
+    /// [`Command::Read`], of which users whom the reader blocks are not told. Since the seventh rules.
+    ReadPrivately {
+        /// Who has read.
+        user: UserId,
+        /// Where.
+        conversation: ConversationId,
+        /// The newest message that was read.
+        seq: u64,
     },
 }

@@ -88,6 +88,8 @@ pub const MAX_DATA_BYTES: usize = 2 * 1024;
 pub const MAX_REACTION_BYTES: usize = 64;
 /// Most different reactions to one message.
 pub const MAX_REACTIONS: usize = 32;
+/// Most of them that one member may be the first to use. Taking one back does not free its place: queues refer to it.
+pub const MAX_REACTIONS_INTRODUCED: usize = MAX_REACTIONS / 2;
 /// Members up to which all are told of a reaction.
 pub const MAX_MEMBERS_TOLD_OF_REACTIONS: usize = 1_000;
 /// Mentions that are remembered of each member.

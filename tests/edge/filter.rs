@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use standardwebhooks::Webhook;
 use tokio::net::TcpListener;
 
+use crate::messages::ask;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
 /// A filter that knows three words, and what it was asked.
@@ -29,7 +30,8 @@ async fn judge(
     judge.verify.lock().as_ref().unwrap().verify(body.as_bytes(), &headers).unwrap();
     let asked: Value = serde_json::from_str(&body).unwrap();
     judge.asked.lock().push(asked.clone());
-    let body = asked["body"].as_str().unwrap_or_default();
+    let texts = ["body", "name", "text", "reaction"].map(|field| asked[field].as_str());
+    let body = texts.into_iter().flatten().next().unwrap_or_default();
     let (status, answer) = match body.split(' ').next().unwrap() {
         "slow" => {
             // Answered only after a later message was asked about.
@@ -44,6 +46,7 @@ async fn judge(
         "blocked" => {
             (200, json!({ "refuse": { "code": "blocked", "message": "she does not want it" } }))
         }
+        "garbled" => (200, json!("<html>")),
         "down" => (500, json!({})),
         _ => (200, json!({})),
     };
@@ -147,6 +150,7 @@ async fn a_filter_that_is_down_holds_nobody_up_and_its_rule_holds() {
     let url = listen(&judge).await;
     set(&node, &judge, json!({ "url": url, "otherwise": "refuse" })).await;
     let mut alice = node.client("alice", "phone").await;
+    assert_eq!(code(&say(&mut alice, 9, "garbled").await), "not_available");
     let refused = say(&mut alice, 10, "down").await;
     assert_eq!((code(&refused), &refused["error"]["retry"]), ("not_available", &json!(true)));
 
@@ -169,5 +173,53 @@ async fn a_filter_that_is_down_holds_nobody_up_and_its_rule_holds() {
         let refused = node.http("PUT", "/v1/filter", Some(&node.admin()), Some(wrong)).await;
         assert_eq!((refused.0, code(&refused.1)), (400, "bad_request"));
     }
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_filter_sees_all_that_a_user_shows_to_others() {
+    let node = TestNode::start().await;
+    let judge = Arc::new(Judge::default());
+    let url = listen(&judge).await;
+    set(&node, &judge, json!({ "url": url })).await;
+    let mut alice = node.client("alice", "phone").await;
+    let made = json!({ "kind": "group", "members": ["bob"], "client_id": "g", "name": "spam" });
+    let id = ask(&mut alice, 10, "create_conversation", made).await["ok"]["conversation"].clone();
+    assert!(judge.asked.lock().is_empty(), "it did not ask for names");
+    let mut message = json!({
+        "conversation": id, "client_id": "m", "body": "hi", "data": { "caption": "buy" },
+        "mentions": ["bob"], "silent": true,
+    });
+    assert!(ask(&mut alice, 20, "send", message.clone()).await["ok"].is_object());
+    (message["kind"], message["sender"]) = (json!("message"), json!("alice"));
+    assert_eq!(judge.asked.lock().pop(), Some(message));
+
+    let kinds = json!(["profile", "conversation", "relation", "reaction"]);
+    set(&node, &judge, json!({ "url": url, "kinds": kinds })).await;
+    assert_eq!(node.administer("GET", "/v1/filter", None).await["kinds"], kinds);
+    let (picture, data) = ("https://a.example/b.png", json!({ "about": "me" }));
+    let described = json!({ "conversation": id, "picture": picture, "data": data });
+    let created = json!({ "kind": "group", "members": ["bob"], "client_id": "h" });
+    for (operation, kind, field, mut fields) in [
+        ("set_profile", "profile", "name", json!({ "picture": picture, "data": data })),
+        ("create_conversation", "conversation", "name", created),
+        ("change_conversation", "conversation", "name", described),
+        ("set_relation", "relation", "text", json!({ "user": "bob", "contact": true })),
+        ("react", "reaction", "reaction", json!({ "conversation": id, "seq": 1 })),
+    ] {
+        for (text, is_refused) in [("spam", true), ("damn", true), ("fine", false)] {
+            fields[field] = json!(text);
+            let answer = alice.ask(30, operation, fields.clone()).await;
+            assert_eq!(answer["error"]["code"] == "forbidden", is_refused, "{operation}: {answer}");
+            let asked = judge.asked.lock().pop().unwrap();
+            assert_eq!((&asked["kind"], &asked["sender"]), (&json!(kind), &json!("alice")));
+            for shown in [field, "picture", "data", "conversation"] {
+                assert_eq!(asked[shown], fields[shown], "{operation}: {asked}");
+            }
+        }
+    }
+    let private = json!({ "user": "bob", "remark": "spam" });
+    assert!(alice.ask(40, "set_relation", private).await["ok"].is_object());
+    assert!(judge.asked.lock().is_empty());
     node.node.shutdown().await;
 }

@@ -16,6 +16,7 @@ mod patience;
 mod people;
 mod relations;
 mod refusals;
+mod rights;
 mod policies;
 mod in_force;
 mod concurrent;

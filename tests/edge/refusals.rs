@@ -1,79 +1,167 @@
-//! Who may not do something is refused at every operation of both interfaces: one table says how, and an operation
-//! that it lacks does not compile.
+//! Who may do what: one table of every operation in every state of a user, tried on both interfaces. Its matches are
+//! exhaustive, so an operation or a state that it lacks does not compile.
 
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use roost_protocol::OperationKind as Kind;
 use serde_json::{Value, json};
 
 use crate::messages::ask;
-use crate::support::{JsonClient, TestNode, code};
+use crate::support::{JsonClient, TestNode, code, eventually};
 
-/// What a request is answered with.
-#[derive(Clone, Copy)]
-struct Row {
-    /// For who is no member: never was one, left, or is banned.
-    stranger: &'static str,
-    /// For a muted member.
-    muted: &'static str,
-    /// In a direct conversation whose other member blocks who asks.
-    blocked: &'static str,
+macro_rules! states {
+    ($($(#[$doc:meta])* $state:ident,)*) => {
+        /// What the user who asks is in a conversation of alice's.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        enum State { $($(#[$doc])* $state,)* }
+
+        const STATES: &[State] = &[$(State::$state,)*];
+    };
 }
 
-/// It concerns the user alone.
-const OWN: Row = Row { stranger: "ok", muted: "ok", blocked: "ok" };
-/// Members read it.
-const READ: Row = Row { stranger: "not_a_member", ..OWN };
-/// Members write, who may.
-const WRITE: Row = Row { stranger: "not_a_member", muted: "forbidden", blocked: "blocked" };
-/// Some members change it, in groups and channels.
-const RUN: Row = Row { blocked: "forbidden", ..WRITE };
+states! {
+    Stranger,
+    Left,
+    Banned,
+    Member,
+    Muted,
+    /// The mute's time has passed.
+    Unmuted,
+    /// In a direct conversation with alice, who blocks the user.
+    Blocked,
+    /// Only admins write.
+    ReadOnly,
+    /// The same under the policy `edits=writers`.
+    Frozen,
+    /// Only admins add members and change the conversation.
+    Restricted,
+    /// Joined again under `history: joined`, so the first message is hidden.
+    Newcomer,
+    /// Has cleared the first message.
+    Cleared,
+    Admin,
+    /// An admin who acts on another admin.
+    Rival,
+    Owner,
+}
 
-/// What each operation is asked of a conversation where the user wrote the first message, if any.
-fn table(kind: Kind, conversation: &str) -> (Value, Row) {
-    let mut fields = json!({});
-    let row = match kind {
-        Kind::Connect => (
-            json!({}),
-            Row { stranger: "bad_request", muted: "bad_request", blocked: "bad_request" },
-        ),
-        Kind::Pull => (json!({ "after": 0 }), OWN),
-        Kind::Ack => (json!({ "seq": 0 }), OWN),
-        Kind::Ping
+/// What an operation needs.
+#[derive(Clone, Copy)]
+enum Needs {
+    /// Nothing: it concerns the user alone.
+    Nothing,
+    /// That alice does not block the user.
+    Welcome,
+    Membership,
+    /// That the message is visible.
+    Sight,
+    Writing,
+    /// To write, and that the message is visible.
+    Replying,
+    Editing,
+    Reacting,
+    Pinning,
+    /// That the terms let members change the conversation.
+    Changing,
+    /// To be the owner or an admin.
+    Running,
+    /// The same, and to outrank the other member.
+    Outranking,
+    Owning,
+    Leaving,
+}
+
+/// An operation's fields, and what it needs. The user wrote the first message, and zoe is another member.
+fn operation(kind: Kind) -> (Value, Needs) {
+    use Needs::*;
+    match kind {
+        Kind::Pull => (json!({ "after": 0 }), Nothing),
+        Kind::Ack => (json!({ "seq": 0 }), Nothing),
+        Kind::Connect
+        | Kind::Ping
         | Kind::Conversations
         | Kind::Unread
         | Kind::Relations
         | Kind::SetProfile
-        | Kind::SetPush => (json!({}), OWN),
-        Kind::Presence | Kind::Profiles => (json!({ "users": ["alice"] }), OWN),
-        Kind::SetRelation => (json!({ "user": "alice", "remark": "Al" }), OWN),
-        Kind::CreateConversation => (
-            json!({ "kind": "group", "members": ["alice"], "client_id": "new" }),
-            Row { blocked: "blocked", ..OWN },
-        ),
-        Kind::Send => (json!({ "client_id": "s", "body": "hi" }), WRITE),
-        Kind::Post => (json!({ "client_id": "p", "body": "hi", "silent": true }), WRITE),
-        Kind::Edit => (json!({ "seq": 1, "client_id": "e", "body": "ho" }), WRITE),
-        Kind::React => (json!({ "seq": 1, "reaction": "+1" }), WRITE),
-        Kind::Typing => (json!({}), WRITE),
-        Kind::History | Kind::Members | Kind::Conversation | Kind::Arrange => (json!({}), READ),
-        Kind::SetNotifications => (json!({ "on": false }), READ),
-        Kind::NotifyOfMentions => (json!({ "on": false, "mentions": true }), READ),
-        Kind::Read | Kind::Reactions => (json!({ "seq": 1 }), READ),
-        Kind::Recall => (json!({ "seq": 1, "client_id": "r" }), READ),
-        Kind::AddMembers | Kind::RemoveMembers => (json!({ "members": ["zoe"] }), RUN),
-        Kind::ChangeConversation => (json!({ "name": "Mine" }), RUN),
-        Kind::SetRetention => (json!({ "retention": "forever" }), WRITE),
-        Kind::SetRole => (json!({ "user": "alice", "role": "member" }), RUN),
-        Kind::Mute | Kind::Ban => (json!({ "user": "alice" }), RUN),
-        Kind::Pin => (json!({ "seq": 1 }), RUN),
-        Kind::Leave => (json!({}), Row { blocked: "forbidden", ..READ }),
-    };
-    fields["conversation"] = json!(conversation);
-    if kind == Kind::CreateConversation {
-        fields = json!({});
+        | Kind::SetPush => (json!({}), Nothing),
+        Kind::Presence | Kind::Profiles => (json!({ "users": ["alice"] }), Nothing),
+        Kind::SetRelation => (json!({ "user": "alice", "contact": true }), Welcome),
+        Kind::CreateConversation => {
+            (json!({ "kind": "group", "members": ["alice"], "client_id": "new" }), Welcome)
+        }
+        Kind::History | Kind::Members | Kind::Conversation | Kind::Arrange => {
+            (json!({}), Membership)
+        }
+        Kind::SetNotifications => (json!({ "on": false }), Membership),
+        Kind::NotifyOfMentions => (json!({ "on": false, "mentions": true }), Membership),
+        Kind::Read => (json!({ "seq": 1 }), Membership),
+        Kind::Reactions => (json!({ "seq": 1 }), Sight),
+        Kind::Recall => (json!({ "seq": 1, "client_id": "r" }), Sight),
+        Kind::Send => (json!({ "client_id": "s", "body": "hi" }), Writing),
+        Kind::Typing => (json!({}), Writing),
+        Kind::Post => (json!({ "client_id": "p", "body": "hi", "reply_to": 1 }), Replying),
+        Kind::Edit => (json!({ "seq": 1, "client_id": "e", "body": "ho" }), Editing),
+        Kind::React => (json!({ "seq": 1, "reaction": "+1" }), Reacting),
+        Kind::Pin => (json!({ "seq": 1 }), Pinning),
+        Kind::AddMembers => (json!({ "members": ["yan"] }), Changing),
+        Kind::ChangeConversation => (json!({ "name": "Mine" }), Changing),
+        Kind::SetRetention => (json!({ "retention": "forever" }), Running),
+        Kind::RemoveMembers => (json!({ "members": ["zoe"] }), Outranking),
+        Kind::Mute | Kind::Ban => (json!({ "user": "zoe" }), Outranking),
+        Kind::SetRole => (json!({ "user": "zoe", "role": "member" }), Owning),
+        Kind::Leave => (json!({}), Leaving),
     }
-    fields.as_object_mut().unwrap().extend(row.0.as_object().unwrap().clone());
-    (fields, row.1)
+}
+
+/// The table: how a request is answered.
+fn due(needs: Needs, state: State) -> &'static str {
+    const OK: &str = "ok";
+    const OUT: &str = "not_a_member";
+    const NO: &str = "forbidden";
+    const BLK: &str = "blocked";
+    const HID: &str = "not_found";
+    let column = match state {
+        State::Stranger => 0,
+        State::Left | State::Banned => 1,
+        State::Member | State::Unmuted => 2,
+        State::Muted => 3,
+        State::Blocked => 4,
+        State::ReadOnly => 5,
+        State::Frozen => 6,
+        State::Restricted => 7,
+        State::Newcomer | State::Cleared => 8,
+        State::Admin => 9,
+        State::Rival => 10,
+        State::Owner => 11,
+    };
+    #[rustfmt::skip]
+    let row = match needs {
+        //                    0    1    2   3   4    5   6   7   8    9   10  11
+        Needs::Nothing =>    [OK,  OK,  OK, OK, OK,  OK, OK, OK, OK,  OK, OK, OK],
+        Needs::Welcome =>    [OK,  OK,  OK, OK, BLK, OK, OK, OK, OK,  OK, OK, OK],
+        Needs::Membership => [OUT, OUT, OK, OK, OK,  OK, OK, OK, OK,  OK, OK, OK],
+        Needs::Sight =>      [OUT, OUT, OK, OK, OK,  OK, OK, OK, HID, OK, OK, OK],
+        Needs::Writing =>    [OUT, OUT, OK, NO, BLK, NO, NO, OK, OK,  OK, OK, OK],
+        Needs::Replying =>   [OUT, OUT, OK, NO, BLK, NO, NO, OK, HID, OK, OK, OK],
+        Needs::Editing =>    [OUT, OUT, OK, NO, BLK, OK, NO, OK, HID, OK, OK, OK],
+        Needs::Reacting =>   [OUT, OUT, OK, NO, BLK, OK, OK, OK, HID, OK, OK, OK],
+        Needs::Pinning =>    [OUT, OUT, OK, NO, NO,  OK, OK, NO, HID, OK, OK, OK],
+        Needs::Changing =>   [OUT, OUT, OK, NO, NO,  OK, OK, NO, OK,  OK, OK, OK],
+        Needs::Running =>    [OUT, OUT, NO, NO, BLK, NO, NO, NO, NO,  OK, OK, OK],
+        Needs::Outranking => [OUT, OUT, NO, NO, NO,  NO, NO, NO, NO,  OK, NO, OK],
+        Needs::Owning =>     [OUT, OUT, NO, NO, NO,  NO, NO, NO, NO,  NO, NO, OK],
+        // Who has left has what was asked for.
+        Needs::Leaving =>    [OUT, OK,  OK, OK, NO,  OK, OK, OK, OK,  OK, OK, OK],
+    };
+    row[column]
+}
+
+/// An operation's request in a conversation.
+fn request(kind: Kind, conversation: &str) -> Value {
+    let mut fields = operation(kind).0;
+    if kind != Kind::CreateConversation {
+        fields["conversation"] = json!(conversation);
+    }
+    fields
 }
 
 fn outcome(answer: &Value) -> &str {
@@ -83,70 +171,102 @@ fn outcome(answer: &Value) -> &str {
 /// All operations, those last after which the others would find something else.
 fn operations() -> Vec<Kind> {
     let mut all = Kind::ALL.to_vec();
-    all.sort_by_key(|kind| {
-        matches!(kind, Kind::Recall) as u8 + 2 * matches!(kind, Kind::Leave) as u8
-    });
+    let last = [Kind::Recall, Kind::RemoveMembers, Kind::Ban, Kind::Leave];
+    all.sort_by_key(|kind| last.iter().position(|one| one == kind));
     all
 }
 
-/// A group of alice's where bob is muted, carol has left and dave is banned; and a direct conversation with erin, whom
-/// she blocks.
-async fn set_up(node: &TestNode) -> (String, String) {
-    let mut alice = node.client("alice", "phone").await;
-    // A young cluster takes a moment to note who leaves, and all that follows.
-    assert_eq!(outcome(&ask(&mut alice, 200, "set_profile", json!({})).await), "ok");
-    let wanted = json!({ "kind": "group", "members": ["bob", "carol", "dave"], "client_id": "g" });
-    let made = alice.ask(10, "create_conversation", wanted).await["ok"].clone();
-    let group = made["conversation"].as_str().unwrap().to_owned();
-    let mut bob = node.client("bob", "laptop").await;
-    let first = json!({ "conversation": group, "client_id": "1", "body": "hi" });
-    assert_eq!(outcome(&bob.ask(10, "send", first).await), "ok");
-    let mut carol = node.client("carol", "laptop").await;
-    assert_eq!(outcome(&carol.ask(10, "leave", json!({ "conversation": group })).await), "ok");
-    let mut erin = node.client("erin", "laptop").await;
-    let sent = json!({ "to": "alice", "client_id": "1", "body": "hi" });
-    let sent = erin.ask(10, "send", sent).await["ok"].clone();
-    for (id, operation, fields) in [
-        (100, "mute", json!({ "conversation": group, "user": "bob" })),
-        (101, "ban", json!({ "conversation": group, "user": "dave" })),
-        (102, "set_relation", json!({ "user": "erin", "blocked": true })),
-    ] {
-        assert_eq!(outcome(&ask(&mut alice, id, operation, fields).await), "ok", "{operation}");
+/// Brings a user into a state; returns the conversation.
+async fn set_up(node: &TestNode, user: &str, state: State) -> String {
+    let act = async |user: &str, kind: Kind, fields: Value| {
+        let answer = requested(node, user, kind, fields).await;
+        assert_eq!(outcome(&answer), "ok", "{kind:?} for {state:?}: {answer}");
+        answer
+    };
+    let (kind, members) = match state {
+        State::Stranger => ("group", json!(["zoe"])),
+        State::Blocked => ("direct", json!([user])),
+        _ => ("group", json!([user, "zoe"])),
+    };
+    let wanted = json!({ "kind": kind, "members": members, "client_id": user });
+    let id = act("alice", Kind::CreateConversation, wanted).await["conversation"].clone();
+    let here = async |user: &str, kind: Kind, mut fields: Value| {
+        fields["conversation"] = id.clone();
+        act(user, kind, fields).await
+    };
+    let sender = if state == State::Stranger { "zoe" } else { user };
+    here(sender, Kind::Send, json!({ "client_id": user, "body": "hi" })).await;
+    let terms =
+        async |terms| here("alice", Kind::ChangeConversation, json!({ "terms": terms })).await;
+    let role = async |user: &str, role: &str| {
+        here("alice", Kind::SetRole, json!({ "user": user, "role": role })).await
+    };
+    match state {
+        State::Stranger | State::Member => {}
+        State::Left => drop(here(user, Kind::Leave, json!({})).await),
+        State::Banned => drop(here("alice", Kind::Ban, json!({ "user": user })).await),
+        State::Muted => drop(here("alice", Kind::Mute, json!({ "user": user })).await),
+        State::Unmuted => {
+            let until_ms = roost_cluster::host::unix_ms() + 500;
+            here("alice", Kind::Mute, json!({ "user": user, "until_ms": until_ms })).await;
+            // Nothing is written meanwhile, so the log's time stands still.
+            eventually("the mute is no longer shown", async || {
+                let own = here(user, Kind::Conversation, json!({})).await;
+                let all = here("alice", Kind::Members, json!({})).await;
+                !format!("{own}{all}").contains("muted_until_ms")
+            })
+            .await;
+            here(user, Kind::Typing, json!({})).await;
+        }
+        State::Blocked => {
+            act("alice", Kind::SetRelation, json!({ "user": user, "blocked": true })).await;
+        }
+        State::ReadOnly | State::Frozen => drop(terms(json!({ "write": "admins" })).await),
+        State::Restricted => drop(terms(json!({ "add": "admins", "change": "admins" })).await),
+        State::Newcomer => {
+            terms(json!({ "history": "joined" })).await;
+            here(user, Kind::Leave, json!({})).await;
+            here("alice", Kind::AddMembers, json!({ "members": [user] })).await;
+        }
+        State::Cleared => drop(here(user, Kind::Arrange, json!({ "cleared_to": 1 })).await),
+        State::Admin => drop(role(user, "admin").await),
+        State::Rival => drop((role(user, "admin").await, role("zoe", "admin").await)),
+        State::Owner => drop(role(user, "owner").await),
     }
-    (group, sent["conversation"].as_str().unwrap().to_owned())
+    let edits = if state == State::Frozen { "writers" } else { "senders" };
+    node.administer("PUT", "/v1/policies", Some(json!({ "edits": edits }))).await;
+    id.as_str().unwrap().to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_operation_refuses_who_may_not() {
-    // What one interface has done, the other would find done.
+    let node = TestNode::start().await;
+    // A young cluster takes a moment to put the newest rules in force.
+    let mut alice = node.client("alice", "phone").await;
+    assert_eq!(outcome(&ask(&mut alice, 200, "set_profile", json!({})).await), "ok");
     for by_http in [false, true] {
-        let node = TestNode::start().await;
-        let (group, direct) = Box::pin(set_up(&node)).await;
-        for user in ["mallory", "carol", "dave", "bob", "erin"] {
-            let mut client = node.client(user, "phone").await;
+        for &state in STATES {
+            let user = format!("{state:?}-{by_http}");
+            let conversation = Box::pin(set_up(&node, &user, state)).await;
+            let mut client = node.client(&user, "phone").await;
+            // No policy governs a back end.
+            let state = if by_http && state == State::Frozen { State::ReadOnly } else { state };
             for (id, kind) in (1_000..).zip(operations()) {
-                let place = if user == "erin" { &direct } else { &group };
-                let (fields, row) = table(kind, place);
-                let mut due = match user {
-                    "bob" => row.muted,
-                    "erin" => row.blocked,
-                    // Who has left has what was asked for.
-                    "carol" | "dave" if kind == Kind::Leave => "ok",
-                    _ => row.stranger,
-                };
                 let devices_own = [Kind::Ack, Kind::Ping, Kind::Presence, Kind::SetPush];
-                if by_http && devices_own.contains(&kind) {
-                    due = "bad_request";
-                }
+                let due = match kind == Kind::Connect || by_http && devices_own.contains(&kind) {
+                    true => "bad_request",
+                    false => due(operation(kind).1, state),
+                };
+                let fields = request(kind, &conversation);
                 let answer = match by_http {
-                    true => requested(&node, user, kind, fields).await,
+                    true => requested(&node, &user, kind, fields).await,
                     false => client.ask(id, kind.as_str(), fields).await,
                 };
-                assert_eq!(outcome(&answer), due, "{kind:?} of {user}, {by_http}: {answer}");
+                assert_eq!(outcome(&answer), due, "{kind:?} of {user}: {answer}");
             }
         }
-        node.node.shutdown().await;
     }
+    node.node.shutdown().await;
 }
 
 async fn requested(node: &TestNode, user: &str, kind: Kind, fields: Value) -> Value {
@@ -171,7 +291,7 @@ async fn nothing_is_done_for_a_token_that_has_ended() {
         let mut client: JsonClient = node.websocket().await;
         let refused = match kind {
             Kind::Connect => client.connect(&ended, "phone", json!({})).await,
-            _ => client.ask(2, kind.as_str(), table(kind, "g-0-1").0).await,
+            _ => client.ask(2, kind.as_str(), request(kind, "g-0-1")).await,
         };
         let due = if kind == Kind::Connect { "unauthorized" } else { "not_connected" };
         assert_eq!(code(&refused), due, "{kind:?}");

@@ -391,7 +391,9 @@ pub(super) async fn recall(
     let user = user.ok_or_else(|| not_found("nobody is left who could take this message back"))?;
     let attempt = Attempt(rand::random());
     let client_id = field("client_id", client_id(&format!("http-{:016x}", attempt.0)))?;
-    let revision = Revision::Recall;
+    // That member may have cleared the message, or have joined after it.
+    let is_known = context.cluster.store().rules() >= 7;
+    let revision = if is_known { Revision::TakeDown } else { Revision::Recall };
     let command = Command::Revise { user, conversation, seq, client_id, attempt, revision };
     let Committed { index, .. } = context.submit(command, context.deadline()).await?;
     tracing::info!(by = by.user.as_str(), conversation = id.as_str(), seq, "took a message back");

@@ -1,5 +1,6 @@
 //! The filter that has a word before a message is stored.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::Json;
@@ -15,7 +16,7 @@ use super::unknown::NoBody;
 use crate::edge::Context;
 use crate::edge::errors::bad_request;
 use crate::edge::events::webhooks::{Networks, check, new_secret};
-use crate::edge::filter::{Otherwise, Settings};
+use crate::edge::filter::{Kind, Otherwise, Settings};
 use crate::edge::settings::active;
 use crate::edge::settings::change::change;
 
@@ -31,7 +32,7 @@ fn missing() -> ApiError {
 /// `GET /v1/filter`.
 pub(super) async fn show(State(context): State<Arc<Context>>) -> Result<Json<Value>, ApiError> {
     let fresh = active::fresh(&context, context.deadline()).await?;
-    let Settings { url, timeout_ms, otherwise, back_ends, secrets: _ } =
+    let Settings { url, timeout_ms, otherwise, back_ends, kinds, secrets: _ } =
         fresh.filter.as_ref().ok_or_else(missing)?;
     let standing = context.filter.standing();
     Ok(Json(json!({
@@ -39,6 +40,7 @@ pub(super) async fn show(State(context): State<Arc<Context>>) -> Result<Json<Val
         "timeout_ms": timeout_ms,
         "otherwise": otherwise,
         "back_ends": back_ends,
+        "kinds": kinds,
         "last_error": standing.error,
         "resting": standing.is_resting(),
     })))
@@ -51,6 +53,8 @@ pub(super) struct NewFilter {
     otherwise: Option<Otherwise>,
     #[serde(default)]
     back_ends: bool,
+    #[serde(default)]
+    kinds: BTreeSet<Kind>,
 }
 
 /// `PUT /v1/filter`: sets the filter, or changes it; a new one's secret is told only here.
@@ -58,7 +62,7 @@ pub(super) async fn set(
     State(context): State<Arc<Context>>,
     JsonBody(wanted): JsonBody<NewFilter>,
 ) -> Result<(StatusCode, Json<Value>), ApiError> {
-    let NewFilter { url, timeout_ms, otherwise, back_ends } = wanted;
+    let NewFilter { url, timeout_ms, otherwise, back_ends, kinds } = wanted;
     let networks = Networks::new(&context.options.webhook_networks);
     field("url", check(&url, &networks).map_err(bad_request))?;
     let timeout_ms = timeout_ms.unwrap_or(TIMEOUT_MS.0);
@@ -70,7 +74,8 @@ pub(super) async fn set(
         let new = filter.is_none().then(new_secret);
         let secrets =
             filter.take().map_or_else(|| new.iter().cloned().collect(), |known| known.secrets);
-        *filter = Some(Settings { url: url.clone(), secrets, timeout_ms, otherwise, back_ends });
+        let (url, kinds) = (url.clone(), kinds.clone());
+        *filter = Some(Settings { url, secrets, timeout_ms, otherwise, back_ends, kinds });
         Ok::<_, ApiError>(new)
     })
     .await?;

@@ -16,6 +16,7 @@ use crate::edge::convert::{
     conversation_id, item_out, mark_out, member_out, message_out, relation_out, summary_out,
 };
 use crate::edge::errors::bad_request;
+use crate::edge::policies;
 use crate::edge::session::event::PushPage;
 
 /// Elements of one piece of a page.
@@ -304,11 +305,16 @@ pub(super) fn conversations_piece(
 /// A page of a conversation's members, and whether there are more.
 pub(super) fn members_piece(
     view: &View<'_>,
+    clock_ms: u64,
+    reader: Option<&UserId>,
     id: &ConversationId,
     after: Option<&UserId>,
     limit: usize,
 ) -> Result<(Vec<roost_protocol::Member>, bool), Fault> {
-    let (page, more) = view.member_page(id, after, limit)?;
+    let (mut page, more) = view.member_page(id, after, limit, clock_ms)?;
+    if let Some(reader) = reader {
+        policies::hide_read_marks(view, reader, &mut page)?;
+    }
     Ok(fitting(page.into_iter().map(member_out), roost_protocol::Member::encoded_bound, more))
 }
 

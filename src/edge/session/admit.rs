@@ -80,6 +80,7 @@ pub(crate) async fn admit(
         kind,
         pace: Mutex::default(),
         grant,
+        submitted: Default::default(),
     };
     terminal.register(context, deadline).await?;
 

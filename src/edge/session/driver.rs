@@ -258,6 +258,7 @@ impl<L: Link> Driver<L> {
                     kind: device_kind(admission.connected.device.kind),
                     pace: Mutex::default(),
                     grant,
+                    submitted: Default::default(),
                 }));
                 self.expires_at_ms = expires_at_ms;
                 if !self.stopping {

@@ -2,13 +2,14 @@
 //!
 //! The usual command needs no check by this node's copy of the settings, and is submitted at once on the condition that
 //! the copy is current. Any other, and one that the log refuses as stale, is checked against fresh settings and then
-//! submitted without a condition. A command keeps its [turn](super::turns) as long as it may have to be submitted again.
+//! submitted once, on the condition that the facts for which a policy allowed it still hold. A command keeps its
+//! [turn](super::turns) as long as it may have to be submitted again.
 
 use std::sync::Arc;
 
 use roost_cluster::{Committed, SubmitError};
-use roost_protocol::{ErrorBody, OperationKind};
-use roost_storage::command::{Command, Condition, Rejection};
+use roost_protocol::{ErrorBody, ErrorCode, OperationKind};
+use roost_storage::command::{Command, Condition, Ground, Rejection};
 use roost_storage::planted::{self, Bug};
 use tokio::time::Instant;
 
@@ -18,6 +19,7 @@ use super::terminal::Terminal;
 use super::turns::{Turn, Turns};
 use crate::edge::Context;
 use crate::edge::bounds::budget::Ticket;
+use crate::edge::errors::error;
 use crate::edge::filter::{self, By};
 use crate::edge::policies::{self, Rates};
 use crate::edge::settings::active;
@@ -67,7 +69,7 @@ impl Submitter<'_> {
         };
         let known = context.settings.get();
         let rates = known.policies.rates();
-        let paced = context.paces.take(rates, &terminal.user, &terminal.pace, now);
+        let paced = context.paces.take(rates, &terminal.user, &terminal.pace, &command, now);
         let passes = paced.is_ok()
             && terminal.check(context, known.version).is_ok()
             && !policies::concern(&known.policies, &command)
@@ -79,7 +81,8 @@ impl Submitter<'_> {
         };
         let ticket = self.ticket(&command, now).map_err(|why| (job, why))?;
         // The call itself gives the command its place; the future only waits.
-        let checked = command.clone().only_if(Condition::Settings(version));
+        let checked = policies::adapt(context, &known.policies, command.clone());
+        let checked = checked.only_if(Condition::Settings(version));
         let pending = context.cluster.submit(checked, deadline);
         let turn = turns.next(Some(version));
         let request = Request { id, operation, command, rates, turn, deadline };
@@ -114,14 +117,24 @@ impl Submitter<'_> {
         let (context, terminal) = (Arc::clone(self.context), Arc::clone(self.terminal));
         let Request { id, operation, command, rates, mut turn, deadline } = request;
         Running::Other(Box::pin(async move {
-            let passed = pass(&context, &terminal, command, (rates, paced), deadline).await;
+            let passed =
+                pass(&context, &terminal, &mut turn, command, (rates, paced), deadline).await;
             turn.came().await;
-            let command = match passed {
-                Ok(command) => command,
+            let (command, grounds) = match passed {
+                Ok(passed) => passed,
                 Err(error) => return Done::Event(Event::Denied { id, operation, error }),
+            };
+            let is_guarded = !grounds.is_empty() && context.cluster.store().rules() >= 7;
+            let guarded = is_guarded.then(|| command.clone());
+            let command = match is_guarded {
+                true => {
+                    command.only_if(Condition::Grounds { user: terminal.user.clone(), grounds })
+                }
+                false => command,
             };
             let result = match context.ticket(&terminal.user, &command) {
                 Ok(ticket) => {
+                    let _submitted = terminal.submitted.read().await;
                     let pending = context.cluster.submit(command, deadline);
                     // It has its place: the next one may have the one behind it.
                     drop(turn);
@@ -131,6 +144,10 @@ impl Submitter<'_> {
                 }
                 Err(why) => Err(why),
             };
+            if let Some(command) = guarded.filter(|_| is_stale(&result)) {
+                let error = why_stale(&context, &command, deadline).await;
+                return Done::Event(Event::Denied { id, operation, error });
+            }
             Done::Event(Event::Committed { job: Job::Request { id, operation }, result })
         }))
     }
@@ -157,25 +174,60 @@ fn is_stale(result: &Result<Committed, SubmitError>) -> bool {
     matches!(result, Err(SubmitError::Rejected(Rejection::Changed)))
 }
 
-/// What fresh settings make of a user's command, given what came of counting it against some rate limits.
+/// What fresh settings make of a user's command, given what came of counting it against some rate limits; with the facts
+/// that allow it.
 async fn pass(
     context: &Context,
     terminal: &Terminal,
+    turn: &mut Turn,
     command: Command,
     (rates, paced): (Rates, Result<(), ErrorBody>),
     deadline: Instant,
-) -> Result<Command, ErrorBody> {
+) -> Result<(Command, Vec<Ground>), ErrorBody> {
     let fresh = active::fresh_for(context, &command, deadline).await?;
     terminal.check(context, fresh.version)?;
     match fresh.policies.rates() {
         same if same == rates => paced?,
-        other => context.paces.take(other, &terminal.user, &terminal.pace, Instant::now())?,
+        other => {
+            context.paces.take(other, &terminal.user, &terminal.pace, &command, Instant::now())?;
+        }
     }
+    let mut grounds = Vec::new();
     if policies::concern(&fresh.policies, &command) {
-        policies::judge(context, &fresh.policies, &command).await?;
+        grounds = match policies::judge(context, &fresh.policies, &command).await {
+            Ok(grounds) => grounds,
+            // An earlier command of this connection that is still under way may allow it.
+            Err(_) => {
+                turn.came().await;
+                drop(terminal.submitted.write().await);
+                judge_afresh(context, &command, deadline).await?
+            }
+        };
     }
-    match filter::concerned(&fresh, &command, By::User) {
-        Some(settings) => filter::ask(context, settings, command).await,
-        None => Ok(command),
+    let command = match filter::concerned(&fresh, &command, By::User) {
+        Some(settings) => filter::ask(context, settings, command).await?,
+        None => command,
+    };
+    Ok((policies::adapt(context, &fresh.policies, command), grounds))
+}
+
+/// Judges a command by everything that was committed before this call.
+async fn judge_afresh(
+    context: &Context,
+    command: &Command,
+    deadline: Instant,
+) -> Result<Vec<Ground>, ErrorBody> {
+    let fresh = active::fresh_for(context, command, deadline).await?;
+    match policies::concern(&fresh.policies, command) {
+        true => policies::judge(context, &fresh.policies, command).await,
+        false => Ok(Vec::new()),
     }
+}
+
+/// The answer to a command whose grounds no longer held when it was applied. Later commands may have their places
+/// already, so it is not submitted again.
+async fn why_stale(context: &Context, command: &Command, deadline: Instant) -> ErrorBody {
+    judge_afresh(context, command, deadline).await.err().unwrap_or_else(|| {
+        error(ErrorCode::NotAvailable, "contacts or memberships changed at the same time; retry")
+    })
 }

@@ -12,11 +12,12 @@ use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::limits::DEVICE_USE_MS;
 use roost_storage::model::{DeviceId, DeviceKind, UserId};
+use tokio::sync::RwLock;
 use tokio::time::Instant;
 
 use crate::edge::Context;
 use crate::edge::errors::{submit_error, unexpected_reply};
-use crate::edge::policies::Pace;
+use crate::edge::policies::Allowances;
 use crate::edge::signals::signal::Signal;
 
 /// Who holds a connection.
@@ -26,7 +27,9 @@ pub(super) struct Terminal {
     pub(super) device: DeviceId,
     pub(super) kind: DeviceKind,
     /// The connection's rate limit.
-    pub(super) pace: Mutex<Pace>,
+    pub(super) pace: Mutex<Allowances>,
+    /// Shared by the checked commands that have had their turn and wait for their outcome.
+    pub(super) submitted: RwLock<()>,
     pub(super) grant: Grant,
 }
 

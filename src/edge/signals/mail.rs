@@ -26,6 +26,8 @@ struct Mail {
     waiting: VecDeque<Arc<Push>>,
     /// Users of whom the session wants to know when they come and go.
     watched: HashSet<UserId>,
+    /// The session's own user, once it watches somebody.
+    watcher: Option<UserId>,
 }
 
 /// There is no room.
@@ -79,7 +81,12 @@ impl Mailbox {
     ///
     /// # Errors
     /// [`Full`] if there would be more; then nothing is noted.
-    pub(crate) fn watch(&self, users: &[UserId], most: usize) -> Result<Vec<UserId>, Full> {
+    pub(crate) fn watch(
+        &self,
+        watcher: &UserId,
+        users: &[UserId],
+        most: usize,
+    ) -> Result<Vec<UserId>, Full> {
         let mut slot = self.0.lock();
         let mail = slot.get_or_insert_default();
         let new = users.iter().filter(|user| !mail.watched.contains(*user));
@@ -88,7 +95,21 @@ impl Mailbox {
             return Err(Full);
         }
         mail.watched.extend(new.iter().cloned());
+        mail.watcher = Some(watcher.clone());
         Ok(new)
+    }
+
+    /// The session's user, if it watches anybody.
+    pub(crate) fn watcher(&self) -> Option<UserId> {
+        self.0.lock().as_ref()?.watcher.clone()
+    }
+
+    /// Whom the session watches, in the order of their ids.
+    pub(crate) fn watched(&self) -> Vec<UserId> {
+        let mut users: Vec<UserId> =
+            self.0.lock().iter().flat_map(|mail| &mail.watched).cloned().collect();
+        users.sort_unstable();
+        users
     }
 
     /// Forgets one whom the session watches; whether it did.
@@ -114,6 +135,10 @@ mod tests {
         Arc::new(Push::Typing(TypingPush { conversation: "c".into(), user: "bob".into() }))
     }
 
+    fn alice() -> UserId {
+        UserId::new("alice").unwrap()
+    }
+
     fn users(count: usize) -> Vec<UserId> {
         (0..count).map(|n| UserId::new(format!("u{n}")).unwrap()).collect()
     }
@@ -123,7 +148,7 @@ mod tests {
         let mailbox = Mailbox::default();
         while mailbox.put_passing(&push()).is_ok() {}
         assert_eq!(mailbox.put(&push()), Err(Full));
-        assert_eq!(mailbox.watch(&users(10), 10).unwrap().len(), 10);
+        assert_eq!(mailbox.watch(&alice(), &users(10), 10).unwrap().len(), 10);
         assert_eq!(mailbox.put_passing(&push()), Err(Full));
         let more = std::iter::from_fn(|| mailbox.put(&push()).ok()).count();
         assert_eq!(more, 20);
@@ -137,10 +162,10 @@ mod tests {
     fn an_empty_box_is_gone() {
         let mailbox = Mailbox::default();
         mailbox.put(&push()).unwrap();
-        mailbox.watch(&users(3), 5).unwrap();
+        mailbox.watch(&alice(), &users(3), 5).unwrap();
         mailbox.take();
-        assert_eq!(mailbox.watch(&users(5), 5).unwrap(), users(5)[3..]);
-        assert_eq!(mailbox.watch(&users(6), 5), Err(Full));
+        assert_eq!(mailbox.watch(&alice(), &users(5), 5).unwrap(), users(5)[3..]);
+        assert_eq!(mailbox.watch(&alice(), &users(6), 5), Err(Full));
         assert_eq!(mailbox.unwatch().len(), 5);
         mailbox.take();
         assert!(mailbox.0.lock().is_none());

@@ -13,6 +13,7 @@ use roost_cluster::host;
 use roost_protocol::reply::{Nothing, TypingPush};
 use roost_protocol::request::Typing;
 use roost_protocol::{ErrorBody, OkBody, Push};
+use roost_storage::command::Rejection;
 use roost_storage::model::{ConversationId, Members, UserId};
 use roost_storage::store::View;
 use tokio::sync::Semaphore;
@@ -23,7 +24,7 @@ use super::presence::Lately;
 use crate::edge::Context;
 use crate::edge::convert::conversation_id;
 use crate::edge::errors::submit_error;
-use crate::edge::reads::check_reader;
+use crate::edge::policies;
 
 /// The moment; who types on is passed on again after one to two of these.
 const MOMENT: Duration = Duration::from_millis(500);
@@ -81,7 +82,7 @@ impl Typists {
 /// Answers a `typing`.
 ///
 /// # Errors
-/// `not_found` or `not_a_member`, and what keeps this node from reading its store.
+/// What a `send` there would be refused with, and what keeps this node from reading its store.
 pub(crate) async fn answer(
     context: &Context,
     user: UserId,
@@ -91,21 +92,19 @@ pub(crate) async fn answer(
 ) -> Result<OkBody, ErrorBody> {
     let ok = Ok(OkBody::Typing(Nothing {}));
     let typist = (conversation_id(&request.conversation)?, user);
-    // Who was a member a moment ago is answered without another look.
-    if context.typists.was_passed_on(&typist, Instant::now()) {
-        return ok;
-    }
     context.reads.wait(seen, deadline).await?;
-    let (conversation, user) = typist.clone();
-    let look = move |view: &View<'_>| match check_reader(view, &conversation, Some(&user))? {
-        // Who may not write does not type.
-        Ok(()) => match view.restraint(&conversation, &user)? {
-            Some(why) => Ok(Err(submit_error(&why.into()))),
-            None => Ok(Ok(view.company(&conversation)?)),
-        },
-        Err(refusal) => Ok(Err(refusal)),
+    let ((conversation, user), now_ms) = (typist.clone(), context.cluster.unix_ms());
+    let refused = |why: Rejection| submit_error(&why.into());
+    // Nobody is told again so soon, and the few records that decide the answer were read a moment ago.
+    if context.typists.was_passed_on(&typist, Instant::now()) {
+        let why = context.reads.look(|view| view.why_not_write(&user, &conversation, now_ms))?;
+        return why.map_or(ok, |why| Err(refused(why)));
+    }
+    let look = move |view: &View<'_>| match view.why_not_write(&user, &conversation, now_ms)? {
+        Some(why) => Ok(Err(why)),
+        None => policies::typing_audience(view, &conversation, &user).map(Ok),
     };
-    let members = context.reads.view(look).await??;
+    let members = context.reads.view(look).await?.map_err(refused)?;
     if context.typists.pass(typist.clone(), Instant::now()) {
         let (conversation, user) = typist;
         show(&context.hub, &conversation, &user, &members);

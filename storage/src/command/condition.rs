@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use super::Command;
 use super::parts::maybe_copied;
 use crate::feed::{FeedKept, WebhookSettings};
-use crate::model::WebhookId;
+use crate::model::{ConversationId, UserId, WebhookId};
 use crate::note::About;
 
 /// What a [`Command::If`] expects of the state.
@@ -35,6 +35,24 @@ pub enum Condition {
     },
     /// The feed has exactly these bounds; `None` if there is no feed.
     Feed(Option<FeedKept>),
+    /// The facts for which a policy allowed a user's command are all still true. Since the seventh rules.
+    Grounds {
+        /// Whose command.
+        user: UserId,
+        /// At most [`MAX_MEMBERS_PER_COMMAND`](crate::limits::MAX_MEMBERS_PER_COMMAND).
+        grounds: Vec<Ground>,
+    },
+}
+
+/// A fact about a user that a policy relies on. Finding one may take a search; checking it does not.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Ground {
+    /// This other user is a contact.
+    Contact(UserId),
+    /// This other user and the user are both members of this conversation.
+    Shared(UserId, ConversationId),
+    /// The user may send messages to this conversation.
+    Writer(ConversationId),
 }
 
 /// The command inside a [`Command::If`]. It is never an `If` itself, so decoding cannot recurse without a bound.

@@ -1,6 +1,6 @@
 //! What everybody may know of a command before it is applied: its size, whose queues it writes to, which rules know it.
 
-use super::{Command, Fingerprint, Revision, Target, Wanted};
+use super::{Command, Condition, Fingerprint, Revision, Target, Wanted};
 use crate::codec;
 use crate::feed::{Answer, FullAnswer};
 use crate::limits::{ERASE_WORK, MAX_FAN_OUT, MAX_MEMBERS_TOLD_OF_READS};
@@ -32,6 +32,7 @@ impl Command {
     /// The oldest rules of the log that know it. An older node could not even read it.
     pub fn rules(&self) -> u32 {
         match self {
+            Self::If { condition: Condition::Grounds { .. }, then } => then.as_ref().rules().max(7),
             Self::If { then, .. } => then.as_ref().rules().max(6),
             Self::SignOut { .. }
             | Self::Suspend { .. }
@@ -42,6 +43,7 @@ impl Command {
                 about: About::Webhook(_) | About::WebhookDrops(_) | About::Badge(..),
                 ..
             } => 7,
+            Self::ReadPrivately { .. } | Self::Revise { revision: Revision::TakeDown, .. } => 7,
             Self::EraseSteps { .. } | Self::IndexUsers { .. } => 6,
             Self::Retain { .. }
             | Self::Release { .. }
@@ -103,7 +105,9 @@ impl Command {
             | Self::ReleaseDue { conversation, .. }
             | Self::Retain { conversation, .. } => Reach::Members(conversation),
             Self::Relate { .. } => Reach::Users(2),
-            Self::Read { .. } | Self::Wish { .. } => Reach::Users(MAX_MEMBERS_TOLD_OF_READS),
+            Self::Read { .. } | Self::ReadPrivately { .. } | Self::Wish { .. } => {
+                Reach::Users(MAX_MEMBERS_TOLD_OF_READS)
+            }
             Self::Deliver { answers, .. } => Reach::Answers(answers),
             Self::DeliverFull { answers, .. } => Reach::FullAnswers(answers),
             Self::NotifyOfMentions { .. } => Reach::Users(1),
@@ -159,7 +163,7 @@ impl Command {
             Self::Revise { conversation, seq, revision, .. } => {
                 let body = match revision {
                     Revision::Edit { body } => Some(&body[..]),
-                    Revision::Recall => None,
+                    Revision::Recall | Revision::TakeDown => None,
                 };
                 Some(revision_fingerprint(conversation, *seq, body))
             }

@@ -138,6 +138,11 @@ pub enum Effect {
         /// Who.
         by: UserId,
     },
+    /// A user lost a contact or a membership, which policies may rely on.
+    Parted {
+        /// Who.
+        user: UserId,
+    },
     /// A note was set or removed.
     Noted {
         /// What it is about.

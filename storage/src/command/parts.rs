@@ -81,6 +81,8 @@ pub enum Revision {
     },
     /// It is taken back: its body goes, its place stays.
     Recall,
+    /// A back end recalls it in a member's name, whether or not that member could. Since the seventh rules.
+    TakeDown,
 }
 
 /// What a conversation is to show of itself. An empty text takes away what was there.

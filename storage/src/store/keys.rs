@@ -218,6 +218,16 @@ pub(super) fn stays_in(conversation: &ConversationId) -> Vec<u8> {
     noted(10, conversation.as_str(), "")
 }
 
+/// Up to which message a former member had cleared a conversation.
+pub(super) fn cleared(conversation: &ConversationId, user: &UserId) -> Vec<u8> {
+    noted(32, conversation.as_str(), user.as_str())
+}
+
+/// Before all of these of a conversation.
+pub(super) fn cleared_in(conversation: &ConversationId) -> Vec<u8> {
+    noted(32, conversation.as_str(), "")
+}
+
 /// That a user was deleted.
 pub(super) fn deletion(user: &UserId) -> Vec<u8> {
     noted(16, "", user.as_str())
@@ -308,6 +318,16 @@ pub(super) fn reactions(conversation: &ConversationId, seq: u64) -> Vec<u8> {
     let mut key = noted(3, conversation.as_str(), "");
     key.extend_from_slice(&seq.to_be_bytes());
     key
+}
+
+/// How many of a message's different reactions a user was the first to use.
+pub(super) fn introduced(conversation: &ConversationId, seq: u64, user: &UserId) -> Vec<u8> {
+    [&introduced_to(conversation, seq), user.as_str().as_bytes()].concat()
+}
+
+/// Before all of these of a message.
+pub(super) fn introduced_to(conversation: &ConversationId, seq: u64) -> Vec<u8> {
+    [&noted(33, conversation.as_str(), ""), &seq.to_be_bytes()[..]].concat()
 }
 
 /// The messages that mention a member.

@@ -11,7 +11,7 @@
 //!
 //! In reading order: `types` (what goes in and out), `keys` and `records` (what is stored),
 //! `runs` (how queues are packed), `dedup`, `window` and `seen`, `digest`, `time` and `rules` (what the state has besides its records), `hot` (the generations), `spans`, `recent`,
-//! `lookup`, `tx` and `writer` (how handlers read and change), `apply` (the handlers), `checkpoint`, `query`,
+//! `lookup`, `tx` and `writer` (how handlers read and change), `rights` (who may do what), `apply` (the handlers), `checkpoint`, `query`,
 //! `lasting` (which messages are still there), `endings` (which do not count), `expiry`, `trimming` and `releasing` (what may go), `recount`, `scrub` (reading it though nobody asks), `maintenance` (checkpoints and snapshots as a whole), `standing`.
 //!
 //! Promised: equal logs give equal states, whatever the times of checkpoints, restarts and snapshot
@@ -45,6 +45,7 @@ mod lookup;
 mod lasting;
 mod tx;
 mod writer;
+mod rights;
 mod apply;
 mod checkpoint;
 mod query;

@@ -26,8 +26,8 @@ use crate::cold::Cold;
 use crate::command::{Attempt, Effect, Fingerprint, Rejection, Reply};
 use crate::limits::DEDUP_EXPIRE_PER_COMMAND;
 use crate::model::{
-    Change, ConversationId, ConversationKind, ConversationRecord, Lifetimes, MembershipRecord,
-    Retention, Role, ShardId, Terms, UserId,
+    Change, ConversationId, ConversationKind, ConversationRecord, Existence, Lifetimes,
+    MembershipRecord, Retention, Role, ShardId, Terms, UserId,
 };
 use crate::planted::{self, Bug};
 
@@ -111,6 +111,8 @@ pub(super) struct Head {
     pub(super) first: u64,
     /// The newest one that is gone.
     pub(super) gone_to: u64,
+    /// The newest one from before the conversation was deleted and began anew.
+    pub(super) renewed_after: u64,
     pub(super) terms: Terms,
     pub(super) lifetimes: Lifetimes,
 }
@@ -126,6 +128,10 @@ impl From<&ConversationRecord> for Head {
             deleted: record.is_deleted(),
             first,
             gone_to,
+            renewed_after: match record.existence {
+                Existence::Renewed { after } => after,
+                Existence::Lasting | Existence::Deleted => 0,
+            },
             terms,
             lifetimes,
         }

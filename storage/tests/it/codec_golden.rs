@@ -11,8 +11,8 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use roost_storage::codec::{decode, encode};
 use roost_storage::command::{
-    Actor, Attempt, Batch, Command, Condition, Description, Outcome, Rejection, Relating, Reply,
-    Restraint, Revision, Target, Wanted, Wanting,
+    Actor, Attempt, Batch, Command, Condition, Description, Ground, Outcome, Rejection, Relating,
+    Reply, Restraint, Revision, Target, Wanted, Wanting,
 };
 use roost_storage::engine::Change;
 use roost_storage::eviction::{EvictStep, Eviction, Shortage};
@@ -229,6 +229,11 @@ fn commands(vectors: &mut Vectors) {
                 answers: vec![answer().into()]
             },
             ShortenCall: Command::ShortenCall { id: webhook(), next: 300, to: 7 },
+            ReadPrivately: Command::ReadPrivately {
+                user: user("bob"),
+                conversation: group(),
+                seq: 41
+            },
         }
     );
     variants!(
@@ -238,6 +243,18 @@ fn commands(vectors: &mut Vectors) {
             Note: Condition::Note { about: About::Queues, value: Some(Bytes::from_static(b"ho")) },
             Webhook: Condition::Webhook { id: webhook(), settings: Some(Box::new(settings())) },
             Feed: Condition::Feed(Some(FeedKept { ms: 60_000, events: 300 })),
+            Grounds: Condition::Grounds {
+                user: user("bob"),
+                grounds: vec![Ground::Writer(group())]
+            },
+        }
+    );
+    variants!(
+        vectors,
+        Ground {
+            Contact: Ground::Contact(user("bob")),
+            Shared: Ground::Shared(user("bob"), group()),
+            Writer: Ground::Writer(group()),
         }
     );
     variants!(
@@ -284,6 +301,7 @@ fn commands(vectors: &mut Vectors) {
         Revision {
             Edit: Revision::Edit { body: Bytes::from_static(b"ho") },
             Recall: Revision::Recall,
+            TakeDown: Revision::TakeDown,
         }
     );
     variants!(

@@ -50,7 +50,7 @@ fn listed(node: &Node) -> Vec<(UserId, Role)> {
     loop {
         let after = members.last().map(|(user, _): &(UserId, Role)| user.clone());
         let id = conversation(GROUP);
-        let page = node.store.view(|view| view.member_page(&id, after.as_ref(), 499));
+        let page = node.store.view(|view| view.member_page(&id, after.as_ref(), 499, 0));
         let (page, more) = page.unwrap();
         members.extend(page.into_iter().map(|member| (member.user, member.role)));
         if !more {

@@ -39,6 +39,8 @@ mod erasing;
 #[cfg(test)]
 mod reused_names;
 #[cfg(test)]
+mod rights;
+#[cfg(test)]
 mod year;
 #[cfg(test)]
 mod inspecting;

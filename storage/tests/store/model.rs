@@ -20,6 +20,7 @@ mod queries;
 mod reach;
 mod releasing;
 mod retries;
+mod rights;
 mod webhooks;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -93,6 +94,12 @@ struct Conversation {
     wishes: BTreeMap<UserId, Wishes>,
     /// The newest message when members joined.
     joined: BTreeMap<UserId, u64>,
+    /// What former members had cleared.
+    cleared: BTreeMap<UserId, u64>,
+    /// How many different reactions to a message each member was the first to use.
+    introduced: BTreeMap<(usize, UserId), usize>,
+    /// The newest message when it was deleted last.
+    deleted_to: usize,
 }
 
 impl Conversation {
@@ -121,6 +128,9 @@ impl Conversation {
             banned: BTreeSet::new(),
             wishes: BTreeMap::new(),
             joined: BTreeMap::new(),
+            cleared: BTreeMap::new(),
+            introduced: BTreeMap::new(),
+            deleted_to: 0,
         }
     }
 }
@@ -133,6 +143,8 @@ pub(crate) struct Model {
     notes: Notes,
     /// Whether rules are in force by which conversations let go of messages.
     lets_go: bool,
+    /// Whether the seventh rules' permissions are in force.
+    checks_all_rights: bool,
     assigned: u64,
     /// Counts all that changes or ends something.
     events: u64,
@@ -334,11 +346,18 @@ impl Model {
             Command::Revise { user, conversation, seq, client_id, attempt, revision } => {
                 self.revise(user, &conversation, seq, (client_id, attempt), revision, None)
             }
-            Command::Read { user, conversation, seq } => self.read(&user, &conversation, seq),
+            Command::Read { user, conversation, seq } => {
+                self.read(&user, &conversation, seq, false)
+            }
+            Command::ReadPrivately { .. } if !self.checks_all_rights => Err(not_yet()),
+            Command::ReadPrivately { user, conversation, seq } => {
+                self.read(&user, &conversation, seq, true)
+            }
             Command::Rules { version } => {
                 self.feed.is_known |= version >= 3;
                 self.notes.raise_rules(version);
                 self.lets_go |= version >= 5;
+                self.checks_all_rights |= version >= 7;
                 self.due.is_known |= version >= 6;
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);

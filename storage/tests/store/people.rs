@@ -114,7 +114,7 @@ fn who_is_muted_writes_again_once_the_time_has_passed() {
     node.run(add(by("carol"), "g-0-1", &["bob"])).unwrap();
     assert!(muted(node.run(send("bob", "g-0-1", "2", "hi"))));
     let (members, _) =
-        node.store.view(|view| view.member_page(&conversation("g-0-1"), None, 9)).unwrap();
+        node.store.view(|view| view.member_page(&conversation("g-0-1"), None, 9, 0)).unwrap();
     assert_eq!(members[1].muted_until_ms, Some(9_000));
     node.apply_at(9_000, vec![]);
     node.run(send("bob", "g-0-1", "3", "hi")).unwrap();

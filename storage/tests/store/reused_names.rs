@@ -109,7 +109,7 @@ fn the_same_request_of_a_new_owner_is_no_duplicate() {
     };
     let first = sent(node.run(hello(1)));
     reuse(&mut node, "ann");
-    assert!(!node.store.view(|view| view.remembers(&user("ann"), &client_id("1"))).unwrap());
+    assert!(!node.store.view(|view| view.remembers(&user("ann"), &client_id("1"), 0)).unwrap());
     assert_eq!(sent(node.run(hello(1))), first, "a node's late retry of the old owner's");
     let second = sent(node.run(hello(2)));
     assert!(second.0 != first.0 && !second.3);

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use roost_storage::command::{
-    Command, Condition, Description, Relating, Restraint, Revision, Wanted, Wanting,
+    Command, Condition, Description, Ground, Relating, Restraint, Revision, Wanted, Wanting,
 };
 use roost_storage::eviction::EvictStep;
 use roost_storage::feed::{FeedKept, WebhookSettings};
@@ -62,7 +62,8 @@ impl Generator {
             Kind::Revise => {
                 let (conversation, seq, user) = self.message();
                 let body = self.maybe(70, Self::body);
-                let revision = body.map_or(Revision::Recall, |body| Revision::Edit { body });
+                let recall = self.rng.weighted(&[(4, Revision::Recall), (1, Revision::TakeDown)]);
+                let revision = body.map_or(recall, |body| Revision::Edit { body });
                 let (client_id, attempt) = (self.client_id(), self.attempt());
                 Command::Revise { user, conversation, seq, client_id, attempt, revision }
             }
@@ -78,6 +79,10 @@ impl Generator {
             Kind::Read => {
                 let (conversation, seq, _) = self.message();
                 Command::Read { user: self.member(&conversation), conversation, seq }
+            }
+            Kind::ReadPrivately => {
+                let (conversation, seq, _) = self.message();
+                Command::ReadPrivately { user: self.member(&conversation), conversation, seq }
             }
             Kind::Pin => {
                 let (conversation, seq, _) = self.message();
@@ -358,7 +363,17 @@ impl Generator {
     /// Mostly a condition that holds.
     fn condition(&mut self, now_ms: u64) -> Condition {
         let holds = self.rng.chance(70);
-        match self.rng.below(4) {
+        match self.rng.below(5) {
+            4 => {
+                let id = self.conversation();
+                let ground = |this: &mut Self| match this.rng.below(3) {
+                    0 => Ground::Contact(this.member(&id)),
+                    1 => Ground::Shared(this.member(&id), id.clone()),
+                    _ => Ground::Writer(id.clone()),
+                };
+                let grounds = (0..self.rng.below(3)).map(|_| ground(self)).collect();
+                Condition::Grounds { user: self.member(&id), grounds }
+            }
             0 if holds => Condition::Settings(self.known.settings_version),
             0 => Condition::Settings(self.number(4)),
             1 if holds => Condition::Feed(self.known.feed),

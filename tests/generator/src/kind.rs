@@ -95,6 +95,7 @@ kinds! {
     NotifyOfMentions: User, 4;
     DeliverFull: Node, 10;
     ShortenCall: Node, 3;
+    ReadPrivately: User, 6;
 }
 
 impl Kind {

@@ -6,6 +6,7 @@
 //! at a time, all of them within [`TURN_EVERY`] × 10, and first those of whom another node told.
 
 mod lately;
+mod recheck;
 mod watches;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -31,6 +32,7 @@ use crate::edge::convert::{device_kind_out, user_ids};
 use crate::edge::errors::{OVERLOADED_RETRY_MS, error};
 use crate::edge::policies;
 use crate::edge::settings::active;
+use recheck::Doubts;
 use watches::{Crowded, MAX_USERS, Watches};
 
 pub(crate) use lately::Lately;
@@ -58,6 +60,8 @@ pub(crate) struct Presence {
     wanted: Notify,
     /// Somebody is watched.
     watched: Notify,
+    /// Whose watches the policy may no longer allow.
+    pub(super) doubts: Doubts,
 }
 
 #[derive(Debug, Default)]
@@ -219,15 +223,22 @@ pub(crate) async fn answer(
         presence.unwatch(signal);
         return Ok(OkBody::Presence(BTreeMap::new()));
     }
+    let round = presence.doubts.round();
     let settings = active::fresh(context, deadline).await?;
     loop {
         let hidden = presence.state.lock().hidden;
-        let users = policies::visible(context, &settings.policies, user, wanted.clone()).await?;
+        let users =
+            policies::visible(context, settings.policies.presence, user, wanted.clone()).await?;
         let _asked = ask(context, &users).await.map_err(|Crowded| crowded())?;
         // From here on nothing waits: what comes after this look is pushed after this answer.
         let mut state = presence.state.lock();
         if state.hidden == hidden {
-            return watch(&mut state, signal, &wanted, &users);
+            let answer = watch(&mut state, (user, signal), &wanted, &users);
+            // A recheck that began meanwhile has missed these watches.
+            if presence.doubts.round() != round {
+                presence.doubts.add(user);
+            }
+            return answer;
         }
     }
 }
@@ -235,7 +246,7 @@ pub(crate) async fn answer(
 /// Looks at those whom the asker may see, and lets it know of changes; the others are away for it.
 fn watch(
     state: &mut State,
-    signal: &Arc<Signal>,
+    (watcher, signal): (&UserId, &Arc<Signal>),
     wanted: &[UserId],
     users: &[UserId],
 ) -> Result<OkBody, ErrorBody> {
@@ -256,7 +267,7 @@ fn watch(
         if !state.watches.has_room(users.len()) {
             return Err(crowded());
         }
-        let new = signal.mail.watch(users, MAX_WATCHED).map_err(|Full| too_many())?;
+        let new = signal.mail.watch(watcher, users, MAX_WATCHED).map_err(|Full| too_many())?;
         state.watches.watch(signal, &new);
     }
     Ok(OkBody::Presence(online))
@@ -345,6 +356,7 @@ pub(crate) async fn run(context: Arc<Context>) {
             () = context.stopping() => {}
             () = follow(&context) => {}
             () = ask_anew(&context) => {}
+            () = recheck::run(&context) => {}
         }
     };
     tokio::join!(watching, tell_peers(&context));

@@ -10,7 +10,7 @@
 //! asked: what it may know better has changed since, so another word of it is on its way. What a node tells by
 //! itself has no number, and may come late: those users are asked about anew at the next turn.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 use std::time::Duration;
@@ -254,6 +254,18 @@ impl Watches {
             tell(&[Arc::clone(signal)], user, &shown.device, false);
         }
         self.unwatch(signal, [user]);
+    }
+
+    /// The sessions that watch a user.
+    pub(crate) fn watchers_of(&self, user: &UserId) -> &[Arc<Signal>] {
+        self.users.get(user).map_or(&[], |watched| &watched.watchers)
+    }
+
+    /// The sessions that watch anybody, each once.
+    pub(crate) fn watchers(&self) -> Vec<Arc<Signal>> {
+        let mut seen = HashSet::new();
+        let all = self.users.values().flat_map(|watched| &watched.watchers);
+        all.filter(|signal| seen.insert(Arc::as_ptr(signal))).cloned().collect()
     }
 
     /// The next users to be asked about anew.

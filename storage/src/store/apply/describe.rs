@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use compact_str::CompactString;
 
-use super::members::{authorise, forbidden, tell_members};
+use super::members::{forbidden, tell_members};
+use super::permit::{acting, check_visible, permit};
 use super::revise::shown;
 use super::{check_size, note};
 use crate::codec;
@@ -16,6 +17,7 @@ use crate::model::{
 use crate::store::hot::slot;
 use crate::store::keys;
 use crate::store::query::notes::Noted;
+use crate::store::rights::Act;
 use crate::store::spans::HotContent;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::writer::Writer;
@@ -36,10 +38,8 @@ pub(super) fn describe(
         MAX_PICTURE_BYTES,
     )?;
     data.as_ref().map_or(Ok(()), check_data)?;
-    let (head, role) = authorise(tx, actor, conversation)?;
-    if !head.kind.lets(role, head.terms.change) || terms != Terms::default() && !role.runs() {
-        return Err(forbidden("only its owner and admins change this"));
-    }
+    let act = if terms == Terms::default() { Act::Describe } else { Act::SetTerms };
+    permit(tx, acting(actor), conversation, act)?;
     let known = tx.card(conversation)?;
     let mut shown = Card { version: known.version + 1, ..known.clone() };
     if let Some(picture) = picture {
@@ -82,10 +82,7 @@ pub(super) fn set_role(
     role: Role,
 ) -> Result<Reply, Refusal> {
     tx.ledger.state.require(4)?;
-    let (_, own) = authorise(tx, actor, conversation)?;
-    if own != Role::Owner {
-        return Err(forbidden("only its owner gives members other rights"));
-    }
+    permit(tx, acting(actor), conversation, Act::SetRole)?;
     let known = tx.require_membership(user, conversation)?.role;
     if known == role || (known, role) == (Role::Muted, Role::Member) {
         return Ok(Reply::Done);
@@ -124,14 +121,8 @@ pub(super) fn pin(
     on: bool,
 ) -> Result<Reply, Refusal> {
     tx.ledger.state.require(4)?;
-    let head = tx.live(conversation)?;
-    let role = match actor {
-        Actor::User(user) => tx.require_membership(user, conversation)?.role,
-        Actor::Admin => Role::Owner,
-    };
-    if !head.kind.lets(role, head.terms.change) {
-        return Err(forbidden("only its owner and admins pin messages here"));
-    }
+    let (head, _) = permit(tx, acting(actor), conversation, Act::Pin)?;
+    check_visible(tx, acting(actor), (conversation, &head), seq)?;
     let mut card = tx.card(conversation)?;
     if on {
         drop(shown(tx, conversation, &head, seq)?);

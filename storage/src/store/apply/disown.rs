@@ -80,6 +80,7 @@ fn disowned(
                 reaction.count -= reacted >> place & 1;
             }
             note::put(tx, key, None)?;
+            note::put(tx, keys::introduced(conversation, old.seq, user), None)?;
         }
     }
     Ok(new)

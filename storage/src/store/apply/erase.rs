@@ -232,8 +232,8 @@ fn after_messages(
     user: &UserId,
     conversation: &ConversationId,
 ) -> Result<Erasing, Fault> {
-    for key in [keys::stay(conversation, user), keys::muted(conversation, user)] {
-        note::put(tx, key, None)?;
+    for key in [keys::stay, keys::muted, keys::cleared] {
+        note::put(tx, key(conversation, user), None)?;
     }
     messages_after(tx, user, Some(conversation))
 }

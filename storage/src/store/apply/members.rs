@@ -3,25 +3,26 @@
 use std::collections::BTreeSet;
 
 use super::erase::check_there;
+use super::permit::{acting, moment, permit};
 use super::relate::check_welcome;
 use super::release::check_crowd;
 use super::{check_size, note};
 use crate::Fault;
 use crate::Gather as _;
-use crate::command::{Actor, Rejection, Reply};
+use crate::command::{Actor, Effect, Rejection, Reply};
 use crate::limits::{
     MAX_FAN_OUT, MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES,
 };
 use crate::model::{
-    ConversationChange, ConversationId, ConversationKind, MemberChange, Members, MembershipRecord,
-    Role, UserId,
+    ConversationChange, ConversationId, ConversationKind, MemberChange, Members, Role, UserId,
 };
 use crate::store::hot::slot;
 use crate::store::lookup::Lookup;
 use crate::store::query::direct::Direct as _;
 use crate::store::query::notes::Noted;
+use crate::store::rights::{Act, permit_removal};
 use crate::store::spans::HotContent;
-use crate::store::tx::{Head, Refusal, Tx};
+use crate::store::tx::{Refusal, Tx};
 use crate::store::writer::Writer;
 
 pub(super) fn add(
@@ -31,10 +32,7 @@ pub(super) fn add(
     users: Vec<UserId>,
 ) -> Result<Reply, Refusal> {
     check_size("members in one command", users.len(), MAX_MEMBERS_PER_COMMAND)?;
-    let (head, role) = authorise(tx, actor, conversation)?;
-    if !head.kind.lets(role, head.terms.add) {
-        return Err(forbidden("only its owner and admins add members here"));
-    }
+    let (head, _) = permit(tx, acting(actor), conversation, Act::Add)?;
     let mut new = BTreeSet::new();
     for user in users {
         if tx.membership(&user, conversation)?.is_none() {
@@ -107,18 +105,12 @@ pub(super) fn remove(
     {
         return leave(tx, user, conversation);
     }
-    let (_, role) = authorise(tx, actor, conversation)?;
-    if !role.runs() {
-        return Err(forbidden("only owner and admins remove other members"));
-    }
+    let (_, own) = permit(tx, acting(actor), conversation, Act::Remove)?;
     let mut gone = BTreeSet::new();
     for user in users {
-        match tx.membership(&user, conversation)? {
-            Some(MembershipRecord { role: Role::Owner, .. }) if matches!(actor, Actor::User(_)) => {
-                return Err(forbidden("nobody removes the owner"));
-            }
-            Some(_) => drop(gone.insert(user)),
-            None => {}
+        if let Some(membership) = tx.membership(&user, conversation)? {
+            permit_removal((actor, own), (&user, membership.role), moment(tx))?;
+            gone.insert(user);
         }
     }
     let remaining = tx.crowd(conversation)?.len() - gone.len();
@@ -143,7 +135,7 @@ pub(super) fn leave(
     {
         return Ok(members_reply(tx.crowd(conversation)?.len()));
     }
-    authorise(tx, &Actor::User(user.clone()), conversation)?;
+    permit(tx, Some(user), conversation, Act::Leave)?;
     let remaining = tx.crowd(conversation)?.len().saturating_sub(1);
     let told = check_told(tx, remaining, 1)?;
     let gone = BTreeSet::from([user.clone()]);
@@ -172,10 +164,10 @@ pub(super) fn part(
         let left_before = if now.is_some() { tx.departure(user, conversation)? } else { None };
         if tx.membership(user, conversation)?.is_some_and(|one| one.role == Role::Owner) {
             let members = Noted::members(tx, conversation)?;
-            heir = self::heir(&members, gone);
+            heir = self::heir(tx, conversation, &members, gone)?;
         }
-        note::forget_member(tx, conversation, user)?;
         note::leave(tx, conversation, user)?;
+        note::forget_member(tx, conversation, user)?;
         leaving.push((user, tx.load_membership(user, conversation)?, left_before));
     }
     let heir = match heir {
@@ -198,6 +190,7 @@ pub(super) fn part(
                 to.depart(place, user, left_before, now);
             }
             to.tell(user, place, user, change);
+            to.note(Effect::Parted { user: id.clone() });
         }
         if let Some((user, id)) = heir {
             to.set_role(place, (&id, user), Role::Owner);
@@ -206,12 +199,25 @@ pub(super) fn part(
     Ok(())
 }
 
-/// Who owns the conversation once its owner has gone with others.
-fn heir(members: &Members, gone: &BTreeSet<UserId>) -> Option<UserId> {
-    let mut staying = members.iter().filter(|(user, _)| !gone.contains(*user));
-    let first = staying.clone().next();
-    let admin = staying.find(|(_, member)| member.role == Role::Admin);
-    admin.or(first).map(|(user, _)| user.clone())
+/// Who owns the conversation once its owner has gone with others: an admin, else a member who is not muted, else anyone.
+fn heir(
+    tx: &Tx<'_>,
+    conversation: &ConversationId,
+    members: &Members,
+    gone: &BTreeSet<UserId>,
+) -> Result<Option<UserId>, Fault> {
+    let staying = || members.iter().filter(|(user, _)| !gone.contains(*user));
+    if let Some((admin, _)) = staying().find(|(_, member)| member.role == Role::Admin) {
+        return Ok(Some(admin.clone()));
+    }
+    if tx.ledger.state.since(7) {
+        for (user, member) in staying() {
+            if member.role != Role::Muted || tx.muted_until_ms(conversation, user)? <= tx.now_ms() {
+                return Ok(Some(user.clone()));
+            }
+        }
+    }
+    Ok(staying().next().map(|(user, _)| user.clone()))
 }
 
 pub(super) fn delete(tx: &mut Tx<'_>, conversation: &ConversationId) -> Result<Reply, Refusal> {
@@ -233,6 +239,7 @@ pub(super) fn delete(tx: &mut Tx<'_>, conversation: &ConversationId) -> Result<R
         for (id, user) in leaving {
             to.part(place, (id, user), MemberChange::Removed);
             to.tell(user, place, user, MemberChange::Removed);
+            to.note(Effect::Parted { user: id.clone() });
         }
         to.delete_conversation(place);
     });
@@ -282,23 +289,6 @@ pub(super) fn check_told(tx: &Tx<'_>, others: usize, changed: usize) -> Result<T
     }
     check_size("references", references, MAX_FAN_OUT)?;
     Ok(Told::All)
-}
-
-/// A conversation that may change, and the rights of whoever asks.
-pub(super) fn authorise(
-    tx: &Tx<'_>,
-    actor: &Actor,
-    conversation: &ConversationId,
-) -> Result<(Head, Role), Refusal> {
-    let head = tx.live(conversation)?;
-    let role = match actor {
-        Actor::User(user) => tx.require_membership(user, conversation)?.role,
-        Actor::Admin => Role::Owner,
-    };
-    if head.kind == ConversationKind::Direct {
-        return Err(forbidden("a direct conversation stays as it is"));
-    }
-    Ok((head, role))
 }
 
 pub(super) fn forbidden(reason: &str) -> Refusal {

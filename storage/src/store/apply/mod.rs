@@ -17,6 +17,7 @@ mod evict;
 mod expire;
 mod members;
 mod note;
+mod permit;
 mod react;
 mod read;
 mod relate;
@@ -137,7 +138,13 @@ fn handle(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
             let place = revise::Place { conversation, seq };
             revise::revise(tx, &user, place, &client_id, attempt, revision, None)
         }
-        Command::Read { user, conversation, seq } => read::read(tx, &user, &conversation, seq),
+        Command::Read { user, conversation, seq } => {
+            read::read(tx, &user, &conversation, seq, read::Audience::All)
+        }
+        Command::ReadPrivately { user, conversation, seq } => {
+            tx.ledger.state.require(7)?;
+            read::read(tx, &user, &conversation, seq, read::Audience::NotBlocked)
+        }
         Command::RemoveDevice { user, device } => devices::remove(tx, &user, &device),
         Command::Expire { conversation, first, last } => {
             expire::expire(tx, &conversation, first, last)

@@ -6,12 +6,13 @@ use super::check_size;
 use super::erase::check_there;
 use crate::command::{Effect, Rejection, Reply};
 use crate::limits::{MAX_NOTE_BYTES, MAX_SETTINGS};
-use crate::model::{ConversationId, Message, Role, Stay, UserId};
+use crate::model::{ConversationId, Message, Role, Stay, UserId, Wishes};
 use crate::note::About;
 use crate::store::dedup::push_fingerprints;
 use crate::store::keys;
 use crate::store::lookup::Lookup;
 use crate::store::query::notes::Noted;
+use crate::store::rights::Rights as _;
 use crate::store::tx::{Refusal, Tx};
 use crate::{Fault, codec};
 
@@ -76,11 +77,17 @@ pub(super) fn enter(
     }
     let after = tx.head(conversation)?.map_or(0, |head| head.tail);
     put_stay(tx, conversation, user, Stay { after, to: None })?;
+    let cleared_to = tx.left_cleared_to(conversation, user)?;
+    if cleared_to > 0 {
+        let wishes = Wishes { cleared_to, ..Wishes::default() };
+        put(tx, keys::wishes(conversation, user), Some(codec::encode(&wishes).into()))?;
+        put(tx, keys::cleared(conversation, user), None)?;
+    }
     let is_muted = tx.muted_until_ms(conversation, user)? > tx.now_ms();
     Ok(if is_muted { Role::Muted } else { Role::Member })
 }
 
-/// Notes up to which message somebody was a member.
+/// Notes up to which message somebody was a member, and what it had cleared: that outlasts the membership.
 pub(super) fn leave(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,
@@ -88,6 +95,10 @@ pub(super) fn leave(
 ) -> Result<(), Fault> {
     if !tx.ledger.state.since(4) {
         return Ok(());
+    }
+    let cleared_to = tx.wishes(conversation, user)?.cleared_to;
+    if cleared_to > 0 && tx.ledger.state.since(7) {
+        put(tx, keys::cleared(conversation, user), Some(codec::encode(&cleared_to).into()))?;
     }
     let to = tx.head(conversation)?.map(|head| head.tail);
     let stay = tx.stay(conversation, user)?;
@@ -131,6 +142,7 @@ pub(super) fn forget_conversation(
     put(tx, keys::card(conversation), None)?;
     put(tx, keys::banned(conversation), None)?;
     forget_all(tx, keys::muted_in(conversation))?;
+    forget_all(tx, keys::cleared_in(conversation))?;
     forget_all(tx, keys::stays_in(conversation))
 }
 
@@ -149,6 +161,7 @@ pub(super) fn forget_reactions(
     if message.more.as_ref().is_none_or(|more| more.reactions.is_empty()) {
         return Ok(());
     }
+    forget_all(tx, keys::introduced_to(conversation, message.seq))?;
     forget_all(tx, keys::reactions(conversation, message.seq))
 }
 

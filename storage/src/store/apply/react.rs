@@ -2,17 +2,21 @@
 
 use compact_str::CompactString;
 
-use super::restrain::check_muted;
+use super::permit::{check_visible, permit};
 use super::revise::{Place, shown};
 use super::{check_size, note};
 use crate::codec;
 use crate::command::{Rejection, Reply};
-use crate::limits::{MAX_MEMBERS_TOLD_OF_REACTIONS, MAX_REACTION_BYTES, MAX_REACTIONS};
+use crate::limits::{
+    MAX_MEMBERS_TOLD_OF_REACTIONS, MAX_REACTION_BYTES, MAX_REACTIONS, MAX_REACTIONS_INTRODUCED,
+};
 use crate::model::{Reaction, UserId};
 use crate::store::hot::slot;
 use crate::store::keys;
 use crate::store::lookup::Lookup;
 use crate::store::query::extras::Marked;
+use crate::store::query::notes::Noted as _;
+use crate::store::rights::Act;
 use crate::store::spans::HotContent;
 use crate::store::tx::{Refusal, Tx};
 
@@ -29,9 +33,8 @@ pub(super) fn react(
         return Err(Rejection::BadRequest("a reaction is a text".to_owned()).into());
     }
     let Place { conversation, seq } = at;
-    let head = tx.live(&conversation)?;
-    let role = tx.require_membership(user, &conversation)?.role;
-    check_muted(tx, user, &conversation, head.kind, role)?;
+    let (head, _) = permit(tx, Some(user), &conversation, Act::React)?;
+    check_visible(tx, Some(user), (&conversation, &head), seq)?;
     let old = shown(tx, &conversation, &head, seq)?;
     let mut new = old.clone();
     let all = &mut new.more.get_or_insert_default().reactions;
@@ -40,6 +43,9 @@ pub(super) fn react(
         None if !on => return Ok(Reply::Done),
         None => {
             check_size("different reactions", all.len() + 1, MAX_REACTIONS)?;
+            if tx.ledger.state.since(7) {
+                introduce(tx, keys::introduced(&conversation, seq, user))?;
+            }
             all.push(Reaction { text, count: 0 });
             all.len() - 1
         }
@@ -80,4 +86,11 @@ pub(super) fn react(
         to.report(content);
     });
     Ok(Reply::Done)
+}
+
+/// Counts a reaction that a member is the first to use on a message, so that no member takes all places.
+fn introduce(tx: &mut Tx<'_>, key: Vec<u8>) -> Result<(), Refusal> {
+    let count = tx.noted::<u32>("a member's new reactions", &key)? + 1;
+    check_size("new reactions by one member", count as usize, MAX_REACTIONS_INTRODUCED)?;
+    Ok(note::put(tx, key, Some(codec::encode(&count).into()))?)
 }

@@ -4,13 +4,23 @@ use super::wish;
 use crate::command::{Rejection, Reply};
 use crate::limits::MAX_MEMBERS_TOLD_OF_READS;
 use crate::model::{ConversationId, ConversationKind, UserId};
+use crate::store::query::notes::Noted;
 use crate::store::tx::{Refusal, Tx};
+
+/// Which of a small conversation's members are told of a read mark.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Audience {
+    All,
+    /// Those whom the reader does not block.
+    NotBlocked,
+}
 
 pub(super) fn read(
     tx: &mut Tx<'_>,
     user: &UserId,
     conversation: &ConversationId,
     seq: u64,
+    audience: Audience,
 ) -> Result<Reply, Refusal> {
     let head = tx.live(conversation)?;
     let membership = tx.require_membership(user, conversation)?;
@@ -29,12 +39,22 @@ pub(super) fn read(
     if all {
         tx.load_members(slot)?;
     }
+    let mut blocked = Vec::new();
+    if all && audience == Audience::NotBlocked {
+        for member in Noted::members(tx, conversation)?.keys() {
+            if tx.is_barred(member, user)? {
+                blocked.push(tx.user_slot(member)?);
+            }
+        }
+    }
     let reader = tx.load_reader(slot, user, conversation, Some(membership))?;
     tx.write(|to| {
         to.read(reader, seq);
         if all {
             for member in to.active.conversations[slot].fan_out.clone() {
-                to.tell_read(member.user as usize, reader, seq);
+                if !blocked.contains(&(member.user as usize)) {
+                    to.tell_read(member.user as usize, reader, seq);
+                }
             }
         } else {
             // The reader's other devices learn of it in any case.

@@ -85,6 +85,9 @@ pub(super) fn relate(
             to.refer(places[1], content([places[1], places[0]]));
         }
         to.report(content(places));
+        if old[0].contact == Contact::Yes && own.contact != Contact::Yes {
+            to.note(Effect::Parted { user: user.clone() });
+        }
         if own.blocks && !old[0].blocks {
             to.note(Effect::Barred { user: other.clone(), by: user.clone() });
         }

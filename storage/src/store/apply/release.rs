@@ -1,17 +1,17 @@
 //! How long conversations keep their messages, and the messages that nobody needs any more.
 
 use super::describe::tell;
-use super::members::forbidden;
-use super::restrain::check_muted;
+use super::permit::{acting, permit};
 use super::{check_size, check_ttl, note};
 use crate::command::{Actor, Rejection, Reply};
 use crate::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, RELEASED_PER_COMMAND};
-use crate::model::{ConversationId, ConversationKind, LetGo, Retention};
+use crate::model::{ConversationId, LetGo, Retention};
 use crate::planted::{self, Bug};
 use crate::store::ages;
 use crate::store::due::{Due, Reasons};
 use crate::store::lasting::Lasting as _;
 use crate::store::lookup::Lookup;
+use crate::store::rights::Act;
 use crate::store::tx::{Refusal, Tx};
 
 /// Changes how long a conversation keeps its messages, those that are there too.
@@ -23,15 +23,7 @@ pub(super) fn retain(
 ) -> Result<Reply, Refusal> {
     tx.ledger.state.require(5)?;
     check_ttl(retention.ttl_ms())?;
-    let head = tx.live(conversation)?;
-    if let Actor::User(user) = actor {
-        let role = tx.require_membership(user, conversation)?.role;
-        check_muted(tx, user, conversation, head.kind, role)?;
-        // In a direct conversation either of the two does.
-        if head.kind != ConversationKind::Direct && !role.runs() {
-            return Err(forbidden("only its owner and admins say how long messages are kept here"));
-        }
-    }
+    permit(tx, acting(actor), conversation, Act::SetRetention)?;
     check_crowd(retention, tx.crowd(conversation)?.len())?;
     let place = tx.conversation_slot(conversation)?;
     let mut record = tx.hot.active.conversations[place].record.clone();

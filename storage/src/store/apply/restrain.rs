@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use super::members::{authorise, check_told, forbidden, part};
+use super::members::{check_told, part};
+use super::permit::{acting, permit};
 use super::{check_size, erase, note, traces};
 use crate::command::{Actor, Rejection, Reply, Restraint};
 use crate::limits::MAX_BANNED;
-use crate::model::{
-    ConversationChange, ConversationId, ConversationKind, MemberChange, Role, Trace, UserId,
-};
+use crate::model::{ConversationChange, ConversationId, MemberChange, Role, Trace, UserId};
 use crate::store::hot::slot;
 use crate::store::keys;
 use crate::store::lookup::Lookup;
 use crate::store::query::notes::Noted;
+use crate::store::rights::{Act, permit_restraint};
 use crate::store::spans::HotContent;
 use crate::store::tx::{Refusal, Tx};
 use crate::{Fault, codec};
@@ -25,14 +25,9 @@ pub(super) fn restrain(
     wanted: Restraint,
 ) -> Result<Reply, Refusal> {
     tx.ledger.state.require(4)?;
-    let (_, own) = authorise(tx, actor, conversation)?;
-    if !own.runs() {
-        return Err(forbidden("only its owner and admins mute and ban"));
-    }
+    permit(tx, acting(actor), conversation, Act::Restrain)?;
     let role = tx.membership(user, conversation)?.map(|membership| membership.role);
-    if role.is_some_and(Role::runs) {
-        return Err(forbidden("its owner and admins are neither muted nor banned"));
-    }
+    permit_restraint(role)?;
     match (wanted, role) {
         (Restraint::Muted { .. }, None) => return Err(Rejection::NotAMember.into()),
         (Restraint::Muted { until_ms }, Some(role)) => {
@@ -105,21 +100,4 @@ pub(super) fn put_banned(
 ) -> Result<(), Fault> {
     let value = (!banned.is_empty()).then(|| codec::encode(banned).into());
     note::put(tx, keys::banned(conversation), value)
-}
-
-/// Refuses to write who is muted.
-pub(super) fn check_muted(
-    tx: &Tx<'_>,
-    user: &UserId,
-    conversation: &ConversationId,
-    kind: ConversationKind,
-    role: Role,
-) -> Result<(), Refusal> {
-    if role != Role::Muted {
-        return Ok(());
-    }
-    match tx.why_muted(conversation, kind, user, tx.now_ms())? {
-        Some(why) => Err(why.into()),
-        None => Ok(()),
-    }
 }

@@ -1,13 +1,14 @@
 //! Messages that are edited or taken back: a new version in the place of the old one, and a reference to
 //! that in every member's queue.
 
-use super::restrain::check_muted;
+use super::permit::{check_visible, permit};
 use super::{check_size, note};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply, Revision};
 use crate::limits::MAX_BODY_BYTES;
-use crate::model::{ClientId, ConversationId, Message, Role, UserId};
+use crate::model::{ClientId, ConversationId, Message, UserId};
 use crate::store::dedup::{self, DedupKeyRef, DedupOutcome};
 use crate::store::lookup::Lookup;
+use crate::store::rights::{Act, permit_revision};
 use crate::store::tx::{Admission, Head, Refusal, Tx};
 
 /// Where a message is.
@@ -26,9 +27,13 @@ pub(super) fn revise(
     revision: Revision,
     asked: Option<Fingerprint>,
 ) -> Result<Reply, Refusal> {
-    let body = match &revision {
-        Revision::Edit { body } => Some(&body[..]),
-        Revision::Recall => None,
+    let by_back_end = revision == Revision::TakeDown;
+    if by_back_end {
+        tx.ledger.state.require(7)?;
+    }
+    let (act, body) = match &revision {
+        Revision::Edit { body } => (Act::Edit, Some(&body[..])),
+        Revision::Recall | Revision::TakeDown => (Act::Recall, None),
     };
     check_size("bytes of the body", body.map_or(0, <[u8]>::len), MAX_BODY_BYTES)?;
     let Place { conversation, seq } = place;
@@ -38,16 +43,15 @@ pub(super) fn revise(
         Admission::Before(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
-    let head = tx.live(&conversation)?;
-    let role = tx.require_membership(user, &conversation)?.role;
-    if revision != Revision::Recall {
-        check_muted(tx, user, &conversation, head.kind, role)?;
-    }
+    let (head, role) = permit(tx, Some(user), &conversation, act)?;
     let old = shown(tx, &conversation, &head, seq)?;
-    check_rights(user, role, &old, &revision)?;
+    if !by_back_end {
+        check_visible(tx, Some(user), (&conversation, &head), seq)?;
+        permit_revision((user, role), &old.sender, act)?;
+    }
     let changed = tx.change();
     let edited_at_ms = tx.ledger.state.since(4).then(|| tx.now_ms());
-    let is_taken_back = revision == Revision::Recall;
+    let is_taken_back = act == Act::Recall;
     let new = match revision {
         Revision::Edit { body } => {
             let mut new = Message { body, changed, ..old.clone() };
@@ -56,7 +60,7 @@ pub(super) fn revise(
             }
             new
         }
-        Revision::Recall => Message { changed, ..old.recalled() },
+        Revision::Recall | Revision::TakeDown => Message { changed, ..old.recalled() },
     };
     let slot = tx.conversation_slot(&conversation)?;
     tx.load_members(slot)?;
@@ -95,18 +99,4 @@ pub(super) fn shown(
         head.lifetimes.end_of(message).is_none_or(|(ends_ms, _)| shown_ms < ends_ms)
     });
     Ok(shown.ok_or_else(|| Rejection::NotFound("message".to_owned()))?)
-}
-
-/// Whoever sent a message changes it; who runs a conversation takes back what others sent.
-fn check_rights(
-    user: &UserId,
-    role: Role,
-    message: &Message,
-    revision: &Revision,
-) -> Result<(), Rejection> {
-    let runs = role.runs() && *revision == Revision::Recall;
-    if message.sender == *user || runs {
-        return Ok(());
-    }
-    Err(Rejection::Forbidden("this message is somebody else's".to_owned()))
 }

@@ -5,9 +5,8 @@ use compact_str::CompactString;
 
 use super::create::{self, Wanted};
 use super::describe::check_data;
-use super::members::forbidden;
+use super::permit::moment;
 use super::relate::judged;
-use super::restrain::check_muted;
 use super::{check_size, check_ttl, erase, note};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply, Target};
 use crate::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_MENTIONS_KEPT};
@@ -17,6 +16,7 @@ use crate::store::endings::NEVER_COUNTED;
 use crate::store::keys;
 use crate::store::lookup::Lookup;
 use crate::store::query::extras::Marked;
+use crate::store::rights::{Act, Rights as _};
 use crate::store::tx::{Admission, Head, Refusal, SenderPlace, Tx};
 use crate::{Fault, codec};
 
@@ -64,8 +64,8 @@ pub(super) fn send(
     let known = known.filter(|(_, role, _)| *role != Role::Muted || peer.is_none());
     let (place, retention) = match known {
         Some((head, role, place)) => {
-            check_role(tx, sender, &conversation, head, role)?;
-            check_answered(answered, head)?;
+            tx.permit_member((sender, role), (&conversation, &head), Act::Write, moment(tx))?;
+            check_answered(tx, sender, (&conversation, &head), answered)?;
             (place, head.retention)
         }
         None => load(tx, sender, &conversation, peer, answered)?,
@@ -161,8 +161,9 @@ fn load(
         _ => {
             let head = tx.live(conversation)?;
             let membership = tx.require_membership(sender, conversation)?;
-            check_role(tx, sender, conversation, head, membership.role)?;
-            check_answered(answered, head)?;
+            let member = (sender, membership.role);
+            tx.permit_member(member, (conversation, &head), Act::Write, moment(tx))?;
+            check_answered(tx, sender, (conversation, &head), answered)?;
             (tx.conversation_slot(conversation)?, head.retention, Some(membership))
         }
     };
@@ -186,32 +187,26 @@ fn check_answers_nothing(answered: Option<u64>) -> Result<(), Rejection> {
     if answered.is_none() { Ok(()) } else { Err(nothing_to_answer()) }
 }
 
-/// Only what is there can be answered.
-fn check_answered(answered: Option<u64>, head: Head) -> Result<(), Rejection> {
-    let is_there =
-        answered.is_none_or(|answered| (head.gone_to + 1..=head.tail).contains(&answered));
-    is_there.then_some(()).ok_or_else(nothing_to_answer)
+/// A reply names a message that its sender may have seen. Devices keep what retention has removed here.
+fn check_answered(
+    tx: &Tx<'_>,
+    sender: &UserId,
+    (conversation, head): (&ConversationId, &Head),
+    answered: Option<u64>,
+) -> Result<(), Refusal> {
+    let Some(answered) = answered else { return Ok(()) };
+    let unseen_to = match tx.ledger.state.since(7) {
+        true => tx.hidden_to(conversation, head.terms, sender)?.max(head.renewed_after),
+        false => head.gone_to,
+    };
+    if answered <= unseen_to || answered > head.tail {
+        return Err(nothing_to_answer().into());
+    }
+    Ok(())
 }
 
 fn nothing_to_answer() -> Rejection {
     Rejection::NotFound("the message that this one answers".to_owned())
-}
-
-/// Members send as their conversation's terms have it.
-fn check_role(
-    tx: &Tx<'_>,
-    sender: &UserId,
-    conversation: &ConversationId,
-    head: Head,
-    role: Role,
-) -> Result<(), Refusal> {
-    check_muted(tx, sender, conversation, head.kind, role)?;
-    // Who is no longer muted writes as any member.
-    let role = if role == Role::Muted { Role::Member } else { role };
-    if head.kind.lets(role, head.terms.write) {
-        return Ok(());
-    }
-    Err(forbidden("only its owner and admins write here"))
 }
 
 impl Content {

@@ -1,6 +1,7 @@
 //! How a member wants a conversation, on all of its devices alike.
 
-use super::{note, read};
+use super::note;
+use super::read::{self, Audience};
 use crate::command::{Reply, Wanting};
 use crate::model::{ConversationChange, ConversationId, UserId, Wishes};
 use crate::store::hot::slot;
@@ -22,7 +23,9 @@ pub(super) fn wish(
     tx.require_membership(user, conversation)?;
     let Wanting { notifications, pinned, hidden, unread, cleared_to } = wanted;
     if let Some(seq) = cleared_to {
-        read::read(tx, user, conversation, seq)?;
+        // A blocked user never learns of a clear, whatever the policy says about read marks.
+        let audience = if tx.ledger.state.since(7) { Audience::NotBlocked } else { Audience::All };
+        read::read(tx, user, conversation, seq, audience)?;
     }
     let read = tx.require_membership(user, conversation)?.read;
     let known = tx.wishes(conversation, user)?;

@@ -28,6 +28,8 @@ fn every_table_keeps_its_bytes() {
         (note(&About::Setting("filter".parse().unwrap())), "0d000066696c746572"),
         (note(&About::Device(user_id.clone(), device_id)), "0d0103626f627476"),
         (wishes(&conversation_id, &user_id), "0d0205672d302d31626f62"),
+        (cleared(&conversation_id, &user_id), "0d2005672d302d31626f62"),
+        (introduced(&conversation_id, 7, &user_id), "0d2105672d302d310000000000000007626f62"),
         (relation(&user_id, &"al".parse().unwrap()), "0d0703626f62616c"),
         (barred(&user_id, &"al".parse().unwrap()), "0d0b03626f62616c"),
         (banned(&conversation_id), "0d0800672d302d31"),

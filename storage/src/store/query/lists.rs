@@ -17,10 +17,14 @@ use crate::store::crowd::Crowd;
 use crate::store::hot::UserEntry;
 use crate::store::lasting::Lasting as _;
 use crate::store::lookup::Lookup;
+use crate::store::rights::Rights as _;
 use crate::store::{ConversationSummary, MemberSummary, keys, records};
 
 /// Memberships that are read at a time, at least, once some were found to have ended.
 const PASSED_OVER: usize = 64;
+
+/// Memberships of each user that the search for a shared conversation reads first; it doubles that each round.
+const FIRST_COMPARED: usize = 8;
 
 type Overlay = BTreeMap<ConversationId, Option<MembershipRecord>>;
 
@@ -204,11 +208,11 @@ impl View<'_> {
             summary.card = Noted::card(self, id)?;
             summary.wishes = self.wishes(id, user)?;
             summary.mentions_only = summary.wishes.is_quiet && self.mentions_only(id, user)?;
-            summary.muted_until_ms = self.muted_until_ms(id, user, role)?;
+            summary.muted_until_ms = self.shown_mute(id, (user, role), now_ms)?;
             if unread > 0 {
                 summary.mentions = self.mentions_after(user, id, &summary.record, read, now_ms)?;
             }
-            let past = self.past(id, &summary.record, user)?.max(summary.wishes.cleared_to);
+            let past = self.past(id, summary.record.terms, user)?.max(summary.wishes.cleared_to);
             summary.last = summary.last.filter(|last| last.seq > past);
             let past = past.max(summary.record.gone_to());
             for seq in std::mem::take(&mut summary.card.pinned) {
@@ -221,14 +225,29 @@ impl View<'_> {
         Ok(Some(summary))
     }
 
-    /// Whether two users are in a conversation together.
+    /// A conversation that both users are in. The cost depends on the one who has fewer conversations.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    pub fn meet(&self, user: &UserId, other: &UserId) -> Result<bool, Fault> {
-        let own = self.memberships(user, None, usize::MAX)?;
-        let theirs = self.memberships(other, None, usize::MAX)?;
-        Ok(own.iter().any(|(id, _)| theirs.binary_search_by_key(&id, |(id, _)| id).is_ok()))
+    pub fn shared(&self, user: &UserId, other: &UserId) -> Result<Option<ConversationId>, Fault> {
+        let mut sides = [(user, other, None), (other, user, None)];
+        let mut step = FIRST_COMPARED;
+        loop {
+            for (one, another, after) in &mut sides {
+                let page = self.memberships(one, after.as_ref(), step)?;
+                let is_last = page.len() < step;
+                for (id, _) in page {
+                    if self.membership(another, &id)?.is_some() {
+                        return Ok(Some(id));
+                    }
+                    *after = Some(id);
+                }
+                if is_last {
+                    return Ok(None);
+                }
+            }
+            step = MAX_PAGE.min(2 * step);
+        }
     }
 
     /// A conversation's members above `after` in the order of their ids, and whether there are more.
@@ -240,6 +259,7 @@ impl View<'_> {
         id: &ConversationId,
         after: Option<&UserId>,
         limit: usize,
+        now_ms: u64,
     ) -> Result<(Vec<MemberSummary>, bool), Fault> {
         let limit = limit.min(MAX_PAGE);
         let mut members = self.members_after(id, after, limit + 1)?;
@@ -248,7 +268,7 @@ impl View<'_> {
         let mut page = Vec::with_capacity(members.len());
         for (user, Member { role, .. }) in members {
             let read = self.membership(&user, id)?.map_or(0, |membership| membership.read);
-            let muted_until_ms = self.muted_until_ms(id, &user, role)?;
+            let muted_until_ms = self.shown_mute(id, (&user, role), now_ms)?;
             page.push(MemberSummary { user, role, read, muted_until_ms });
         }
         Ok((page, more))

@@ -9,11 +9,10 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
 use super::View;
-use crate::command::Rejection;
 use crate::limits::{MAX_DEVICES_PER_USER, MAX_PAGE, MAX_VALUE_BYTES};
 use crate::model::{
-    Card, ConversationId, ConversationKind, ConversationRecord, Deletion, DeviceId, Erasing,
-    Member, Members, Relation, Role, Stay, UserId, Wishes,
+    Card, ConversationId, Deletion, DeviceId, Erasing, Member, Members, Relation, Stay, UserId,
+    Wishes,
 };
 use crate::note::About;
 use crate::store::crowd::Crowd;
@@ -100,26 +99,6 @@ pub(in crate::store) trait Noted: Lookup {
         self.noted("who is muted", &keys::muted(conversation, user))
     }
 
-    /// Why a member whose role says so may not write now; `None` once its time has passed.
-    fn why_muted(
-        &self,
-        conversation: &ConversationId,
-        kind: ConversationKind,
-        user: &UserId,
-        now_ms: u64,
-    ) -> Result<Option<Rejection>, Fault> {
-        if kind == ConversationKind::Direct {
-            let members = Noted::members(self, conversation)?;
-            let other = members.keys().find(|member| *member != user).unwrap_or(user);
-            if self.deletion(other)?.is_some() {
-                return Ok(Some(Rejection::NotFound("user".to_owned())));
-            }
-            return Ok(Some(Rejection::Blocked(other.clone())));
-        }
-        let is_muted = self.muted_until_ms(conversation, user)? > now_ms;
-        Ok(is_muted.then(|| Rejection::Forbidden("muted by who runs this conversation".to_owned())))
-    }
-
     /// That a user was deleted.
     fn deletion(&self, user: &UserId) -> Result<Option<Deletion>, Fault> {
         let note = self.note_at(&keys::deletion(user))?;
@@ -136,17 +115,6 @@ pub(in crate::store) trait Noted: Lookup {
     fn stay(&self, conversation: &ConversationId, user: &UserId) -> Result<Stay, Fault> {
         self.noted("a member's stay", &keys::stay(conversation, user))
     }
-
-    /// The newest message of before a member's time, as its conversation has it.
-    fn past(
-        &self,
-        conversation: &ConversationId,
-        record: &ConversationRecord,
-        user: &UserId,
-    ) -> Result<u64, Fault> {
-        let hides = record.terms.hides_past == Some(true);
-        if hides { Ok(self.stay(conversation, user)?.after) } else { Ok(0) }
-    }
 }
 
 impl<L: Lookup> Noted for L {}
@@ -158,7 +126,7 @@ fn read<T: DeserializeOwned>(what: &str, note: &Bytes) -> Result<T, Fault> {
 
 impl View<'_> {
     /// Whether there may be notes; where the rules know none, nobody looks for them.
-    pub(super) fn has_notes(&self) -> bool {
+    pub(in crate::store) fn has_notes(&self) -> bool {
         self.in_hot(|hot| hot.state.since(4))
     }
 
@@ -245,57 +213,6 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn banned(&self, conversation: &ConversationId) -> Result<BTreeSet<UserId>, Fault> {
         Noted::banned(self, conversation)
-    }
-
-    /// Until when a member may not write, in milliseconds since the Unix epoch, if that is so now. Whom somebody
-    /// blocks is not told by this.
-    ///
-    /// # Errors
-    /// A [`Fault`] of the cold tier.
-    pub fn muted_until_ms(
-        &self,
-        conversation: &ConversationId,
-        user: &UserId,
-        role: Role,
-    ) -> Result<Option<u64>, Fault> {
-        if role != Role::Muted {
-            return Ok(None);
-        }
-        let until_ms = Noted::muted_until_ms(self, conversation, user)?;
-        Ok(Some(until_ms).filter(|until_ms| *until_ms > self.now_ms()))
-    }
-
-    /// Why a member may not write, if that is so.
-    ///
-    /// # Errors
-    /// A [`Fault`] of the cold tier.
-    pub fn restraint(
-        &self,
-        conversation: &ConversationId,
-        user: &UserId,
-    ) -> Result<Option<Rejection>, Fault> {
-        let role = self.membership(user, conversation)?.map(|membership| membership.role);
-        match self.conversation(conversation)?.filter(|_| role == Some(Role::Muted)) {
-            Some(record) => self.why_muted(conversation, record.kind, user, self.now_ms()),
-            None => Ok(None),
-        }
-    }
-
-    /// The first message that a member may see.
-    ///
-    /// # Errors
-    /// A [`Fault`] of the cold tier.
-    pub fn first_for(
-        &self,
-        conversation: &ConversationId,
-        record: &ConversationRecord,
-        user: &UserId,
-    ) -> Result<u64, Fault> {
-        if !self.has_notes() {
-            return Ok(1);
-        }
-        let cleared_to = self.wishes(conversation, user)?.cleared_to;
-        Ok(self.past(conversation, record, user)?.max(cleared_to) + 1)
     }
 
     /// The note about something.

@@ -14,6 +14,7 @@ use crate::store::hot::{Hot, HotConversation};
 use crate::store::lasting::Lasting as _;
 use crate::store::lookup::Lookup;
 use crate::store::reference::{Leads, Tells};
+use crate::store::rights::Rights as _;
 use crate::store::runs::Span;
 use crate::store::{QueueBounds, QueuePage};
 
@@ -104,8 +105,15 @@ impl View<'_> {
         }
         let messages = self.messages_left(conversation, first_seq, last_seq)?;
         if !sight.is_settled && messages.iter().any(Message::has_changed) {
-            sight.left = self.left(user, conversation)?;
+            sight.is_member = user.is_feed() || self.membership(user, conversation)?.is_some();
+            if !sight.is_member || sight.past > 0 {
+                sight.left = Some(self.departure(user, conversation)?.unwrap_or(Change::FIRST));
+            }
             sight.is_settled = true;
+        }
+        if sight.cleared_to.is_none() && !matches!(tells, Tells::New) && !user.is_feed() {
+            let cleared_to = self.wishes(conversation, user)?.cleared_to;
+            sight.cleared_to = Some(cleared_to.max(self.left_cleared_to(conversation, user)?));
         }
         sights.insert(conversation, sight);
         let mut messages = messages.into_iter().peekable();
@@ -129,18 +137,10 @@ impl View<'_> {
             None => (u64::MAX, Lifetimes::default()),
         };
         let past = match record.filter(|_| !user.is_feed()) {
-            Some(record) => self.past(id, &record, user)?,
+            Some(record) => self.past(id, record.terms, user)?,
             None => 0,
         };
         Ok(Sight { gone_to, past, lifetimes, ..Sight::default() })
-    }
-
-    /// When a user left a conversation, who is not a member now.
-    fn left(&self, user: &UserId, id: &ConversationId) -> Result<Option<Change>, Fault> {
-        if user.is_feed() || self.membership(user, id)?.is_some() {
-            return Ok(None);
-        }
-        Ok(Some(self.departure(user, id)?.unwrap_or(Change::FIRST)))
     }
 }
 
@@ -152,23 +152,35 @@ struct Sight {
     lifetimes: Lifetimes,
     /// The newest one of before the owner's time, where newcomers don't see these.
     past: u64,
-    /// When the owner left, unless still a member. Only who reads changed messages has it looked up.
+    /// The newest one that the owner cleared; looked up only for edits and reactions.
+    cleared_to: Option<u64>,
+    /// When the owner left, where that hides something. Only who reads changed messages has it looked up.
     left: Option<Change>,
+    is_member: bool,
     is_settled: bool,
 }
 
 impl Sight {
     /// Whether a message is gone, or says by now what nobody wrote while the owner was a member.
     fn hides(&self, message: &Message, tells: Tells<'_>) -> bool {
-        let changed = message.changed.zip(self.left).is_some_and(|(changed, left)| changed >= left);
-        let is_past = message.seq <= self.past && !matches!(tells, Tells::New);
+        let changed = message.changed.zip(self.left_since(message));
+        let changed = changed.is_some_and(|(changed, left)| changed >= left);
+        // A recall still reaches devices that have not dropped a cleared message yet.
+        let cleared_to = self.cleared_to.filter(|_| !message.is_recalled()).unwrap_or(0);
+        let is_past = message.seq <= self.past.max(cleared_to) && !matches!(tells, Tells::New);
         message.seq <= self.gone_to || changed || is_past
+    }
+
+    /// When the owner lost sight of a message: by leaving, unless joining again brought it back.
+    fn left_since(&self, message: &Message) -> Option<Change> {
+        self.left.filter(|_| !self.is_member || message.seq <= self.past)
     }
 
     /// A message as its conversation lets it last, without what others reacted with since the owner left.
     fn shown(&self, message: Message) -> Message {
+        let has_left = self.left_since(&message).is_some();
         let mut message = self.lifetimes.shown(message);
-        if let Some(more) = message.more.as_mut().filter(|_| self.left.is_some()) {
+        if let Some(more) = message.more.as_mut().filter(|_| has_left) {
             more.reactions.clear();
         }
         message
@@ -214,9 +226,12 @@ fn resolve_in_hot(
                 let before = items.len();
                 let messages = known.messages(first_seq, first_seq + (count - 1));
                 let numbered = (span.first..).zip(first_seq..).zip(messages);
-                // Who is no member may not see all changes: that is for a closer look.
+                // Who is no member, or joined again, may not see all changes: that is for a closer look.
+                let shows_past = record.terms.hides_past != Some(true);
                 let is_plain = |message: &Message| {
-                    !message.has_changed() || user.is_feed() || hot.has_member(user, conversation)
+                    !message.has_changed()
+                        || user.is_feed()
+                        || shows_past && hot.has_member(user, conversation)
                 };
                 let whole = numbered.take_while(|((_, expected), message)| {
                     message.seq == *expected && is_plain(message)

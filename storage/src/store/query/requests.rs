@@ -13,11 +13,17 @@ use crate::store::{keys, records};
 const MARGIN_MS: u64 = 60_000;
 
 impl View<'_> {
-    /// Whether a request of this name was accepted, and its answer is given again for a while.
+    /// Whether a request of this name was accepted, and its answer is given again for a while. `clock_ms` is the
+    /// time now, in milliseconds since the Unix epoch: the log's time stands still while nothing is written.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    pub fn remembers(&self, sender: &UserId, client_id: &ClientId) -> Result<bool, Fault> {
+    pub fn remembers(
+        &self,
+        sender: &UserId,
+        client_id: &ClientId,
+        clock_ms: u64,
+    ) -> Result<bool, Fault> {
         let key = DedupKeyRef { sender, client_id };
         let hash = key.hash();
         let (known, head, now_ms) = self.in_hot(|hot| {
@@ -25,7 +31,7 @@ impl View<'_> {
             (
                 known.map(|(number, record)| (number, record.at_ms)),
                 hot.state.dedup_head,
-                hot.state.now_ms,
+                hot.state.now_ms.max(clock_ms),
             )
         });
         let known = match known {

@@ -193,6 +193,7 @@ impl Rig {
             | Effect::DeviceRemoved { .. }
             | Effect::Barred { .. }
             | Effect::SignedOut { .. }
+            | Effect::Parted { .. }
             | Effect::Noted { .. } => None,
         });
         let mut grown: Vec<(UserId, u64)> = grown.collect();

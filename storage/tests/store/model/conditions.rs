@@ -1,8 +1,9 @@
 //! The model's conditional commands.
 
 use roost_storage::command::{Command, Condition, Outcome, Rejection};
+use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
 
-use super::{Model, not_yet};
+use super::{Model, not_yet, too_large};
 
 impl Model {
     pub(super) fn only_if(&mut self, condition: Condition, command: Command) -> Outcome {
@@ -14,6 +15,13 @@ impl Model {
                 self.feed.webhooks.get(&id).map(|hook| &hook.settings) == settings.as_deref()
             }
             Condition::Feed(kept) => kept == self.feed.kept,
+            Condition::Grounds { .. } if !self.checks_all_rights => return Err(not_yet()),
+            Condition::Grounds { grounds, .. } if grounds.len() > MAX_MEMBERS_PER_COMMAND => {
+                return Err(too_large());
+            }
+            Condition::Grounds { user, grounds } => {
+                grounds.iter().all(|ground| self.holds(&user, ground))
+            }
         };
         if holds { self.command(command) } else { Err(Rejection::Changed) }
     }

@@ -257,11 +257,11 @@ impl Model {
             self.part(&id, &gone, MemberChange::Left).unwrap();
             return (Some(Erasing::Conversations), others);
         }
-        let event = self.event();
+        let (event, is_seventh) = (self.event(), self.checks_all_rights);
         let conversation = self.conversations.get_mut(&id).unwrap();
         let tail = conversation.messages.len() as u64;
         conversation.departures.extend(event.map(|event| (user.clone(), event)));
-        conversation.wishes.remove(user);
+        conversation.forget_wishes(user, is_seventh);
         conversation.members.remove(user);
         conversation.members.values_mut().for_each(|(role, _)| *role = Role::Muted);
         let stays = !conversation.members.is_empty();
@@ -312,6 +312,8 @@ impl Model {
         let known = self.conversations.get_mut(&id).unwrap();
         known.joined.remove(user);
         known.muted.remove(user);
+        known.cleared.remove(user);
+        known.introduced.retain(|(_, by), _| by != user);
         (Some(self.next_left(user, Some(&id))), work)
     }
 
@@ -405,7 +407,8 @@ impl Model {
         let members = std::mem::take(&mut self.live(id)?.members);
         let gone = self.live(id)?;
         (gone.deleted, gone.gone) = (true, gone.messages.len());
-        (gone.card, gone.banned) = Default::default();
+        gone.deleted_to = gone.gone;
+        (gone.card, gone.banned, gone.cleared) = Default::default();
         (gone.muted, gone.wishes, gone.joined) = Default::default();
         self.report_members(id, members.keys(), MemberChange::Removed);
         self.report(Event::Conversation(id.clone(), ConversationChange::Deleted));

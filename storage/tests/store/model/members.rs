@@ -7,7 +7,7 @@ use roost_storage::limits::{
     MAX_FAN_OUT, MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES,
 };
 use roost_storage::model::{
-    ConversationId, ConversationKind, MemberChange, Retention, Role, UserId,
+    ConversationId, ConversationKind, MemberChange, Retention, Role, UserId, Wishes,
 };
 
 use super::people::lets;
@@ -59,6 +59,11 @@ impl Model {
             if is_noted {
                 conversation.joined.insert(user.clone(), tail);
             }
+            if let Some(cleared_to) = conversation.cleared.remove(user) {
+                conversation
+                    .wishes
+                    .insert(user.clone(), Wishes { cleared_to, ..Wishes::default() });
+            }
             conversation.members.insert(user.clone(), (role, tail));
         }
         self.tell_of_changes(id, &old, &new, MemberChange::Joined);
@@ -84,10 +89,17 @@ impl Model {
         if matches!(actor, Actor::User(_)) && !role.runs() {
             return Err(forbidden());
         }
+        let spares_admins = self.checks_all_rights && role == Role::Admin;
         let conversation = self.live(id)?;
         gone.retain(|user| conversation.members.contains_key(user));
         let owned = gone.iter().any(|user| conversation.members[user].0 == Role::Owner);
         if owned && *actor != Actor::Admin {
+            return Err(forbidden());
+        }
+        let is_other_admin = |user: &UserId| {
+            conversation.members[user].0 == Role::Admin && *actor != Actor::User(user.clone())
+        };
+        if spares_admins && gone.iter().any(is_other_admin) {
             return Err(forbidden());
         }
         let stay = conversation.members.len() - gone.len();
@@ -112,18 +124,24 @@ impl Model {
         gone: &BTreeSet<UserId>,
         change: MemberChange,
     ) -> Outcome {
-        let event = self.event();
+        let (event, now_ms, is_seventh) = (self.event(), self.now_ms, self.checks_all_rights);
         let conversation = self.live(id)?;
         let mut owned = false;
         for user in gone {
             conversation.departures.extend(event.map(|event| (user.clone(), event)));
-            conversation.wishes.remove(user);
+            conversation.forget_wishes(user, is_seventh);
             let (role, _) = conversation.members.remove(user).unwrap();
             owned |= role == Role::Owner;
         }
         if owned {
             let admin = conversation.members.iter().find(|(_, (role, _))| *role == Role::Admin);
-            let heir = admin.or(conversation.members.iter().next()).map(|(user, _)| user.clone());
+            let mut all = conversation.members.iter();
+            let unmuted = all
+                .find(|(user, _)| is_seventh && conversation.role_at(user, now_ms) != Role::Muted);
+            let heir = admin
+                .or(unmuted)
+                .or(conversation.members.iter().next())
+                .map(|(user, _)| user.clone());
             if let Some(heir) = heir {
                 conversation.members.get_mut(&heir).unwrap().0 = Role::Owner;
             }
@@ -166,11 +184,11 @@ impl Model {
         actor: &Actor,
         id: &ConversationId,
     ) -> Result<Role, Rejection> {
-        let conversation = self.live(id)?;
+        let kind = self.live(id)?.kind;
         let role = match actor {
             Actor::Admin => Role::Owner,
-            Actor::User(user) => conversation.members.get(user).ok_or(Rejection::NotAMember)?.0,
+            Actor::User(user) => self.role(user, id)?,
         };
-        if conversation.kind == ConversationKind::Direct { Err(forbidden()) } else { Ok(role) }
+        if kind == ConversationKind::Direct { Err(forbidden()) } else { Ok(role) }
     }
 }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use roost_storage::command::{Attempt, Fingerprint, Outcome, Rejection, Reply, Revision, Target};
 use roost_storage::limits::{
     MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MEMBERS_TOLD_OF_REACTIONS,
-    MAX_MENTIONS, MAX_REACTION_BYTES, MAX_REACTIONS, MAX_TTL_MS,
+    MAX_MENTIONS, MAX_REACTION_BYTES, MAX_REACTIONS, MAX_REACTIONS_INTRODUCED, MAX_TTL_MS,
 };
 use roost_storage::model::{
     ClientId, ConversationId, ConversationKind, Extras, Message, More, Reaction, Retention, Role,
@@ -17,7 +17,7 @@ use super::feed::Event;
 use super::people::lets;
 use super::releasing::seen;
 use super::retries::Request;
-use super::{Model, Reference, bad, forbidden, shown, too_large};
+use super::{Model, Reference, bad, forbidden, not_yet, shown, too_large};
 
 /// What somebody sends.
 pub(super) struct Said {
@@ -81,12 +81,16 @@ impl Model {
         let role = self.live(&id)?.members.get(&sender).ok_or(Rejection::NotAMember)?.0;
         self.check_muted(&sender, &id)?;
         let role = if role == Role::Muted { Role::Member } else { role };
+        let unseen_to = match self.checks_all_rights {
+            true => self.conversations[&id].deleted_to.max(self.past(&sender, &id) as usize),
+            false => self.conversations[&id].gone,
+        };
         let conversation = self.live(&id)?;
         if !lets(conversation, role, |terms| terms.write) {
             return Err(forbidden());
         }
         let (_, read) = conversation.members.get_mut(&sender).expect("a member");
-        check_answered(&extras, conversation.gone, conversation.messages.len())?;
+        check_answered(&extras, unseen_to, conversation.messages.len())?;
         let seq = conversation.messages.len() as u64 + 1;
         *read = seq;
         // Before the fifth rules it was forgotten whose wish the shorter lifetime was.
@@ -127,6 +131,11 @@ impl Model {
         if matches!(&revision, Revision::Edit { body } if body.len() > MAX_BODY_BYTES) {
             return Err(too_large());
         }
+        let by_back_end = revision == Revision::TakeDown;
+        if by_back_end && !self.checks_all_rights {
+            return Err(not_yet());
+        }
+        let revision = if by_back_end { Revision::Recall } else { revision };
         let is_recall = revision == Revision::Recall;
         let request = Request::Revise(id.clone(), seq, revision.clone());
         let request = asked.map_or(request, Request::Asked);
@@ -142,6 +151,9 @@ impl Model {
         if !is_recall {
             self.check_muted(&user, id)?;
         }
+        if !by_back_end {
+            self.check_visible(&user, id, seq)?;
+        }
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
         let (role, _) = &conversation.members[&user];
@@ -153,7 +165,7 @@ impl Model {
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
         match revision {
             Revision::Edit { .. } if message.sender != user => return Err(forbidden()),
-            Revision::Recall if message.sender != user && !role.runs() => {
+            Revision::Recall if message.sender != user && !role.runs() && !by_back_end => {
                 return Err(forbidden());
             }
             Revision::Edit { body } => {
@@ -162,7 +174,7 @@ impl Model {
                     message.more.get_or_insert_default().edited_at_ms = Some(at_ms);
                 }
             }
-            Revision::Recall => {
+            Revision::Recall | Revision::TakeDown => {
                 message.body = bytes::Bytes::new();
                 (message.content_type, message.more) = (None, None);
                 message.expires_at_ms = Some(0);
@@ -201,6 +213,8 @@ impl Model {
             return Err(Rejection::NotAMember);
         }
         self.check_muted(user, id)?;
+        self.check_visible(user, id, seq)?;
+        let is_seventh = self.checks_all_rights;
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
         let place = (seq as usize).wrapping_sub(1);
@@ -213,7 +227,14 @@ impl Model {
             Some(which) => which,
             None if !on => return Ok(Reply::Done),
             None if known.clone().count() == MAX_REACTIONS => return Err(too_large()),
-            None => known.count(),
+            None => {
+                let introduced = conversation.introduced.entry((place, user.clone())).or_default();
+                if *introduced == MAX_REACTIONS_INTRODUCED {
+                    return Err(too_large());
+                }
+                *introduced += usize::from(is_seventh);
+                known.count()
+            }
         };
         let own = (place, user.clone(), which);
         if conversation.reacted.contains(&own) == on {

@@ -174,14 +174,14 @@ impl Model {
         on: bool,
     ) -> Outcome {
         let shown_ms = self.shown_ms();
-        let conversation = self.live(id)?;
-        let role = match actor {
-            Actor::Admin => Role::Owner,
-            Actor::User(user) => conversation.members.get(user).ok_or(Rejection::NotAMember)?.0,
-        };
-        if !lets(conversation, role, |terms| terms.change) {
-            return Err(forbidden());
+        self.live(id)?;
+        if let Actor::User(user) = actor {
+            if !lets(&self.conversations[id], self.role(user, id)?, |terms| terms.change) {
+                return Err(forbidden());
+            }
+            self.check_visible(user, id, seq)?;
         }
+        let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
         let is_there = |seq: u64| {
             let place = (seq as usize).wrapping_sub(1);
@@ -217,7 +217,7 @@ impl Model {
         }
         let Wanting { notifications, pinned, hidden, unread, cleared_to } = wanted;
         if let Some(seq) = cleared_to {
-            self.read(user, id, seq)?;
+            self.read(user, id, seq, self.checks_all_rights)?;
         }
         let conversation = self.live(id)?;
         let read = conversation.members[user].1;
@@ -244,7 +244,13 @@ impl Model {
     }
 
     /// A member has read up to here.
-    pub(super) fn read(&mut self, user: &UserId, id: &ConversationId, seq: u64) -> Outcome {
+    pub(super) fn read(
+        &mut self,
+        user: &UserId,
+        id: &ConversationId,
+        seq: u64,
+        is_private: bool,
+    ) -> Outcome {
         let conversation = self.live(id)?;
         let tail = conversation.messages.len() as u64;
         let (_, read) = conversation.members.get_mut(user).ok_or(Rejection::NotAMember)?;
@@ -262,7 +268,9 @@ impl Model {
             && conversation.members.len() <= MAX_MEMBERS_TOLD_OF_READS;
         let members = conversation.members.keys().filter(|member| all || *member == user);
         for member in members.cloned().collect::<Vec<_>>() {
-            self.tell(&member, Reference::Read(id.clone(), user.clone(), seq));
+            if !(is_private && self.relation(user, &member).blocks) {
+                self.tell(&member, Reference::Read(id.clone(), user.clone(), seq));
+            }
         }
         self.report(Event::Told(Reference::Read(id.clone(), user.clone(), seq)));
         Ok(Reply::Read { seq })

@@ -65,17 +65,24 @@ impl Model {
                 let is_new = matches!(reference, Reference::Message(..));
                 let is_past = user
                     .is_some_and(|user| !is_new && place < self.joined_after(user, &id) as usize);
+                let is_cleared = user.is_some_and(|user| {
+                    let kept = conversation.cleared.get(user).copied().unwrap_or(0);
+                    let cleared_to = self.wishes(user, &id).cleared_to.max(kept);
+                    !is_new && place < cleared_to as usize && message.expires_at_ms != Some(0)
+                });
+                // Who has lost sight of a message sees neither later changes nor reactions.
+                let stays = user.is_none_or(|user| {
+                    conversation.members.contains_key(user)
+                        && place >= self.joined_after(user, &id) as usize
+                });
                 let hidden = user.is_some_and(|user| {
                     let left = conversation.departures.get(user).copied().unwrap_or(0);
-                    !conversation.members.contains_key(user)
-                        && changed.is_some_and(|changed| *changed >= left)
+                    !stays && changed.is_some_and(|changed| *changed >= left)
                 });
-                // Who is no member sees no reactions of those who are.
-                let stays = user.is_none_or(|user| conversation.members.contains_key(user));
                 if let Some(more) = message.more.as_mut().filter(|_| !stays) {
                     more.reactions.clear();
                 }
-                if place < conversation.gone || hidden || is_past {
+                if place < conversation.gone || hidden || is_past || is_cleared {
                     ItemContent::Expired
                 } else if let Reference::Reaction(_, _, user, which, on) = reference.clone() {
                     let message = Some(message).filter(|message| shown(message, now_ms));

@@ -95,14 +95,24 @@ impl<'h> Index<'h> {
         deletions.chain(&self.changes.evictions).any(|effect| effect.may_be_within(span))
     }
 
+    /// Whether a reader may have cleared it by this event.
+    pub(crate) fn may_be_cleared(
+        &self,
+        position: Position<'h>,
+        reader: &str,
+        event: usize,
+    ) -> bool {
+        let conversation = self.changes.conversations.get(position.0);
+        let mut cleared = conversation.into_iter().flat_map(|changes| &changes.cleared);
+        cleared.any(|&(user, to, begin)| user == reader && position.1 <= to && begin < event)
+    }
+
     /// Whether it may be gone for this reader alone.
     fn may_be_hidden(&self, position: Position<'h>, miss: Miss<'h>, span: (usize, usize)) -> bool {
         let Some(reader) = miss.reader else { return false };
         let conversation = self.changes.conversations.get(position.0);
-        let mut cleared = conversation.into_iter().flat_map(|changes| &changes.cleared);
-        let is_cleared = miss.place == Place::History
-            && cleared
-                .any(|&(user, to, begin)| user == reader && position.1 <= to && begin < miss.event);
+        let is_cleared =
+            miss.place == Place::History && self.may_be_cleared(position, reader, miss.event);
         let hides_past =
             conversation.and_then(|changes| changes.hidden).is_some_and(|begin| begin < miss.event);
         // A former member's queue does not show what was edited since.

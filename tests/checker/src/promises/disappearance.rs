@@ -88,6 +88,12 @@ fn expired<'h>(index: &Index<'h>, report: &mut Report, known: &'h Item, miss: Mi
         {
             return;
         }
+        // The queue keeps a cleared message, but not its edits and reactions.
+        if matches!(known.content, ItemContent::Edit { .. } | ItemContent::Reaction { .. })
+            && index.may_be_cleared(position, reader, miss.event)
+        {
+            return;
+        }
         // An edit or a reaction stands later in the queue than its message.
         let place = if message_of(known).is_some() { miss.place } else { Place::Queue };
         if let Err(why) = index.explain(position, Miss { place, ..miss }) {

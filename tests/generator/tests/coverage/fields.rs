@@ -6,8 +6,8 @@ use bytes::Bytes;
 use compact_str::CompactString;
 use roost_generator::Kind;
 use roost_storage::command::{
-    Actor, Attempt, Command, Condition, Description, Outcome, Rejection, Relating, Restraint,
-    Revision, Target, Wanted, Wanting,
+    Actor, Attempt, Command, Condition, Description, Ground, Outcome, Rejection, Relating,
+    Restraint, Revision, Target, Wanted, Wanting,
 };
 use roost_storage::eviction::EvictStep;
 use roost_storage::feed::{FeedKept, WebhookSettings};
@@ -297,11 +297,12 @@ impl Seen {
                 self.number("seq", *seq);
                 self.request(client_id.as_str(), *attempt);
                 variant!(self, "revision", revision,
-                    Revision::Recall,
+                    Revision::Recall, Revision::TakeDown,
                     Revision::Edit { body } => self.size("body", body.len(), MAX_BODY_BYTES),
                 );
             }
-            Command::Read { user, conversation, seq } => {
+            Command::Read { user, conversation, seq }
+            | Command::ReadPrivately { user, conversation, seq } => {
                 self.user("user", user);
                 self.conversation(conversation);
                 self.number("seq", *seq);
@@ -445,6 +446,9 @@ impl Seen {
                 // What it compares with is drawn like the command that sets it, and has no limit of its own.
                 variant!(self, "condition", condition,
                     Condition::Settings(version) => self.number("version", *version),
+                    Condition::Grounds { user: _, grounds } => for ground in grounds {
+                        variant!(self, "ground", ground, Ground::Contact(_), Ground::Shared(..), Ground::Writer(_));
+                    },
                     Condition::Feed(kept) => self.flag("has a feed", kept.is_some()),
                     Condition::Note { about, value } => {
                         self.about(about);

@@ -1,0 +1,58 @@
+//! What the seventh rules add to the model's permissions.
+
+use roost_storage::command::{Ground, Rejection};
+use roost_storage::model::{Contact, ConversationId, ConversationKind, Role, UserId};
+
+use super::people::lets;
+use super::{Conversation, Model};
+
+impl Conversation {
+    /// A member's role, where an expired mute counts as none.
+    pub(super) fn role_at(&self, user: &UserId, now_ms: u64) -> Role {
+        let has_ended = self.kind != ConversationKind::Direct
+            && self.muted.get(user).is_none_or(|until_ms| *until_ms <= now_ms);
+        match self.members[user].0 {
+            Role::Muted if has_ended => Role::Member,
+            role => role,
+        }
+    }
+
+    /// Forgets the wishes of a member who goes, and keeps what it had cleared if the rules say so.
+    pub(super) fn forget_wishes(&mut self, user: &UserId, keeps_cleared: bool) {
+        let wishes = self.wishes.remove(user).filter(|_| keeps_cleared);
+        self.cleared.extend(wishes.map(|wishes| (user.clone(), wishes.cleared_to)));
+    }
+}
+
+impl Model {
+    /// A member's role under the rules in force.
+    pub(super) fn role(&self, user: &UserId, id: &ConversationId) -> Result<Role, Rejection> {
+        let known = &self.conversations[id];
+        let stored = known.members.get(user).ok_or(Rejection::NotAMember)?.0;
+        Ok(if self.checks_all_rights { known.role_at(user, self.now_ms) } else { stored })
+    }
+
+    /// Refuses to act on a hidden message.
+    pub(super) fn check_visible(
+        &self,
+        user: &UserId,
+        id: &ConversationId,
+        seq: u64,
+    ) -> Result<(), Rejection> {
+        let is_hidden = self.checks_all_rights && seq > 0 && seq <= self.past(user, id);
+        if is_hidden { Err(Rejection::NotFound("message".to_owned())) } else { Ok(()) }
+    }
+
+    pub(super) fn holds(&self, user: &UserId, ground: &Ground) -> bool {
+        match ground {
+            Ground::Contact(other) => self.relation(user, other).contact == Contact::Yes,
+            Ground::Shared(other, id) => self.is_member(user, id) && self.is_member(other, id),
+            Ground::Writer(id) => {
+                self.is_member(user, id) && {
+                    let known = &self.conversations[id];
+                    lets(known, known.role_at(user, self.now_ms), |terms| terms.write)
+                }
+            }
+        }
+    }
+}

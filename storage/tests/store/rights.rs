@@ -1,0 +1,163 @@
+//! The permissions of the seventh rules, each beside what the sixth did.
+
+use roost_storage::command::{
+    Actor, Attempt, Command, Condition, Description, Ground, Rejection, Relating, Restraint,
+    Target, Wanted, Wanting,
+};
+use roost_storage::limits::MAX_REACTIONS_INTRODUCED;
+use roost_storage::model::{Extras, ItemContent, Role, Terms};
+use roost_storage::store::HistoryRange;
+
+use crate::support::*;
+
+const GROUP: &str = "g-0-1";
+
+/// Runs a scenario under both rules, in a group of alice's with bob, carol and one message of hers.
+fn under_both(scenario: fn(&mut Node, bool)) {
+    for version in [6, 7] {
+        let mut node = Node::new();
+        node.run(Command::Rules { version }).unwrap();
+        node.group("alice", &["bob", "carol"]);
+        node.run(send("alice", GROUP, "1", "first")).unwrap();
+        scenario(&mut node, version == 7);
+        assert_whole(&node);
+    }
+}
+
+fn clear(who: &str) -> Command {
+    let wanted = Wanting { cleared_to: Some(1), ..Wanting::default() };
+    Command::Wish { user: user(who), conversation: conversation(GROUP), wanted }
+}
+
+fn reply(who: &str, target: Target, name: &str, to: u64) -> Command {
+    let extras = Extras { reply_to: Some(to), ..Extras::default() };
+    let wanted =
+        Wanted::Message { target, body: "re".into(), content_type: None, ttl_ms: None, extras };
+    let (user, client_id) = (user(who), client_id(name));
+    Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }
+}
+
+fn react(who: &str, text: &str, on: bool) -> Command {
+    let (user, conversation) = (user(who), conversation(GROUP));
+    Command::React { user, conversation, seq: 1, reaction: text.into(), on }
+}
+
+#[test]
+fn a_reply_may_name_what_retention_removed_but_not_a_deleted_conversations_message() {
+    under_both(|node, is_seventh| {
+        node.run(Command::Release { conversation: conversation(GROUP), to: 1 }).unwrap();
+        let group = || Target::Conversation(conversation(GROUP));
+        assert_eq!(node.run(reply("bob", group(), "a", 1)).is_ok(), is_seventh);
+        assert!(node.run(reply("bob", group(), "b", 0)).is_err());
+        assert!(node.run(reply("bob", group(), "c", 3)).is_err());
+        let direct = Target::User(user("bob"));
+        node.run(send_to("alice", "bob", "2", "old")).unwrap();
+        node.run(delete(direct.conversation(&user("alice")).as_str())).unwrap();
+        node.run(send_to("alice", "bob", "3", "new")).unwrap();
+        assert!(node.run(reply("alice", direct, "d", 1)).is_err());
+    });
+}
+
+#[test]
+fn a_muted_member_inherits_only_from_the_last_one_who_is_not() {
+    under_both(|node, is_seventh| {
+        let (id, wanted) = (conversation(GROUP), Restraint::Muted { until_ms: u64::MAX });
+        let (actor, conversation) = (Actor::Admin, id.clone());
+        node.run(Command::Restrain { actor, conversation, user: user("bob"), wanted }).unwrap();
+        let owns =
+            |node: &Node, who| node.store.members(&id).unwrap()[&user(who)].role == Role::Owner;
+        node.run(leave("alice", GROUP)).unwrap();
+        assert_eq!(owns(node, "carol"), is_seventh);
+        node.run(leave("carol", GROUP)).unwrap();
+        assert!(owns(node, "bob"));
+    });
+}
+
+#[test]
+fn one_member_cannot_use_up_the_reactions_even_by_taking_them_back() {
+    under_both(|node, is_seventh| {
+        let mut taken = 0;
+        while node.run(react("bob", &taken.to_string(), true)).is_ok() {
+            node.run(react("bob", &taken.to_string(), false)).unwrap();
+            taken += 1;
+        }
+        assert_eq!(taken == MAX_REACTIONS_INTRODUCED, is_seventh);
+        node.reopen();
+        assert!(matches!(node.run(react("bob", "new", true)), Err(Rejection::TooLarge(_))));
+        assert_eq!(node.run(react("carol", "new", true)).is_ok(), is_seventh);
+        assert_eq!(node.run(react("bob", "new", true)).is_ok(), is_seventh);
+    });
+}
+
+#[test]
+fn cleared_history_returns_neither_by_joining_again_nor_by_an_edit() {
+    under_both(|node, is_seventh| {
+        node.run(clear("bob")).unwrap();
+        node.run(leave("bob", GROUP)).unwrap();
+        node.reopen();
+        node.run(add(by("alice"), GROUP, &["bob"])).unwrap();
+        let (id, bob) = (conversation(GROUP), user("bob"));
+        let page =
+            node.store.view(|view| view.history(&id, Some(&bob), HistoryRange::Newest, 9, 0));
+        assert_eq!(page.unwrap().messages.is_empty(), is_seventh);
+        for change in [edit("alice", GROUP, 1, "e", "again"), react("alice", "+1", true)] {
+            node.run(change).unwrap();
+            let last = queue(&node.store, "bob", 0).pop().unwrap();
+            assert_eq!(last.content == ItemContent::Expired, is_seventh);
+        }
+    });
+}
+
+#[test]
+fn joining_again_does_not_show_what_a_hidden_message_was_edited_to() {
+    under_both(|node, _| {
+        let terms = Terms { hides_past: Some(true), ..Terms::default() };
+        let wanted = Description { terms, ..Description::default() };
+        let (actor, conversation) = (Actor::Admin, conversation(GROUP));
+        node.run(Command::Describe { actor, conversation, version: None, wanted }).unwrap();
+        node.run(leave("bob", GROUP)).unwrap();
+        node.run(edit("alice", GROUP, 1, "e", "secret")).unwrap();
+        node.run(add(by("alice"), GROUP, &["bob"])).unwrap();
+        let shows = |who| format!("{:?}", queue(&node.store, who, 0)).contains("secret");
+        assert_eq!((shows("bob"), shows("carol")), (false, true));
+    });
+}
+
+#[test]
+fn a_command_is_applied_only_while_its_grounds_hold() {
+    under_both(|node, is_seventh| {
+        let contact = |who: &str, other: &str, on| {
+            let wanted = Relating { contact: Some(on), ..Relating::default() };
+            Command::Relate { user: user(who), other: user(other), wanted }
+        };
+        node.run(contact("bob", "carol", true)).unwrap();
+        node.run(contact("carol", "bob", true)).unwrap();
+        for (ground, end) in [
+            (Ground::Contact(user("carol")), contact("carol", "bob", false)),
+            (Ground::Shared(user("carol"), conversation(GROUP)), leave("carol", GROUP)),
+            (Ground::Writer(conversation(GROUP)), leave("bob", GROUP)),
+        ] {
+            let condition = Condition::Grounds { user: user("bob"), grounds: vec![ground] };
+            let guarded = register("bob", "phone").only_if(condition);
+            assert_eq!(guarded.rules(), 7);
+            assert_eq!(node.run(guarded.clone()).is_ok(), is_seventh);
+            node.run(end).unwrap();
+            let refusal = if is_seventh { Rejection::Changed } else { Rejection::NotYet(7) };
+            assert_eq!(node.run(guarded), Err(refusal));
+        }
+    });
+}
+
+#[test]
+fn a_shared_conversation_is_found_among_many() {
+    let mut node = Node::new();
+    for n in 0..40 {
+        for who in ["alice", "bob"] {
+            node.run(group(who, &[], &n.to_string())).unwrap();
+        }
+    }
+    let shared = |node: &Node| node.store.view(|view| view.shared(&user("alice"), &user("bob")));
+    assert_eq!(shared(&node).unwrap(), None);
+    node.run(add(by("alice"), "g-0-9", &["bob"])).unwrap();
+    assert_eq!(shared(&node).unwrap(), Some(conversation("g-0-9")));
+}
