@@ -8,7 +8,6 @@ use std::pin::pin;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
-use reqwest::Method;
 use roost_cluster::host::{self, unix_ms};
 use roost_storage::store::Lineage;
 use serde::Deserialize;
@@ -21,7 +20,6 @@ use super::output::{note, number, say, time};
 use super::restore::chosen::{self, Chosen, fetch};
 use super::schedule::Schedule;
 use super::target::Target;
-use super::webhook::ask;
 use crate::backups::{
     Key, Origin, Place, Scratch, Source, Writer, is_cluster_id, name_of_keys, seal_keys,
 };
@@ -141,7 +139,9 @@ struct Scheduled {
 }
 
 async fn ask_schedule(target: &Target) -> anyhow::Result<Scheduled> {
-    let answer = ask(&target.api()?, Method::GET, "/v1/backups", None).await?;
+    // Each node is asked once, as for the backup itself.
+    let mut answer = Vec::new();
+    target.api()?.each_part("/v1/backups", |part| Ok(answer.write_all(part)?)).await?;
     serde_json::from_slice(&answer).context("the node's answer")
 }
 

@@ -161,8 +161,8 @@ impl<'a> Round<'a> {
         let data = self.context.options.data.as_ref().context("this node has no data folder")?;
         let (folder, key) = (data.join(SCRATCH), self.key.clone());
         let draft = move || {
-            // What an earlier release left there may be plaintext.
-            let _ = std::fs::remove_file(folder.join("plain"));
+            // A killed node of an earlier release left these.
+            let _ = ["plain", "sealed"].map(|name| std::fs::remove_file(folder.join(name)));
             let scratch = Scratch::new(&folder)?;
             let file = scratch.file("draft");
             let mut writer = Writer::create(&file, key.as_ref())?;
