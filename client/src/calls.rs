@@ -5,12 +5,12 @@ use std::future::Future;
 
 pub use roost_protocol::operation::{AddMembers, Ask, RemoveMembers};
 use roost_protocol::reply::{
-    Acked, Changed, ConversationsPage, Created, HistoryPage, MembersCount, Noted, Nothing, Page,
-    Pong, ReadDone, Sent,
+    Acked, Changed, ConversationsPage, Created, HistoryPage, MembersCount, Nothing, Page, Pong,
+    ReadDone, Sent,
 };
 use roost_protocol::request::{
-    Ack, ChangeMembers, Conversations, CreateConversation, Edit, History, Leave, MarkRead,
-    NotifyOfMentions, Ping, Pull, QueryPresence, Recall, SendMessage, Typing,
+    Ack, ChangeMembers, Conversations, CreateConversation, Edit, History, Leave, MarkRead, Ping,
+    Pull, QueryPresence, Recall, SendMessage, Typing,
 };
 use roost_protocol::{CompactString, OkBody, Operation};
 
@@ -120,14 +120,6 @@ pub trait Calls: Sync {
         conversation: CompactString,
     ) -> impl Future<Output = Result<MembersCount, ClientError>> + Send {
         self.ask(Leave { conversation })
-    }
-
-    /// Turns the notifications of a conversation off, except for messages that mention the user.
-    fn notify_of_mentions(
-        &self,
-        conversation: CompactString,
-    ) -> impl Future<Output = Result<Noted, ClientError>> + Send {
-        self.ask(NotifyOfMentions::new(conversation))
     }
 
     /// Shows the members of a conversation who are online now that the user is typing.

@@ -7,6 +7,7 @@ use bytes::{BufMut as _, Bytes, BytesMut};
 use serde::Serialize;
 use serde::de::{DeserializeSeed, IgnoredAny};
 
+use crate::additions::WholeRequest;
 use crate::decode_request::{EnvelopeSeed, RequestError};
 use crate::decode_server::{Pass, ServerSeed};
 use crate::frame::{FrameHeader, HEADER_BYTES};
@@ -139,6 +140,14 @@ impl Encoding {
     /// # Errors
     /// [`RequestError::BadFrame`] ends the connection; [`RequestError::Refused`] is answered.
     pub fn decode_request(self, bytes: &[u8]) -> Result<Request, RequestError> {
+        self.decode_whole_request(bytes).map(|(request, _)| request)
+    }
+
+    /// Reads a request, with the fields that its operation's type has no place for.
+    ///
+    /// # Errors
+    /// As [`Encoding::decode_request`].
+    pub fn decode_whole_request(self, bytes: &[u8]) -> Result<WholeRequest, RequestError> {
         match self {
             Self::Json => {
                 let text = std::str::from_utf8(bytes)
@@ -187,7 +196,7 @@ const NO_OBJECT: RequestError =
     RequestError::BadFrame("not an object in this connection's encoding");
 
 /// A request in JSON. What the parser dislikes inside an envelope is mended, or costs that request.
-fn json_request(text: &str) -> Result<Request, RequestError> {
+fn json_request(text: &str) -> Result<WholeRequest, RequestError> {
     if let Ok(envelope) = from_json(EnvelopeSeed::default(), text) {
         return envelope.into_request();
     }
@@ -199,7 +208,7 @@ fn json_request(text: &str) -> Result<Request, RequestError> {
 }
 
 /// A request in MessagePack.
-fn msgpack_request(bytes: &[u8]) -> Result<Request, RequestError> {
+fn msgpack_request(bytes: &[u8]) -> Result<WholeRequest, RequestError> {
     use rmp_serde::decode::Error;
 
     let id = Cell::new(None);

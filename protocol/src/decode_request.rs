@@ -10,10 +10,11 @@ use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
+use crate::additions::{self, WholeRequest};
 use crate::code::ErrorCode;
 use crate::fields::Refusal;
 use crate::mend::REPLACEMENT;
-use crate::request::{Operation, OperationKind, Request};
+use crate::request::{OperationKind, Request};
 use crate::value::{Budget, KeySeed, Value, ValueSeed, no_object, skip_value};
 
 /// Why bytes are no request that could be carried out.
@@ -117,7 +118,7 @@ impl Envelope<'_> {
     }
 
     /// Judges the fields.
-    pub(crate) fn into_request(self) -> Result<Request, RequestError> {
+    pub(crate) fn into_request(self) -> Result<WholeRequest, RequestError> {
         let id =
             self.id.ok_or(RequestError::BadFrame("`id` is missing or not an unsigned integer"))?;
         let operation = self.operation.as_ref().map(|(kind, _)| *kind);
@@ -128,9 +129,9 @@ impl Envelope<'_> {
         }
         match (self.operation, self.unknown) {
             (Some((kind, value)), _) => {
-                let operation = Operation::read(kind, value)
+                let (operation, additions) = additions::read(kind, value)
                     .map_err(|Refusal { code, message }| refused(code, message))?;
-                Ok(Request { id, operation })
+                Ok((Request { id, operation }, additions))
             }
             (None, Some(name)) => {
                 let name: String = name.chars().filter(|c| !c.is_control()).take(32).collect();

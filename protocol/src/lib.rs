@@ -33,6 +33,7 @@ pub mod request;
 
 pub mod reply;
 
+mod additions;
 mod codec;
 mod decode_request;
 mod mend;
@@ -43,6 +44,7 @@ pub mod websocket;
 pub mod size;
 mod value;
 
+pub use additions::{Additions, WholeRequest};
 pub use body::Body;
 pub use code::{CloseCode, ErrorCode};
 pub use codec::{Encoding, FrameError, Framing};

@@ -267,9 +267,6 @@ pub struct ConversationSummary {
     /// Whether the user is notified of messages while away.
     #[serde(default = "yes", skip_serializing_if = "is_true")]
     pub notifications: bool,
-    /// Whether the user, whose notifications are off, is still notified of messages that mention it.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub mentions_only: bool,
     /// How many of the unread messages mention the user.
     #[serde(default, skip_serializing_if = "is_none")]
     pub mentions: u64,

@@ -17,12 +17,10 @@ use crate::reply::{
 };
 use crate::request::{
     Ack, Arrange, Ban, ChangeConversation, ChangeMembers, Connect, Conversations,
-    CreateConversation, Edit, History, Leave, MarkRead, Members, Mute, NotifyOfMentions,
-    OneConversation, Pin, Ping, Profile, Pull, QueryPresence, QueryProfiles, React, Reactions,
-    Recall, Relations, SendMessage, SetNotifications, SetPush, SetRelation, SetRetention, SetRole,
-    Typing, Unread,
+    CreateConversation, Edit, History, Leave, MarkRead, Members, Mute, OneConversation, Pin, Ping,
+    Profile, Pull, QueryPresence, QueryProfiles, React, Reactions, Recall, Relations, SendMessage,
+    SetNotifications, SetPush, SetRelation, SetRetention, SetRole, Typing, Unread,
 };
-use crate::value::Value;
 
 /// What an operation leaves behind, and so what becomes of its repetition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -74,16 +72,12 @@ macro_rules! operations {
             }
 
             /// Judges an operation's fields.
-            pub(crate) fn read(kind: OperationKind, value: Value<'_>) -> Result<Self, Refusal> {
-                let mut fields = Fields::new(kind.as_str(), value)?;
+            pub(crate) fn read(kind: OperationKind, fields: &mut Fields<'_>) -> Result<Self, Refusal> {
                 if kind == OperationKind::Send {
-                    return Post::from_fields(&mut fields).map(Post::into_operation);
-                }
-                if kind == OperationKind::SetNotifications {
-                    return NotifyOfMentions::read(&mut fields);
+                    return Post::from_fields(fields).map(Post::into_operation);
                 }
                 Ok(match kind {
-                    $(OperationKind::$variant => Self::$variant($body::from_fields(&mut fields)?),)*
+                    $(OperationKind::$variant => Self::$variant($body::from_fields(fields)?),)*
                 })
             }
         }
@@ -236,6 +230,4 @@ operations! {
     Pin(Pin) = "pin", Logged at seq => Noted(Noted);
     /// Lists who reacts to a message.
     Reactions(Reactions) = "reactions", Nothing => Reactions(ReactionsPage);
-    /// Turns the notifications of a conversation off except for mentions, for all devices of the user.
-    NotifyOfMentions(NotifyOfMentions) = "set_notifications", Logged => Noted(Noted);
 }

@@ -5,7 +5,6 @@
 
 mod conversation;
 mod messages;
-mod notifications;
 mod people;
 mod relations;
 
@@ -19,7 +18,6 @@ pub use self::conversation::{
     Arrange, Ban, Mute, OneConversation, Pin, Reactions, SetRetention, Unread,
 };
 pub use self::messages::{Edit, React, Recall, SendMessage, Target};
-pub use self::notifications::NotifyOfMentions;
 pub use self::people::{ChangeConversation, Profile, QueryProfiles, SetRole};
 pub use self::relations::{Relations, SetRelation};
 use crate::fields::{Fields, FromFields, Refusal};

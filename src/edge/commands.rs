@@ -11,7 +11,8 @@ use roost_protocol::request::{
     Profile, React, Recall, SendMessage, SetNotifications, SetRelation, SetRetention, SetRole,
 };
 use roost_protocol::{
-    self as protocol, ErrorBody, ErrorCode, OkBody, Operation, Post, Target as WireTarget,
+    self as protocol, Additions, ErrorBody, ErrorCode, OkBody, Operation, Post,
+    Target as WireTarget,
 };
 use roost_storage::command::{
     Actor, Attempt, Command, Description, Relating, Reply, Restraint, Revision, Target, Wanted,
@@ -56,6 +57,7 @@ pub(crate) fn work(
     user: &UserId,
     device: Option<&DeviceId>,
     asked: Operation,
+    additions: Additions,
     attempt: Attempt,
 ) -> Result<Work, ErrorBody> {
     let user = user.clone();
@@ -104,11 +106,11 @@ pub(crate) fn work(
             set_push(About::Device(user, device), PushToken::of(wanted).as_ref())
         }
         Operation::SetNotifications(SetNotifications { conversation, on }) => {
-            conversation_id(&conversation)
-                .map(|conversation| set_notifications(conversation, user, on))
+            conversation_id(&conversation).map(|conversation| match additions.mentions && !on {
+                true => Command::NotifyOfMentions { user, conversation },
+                false => set_notifications(conversation, user, on),
+            })
         }
-        Operation::NotifyOfMentions(wanted) => conversation_id(&wanted.conversation)
-            .map(|conversation| Command::NotifyOfMentions { user, conversation }),
         Operation::SetRelation(wanted) => relate(user, wanted),
         Operation::Arrange(wanted) => arrange(user, &wanted),
         Operation::Mute(wanted) => mute(Actor::User(user), &wanted),

@@ -308,7 +308,6 @@ pub(crate) fn summary_out(summary: ConversationSummary) -> protocol::Conversatio
         with: summary.with.map(CompactString::from),
         member_count: summary.members as u64,
         notifications: !wishes.is_quiet,
-        mentions_only: summary.mentions_only,
         mentions: summary.mentions,
         picture: summary.card.picture,
         data: summary.card.data,

@@ -92,7 +92,6 @@ fn operation(kind: Kind) -> (Value, Needs) {
             (json!({}), Membership)
         }
         Kind::SetNotifications => (json!({ "on": false }), Membership),
-        Kind::NotifyOfMentions => (json!({ "on": false, "mentions": true }), Membership),
         Kind::Read => (json!({ "seq": 1 }), Membership),
         Kind::Reactions => (json!({ "seq": 1 }), Sight),
         Kind::Recall => (json!({ "seq": 1, "client_id": "r" }), Sight),

@@ -5,9 +5,8 @@ use roost_protocol::reply::{
     UnreadCount,
 };
 use roost_protocol::request::{
-    Arrange, Ban, ChangeConversation, Mute, NotifyOfMentions, OneConversation, Pin, Profile,
-    QueryProfiles, React, Reactions, Relations, SendMessage, SetRelation, SetRetention, SetRole,
-    Unread,
+    Arrange, Ban, ChangeConversation, Mute, OneConversation, Pin, Profile, QueryProfiles, React,
+    Reactions, Relations, SendMessage, SetRelation, SetRetention, SetRole, Unread,
 };
 use roost_protocol::{
     Contact, ConversationSummary, Extras, Item, ItemContent, Message, More, OkBody, Operation,
@@ -100,10 +99,6 @@ pub(crate) fn operations() -> Vec<(&'static str, Operation)> {
         React { conversation: conversation(), seq: 7, reaction: "\u{1f44d}".into(), on: true };
     vec![
         ("send_more", Operation::Post(Post { message, extras: Box::new(extras()) })),
-        (
-            "set_notifications_mentions",
-            Operation::NotifyOfMentions(NotifyOfMentions::new(conversation())),
-        ),
         ("react", Operation::React(react)),
         ("change_conversation", Operation::ChangeConversation(change)),
         (

@@ -183,7 +183,6 @@ fn every_kind_of_item_and_summary_keeps_its_bound() {
         tail: u64::MAX,
         read: u64::MAX,
         unread: u64::MAX,
-        mentions_only: true,
         last: Some(last.clone()),
         ..newer::summary()
     };

@@ -286,7 +286,6 @@ pub(crate) fn summary() -> ConversationSummary {
         with: None,
         member_count: 3,
         notifications: true,
-        mentions_only: false,
         mentions: 0,
         picture: None,
         data: BTreeMap::new(),

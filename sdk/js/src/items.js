@@ -83,7 +83,6 @@ const SHOWN = [
   'pins',
   'muted_until_ms',
   'notifications',
-  'mentions_only',
   'pinned',
   'hidden',
   'marked_unread',

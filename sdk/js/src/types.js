@@ -46,7 +46,6 @@
  * @property {number} seen up to where all others have read, as far as that is told
  * @property {Message | null} last the newest message
  * @property {false} [notifications] there, and false, if this user turned them off
- * @property {boolean} [mentions_only] notifications are off, except for messages that mention this user
  * @property {string} [picture] where its picture is
  * @property {Record<string, string>} [data] the application's own
  * @property {number} [version] how often name, picture, data or terms were changed

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use roost_protocol::{CompactString, Encoding, ErrorCode, OkBody, Operation, RequestError};
+use roost_protocol::{
+    Additions, CompactString, Encoding, ErrorCode, OkBody, Operation, RequestError,
+};
 use roost_storage::command::Attempt;
 use serde_json::{Map, Value};
 
@@ -24,9 +26,9 @@ pub(super) async fn carry_out(
     JsonBody(request): JsonBody<Map<String, Value>>,
 ) -> Result<Json<OkBody>, ApiError> {
     let user = field("user", user_id(&user))?;
-    let operation = read(request)?;
+    let (operation, additions) = read(request)?;
     let deadline = context.deadline();
-    match commands::work(&user, None, operation, Attempt(rand::random()))? {
+    match commands::work(&user, None, operation, additions, Attempt(rand::random()))? {
         Work::Submit(command) => Ok(Json(back_end::carry_out(&context, command, deadline).await?)),
         Work::Look(query) => {
             context.refreshed(false).await?;
@@ -38,14 +40,14 @@ pub(super) async fn carry_out(
 }
 
 /// Reads the one field that a request has as the client protocol does.
-fn read(mut request: Map<String, Value>) -> Result<Operation, ApiError> {
+fn read(mut request: Map<String, Value>) -> Result<(Operation, Additions), ApiError> {
     request.insert("id".to_owned(), 0.into());
     let bytes = serde_json::to_vec(&request).map_err(|why| bad_request(why.to_string()))?;
-    match Encoding::Json.decode_request(&bytes) {
+    match Encoding::Json.decode_whole_request(&bytes) {
         // They say something of a device or a connection, and there is none.
-        Ok(read) => match read.operation {
+        Ok((read, additions)) => match read.operation {
             Operation::Connect(_) | Operation::Presence(_) => Err(devices_own().into()),
-            operation => Ok(operation),
+            operation => Ok((operation, additions)),
         },
         Err(RequestError::Refused { code, message, .. }) => Err(error(code, message).into()),
         Err(RequestError::BadFrame(why)) => Err(ApiError::new(ErrorCode::BadRequest, why)),

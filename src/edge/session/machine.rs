@@ -17,7 +17,7 @@ use roost_protocol::limits::MAX_IN_FLIGHT;
 use roost_protocol::reply::{Closing, ItemsPush, Pong};
 use roost_protocol::{
     CloseCode, ErrorBody, ErrorCode, Framing, OkBody, Operation, OperationKind, Push, Request,
-    RequestError, ServerFrame,
+    RequestError, ServerFrame, WholeRequest,
 };
 use roost_storage::command::{Attempt, Command, Reply};
 use roost_storage::model::{DeviceId, UserId};
@@ -219,9 +219,9 @@ impl Session {
     }
 
     fn frame(&mut self, bytes: &[u8], out: &mut Vec<Action>) {
-        match self.framing.encoding().decode_request(bytes) {
+        match self.framing.encoding().decode_whole_request(bytes) {
             Ok(request) if self.is_open() => self.request(request, out),
-            Ok(request) => self.first_request(request, out),
+            Ok((request, _)) => self.first_request(request, out),
             Err(RequestError::BadFrame(_)) => self.close(CloseCode::BadFrame, out),
             // One that can't be read at all may have been `connect`.
             Err(RequestError::Refused { id, operation, code, .. })
@@ -280,11 +280,21 @@ impl Session {
     }
 
     /// A connected client's request.
-    fn request(&mut self, Request { id, operation }: Request, out: &mut Vec<Action>) {
+    fn request(
+        &mut self,
+        (Request { id, operation }, additions): WholeRequest,
+        out: &mut Vec<Action>,
+    ) {
         let kind = operation.kind();
         let Phase::Open(open) = &mut self.phase else { return };
         self.attempt = self.attempt.wrapping_add(1);
-        match commands::work(&open.user, Some(&open.device), operation, Attempt(self.attempt)) {
+        match commands::work(
+            &open.user,
+            Some(&open.device),
+            operation,
+            additions,
+            Attempt(self.attempt),
+        ) {
             Ok(Work::Submit(command)) => {
                 self.in_flight += 1;
                 let job = Job::Request { id, operation: kind };

@@ -186,8 +186,6 @@ pub struct ConversationSummary {
     pub mentions: u64,
     /// How the user wants it.
     pub wishes: Wishes,
-    /// Whether the user, whose notifications are off, is still notified of mentions.
-    pub mentions_only: bool,
     /// Until when the user may not write, in milliseconds since the Unix epoch.
     pub muted_until_ms: Option<u64>,
     /// What it shows of itself besides its name.

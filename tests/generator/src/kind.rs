@@ -92,7 +92,7 @@ kinds! {
     IndexUsers: Node, 3;
     SignOut: BackEnd, 4;
     Suspend: BackEnd, 3;
-    NotifyOfMentions: User, 4;
+    NotifyOfMentions: BackEnd, 4;
     DeliverFull: Node, 10;
     ShortenCall: Node, 3;
     ReadPrivately: User, 6;

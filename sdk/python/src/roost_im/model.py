@@ -270,8 +270,6 @@ class Conversation:
     banned: tuple[str, ...] = ()
     # As `set_retention` takes it.
     retention: Retention = "forever"
-    # Notifications are off, except for messages that mention the user.
-    mentions_only: bool = False
 
     @classmethod
     def parse(cls, found: Json, banned: Iterable[str] = ()) -> Conversation:
@@ -302,7 +300,6 @@ class Conversation:
             found.get("cleared_to", 0),
             tuple(banned),
             as_read(found.get("retention", "forever")),
-            found.get("mentions_only", False),
         )
 
 

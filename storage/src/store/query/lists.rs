@@ -200,14 +200,12 @@ impl View<'_> {
             members: crowd.len(),
             mentions: 0,
             wishes: Wishes::default(),
-            mentions_only: false,
             muted_until_ms: None,
             card: Card::default(),
         };
         if self.has_notes() {
             summary.card = Noted::card(self, id)?;
             summary.wishes = self.wishes(id, user)?;
-            summary.mentions_only = summary.wishes.is_quiet && self.mentions_only(id, user)?;
             summary.muted_until_ms = self.shown_mute(id, (user, role), now_ms)?;
             if unread > 0 {
                 summary.mentions = self.mentions_after(user, id, &summary.record, read, now_ms)?;

@@ -215,7 +215,8 @@ fn own_view(store: &Store, model: &Model, who: &UserId, id: &ConversationId) {
     let Some(found) = found else { return };
     assert_eq!(found.wishes, model.wishes(who, id), "wishes of {who} in {id}");
     let mentions_only = model.reach().mentions_only.contains(&(who.clone(), id.clone()));
-    assert_eq!(found.mentions_only, mentions_only, "mentions only of {who} in {id}");
+    let stored = store.view(|view| view.mentions_only(id, who)).unwrap();
+    assert_eq!(stored, mentions_only, "mentions only of {who} in {id}");
     let past = model.past(who, id);
     let page = store.view(|view| view.history(id, Some(who), HistoryRange::Newest, 100, now_ms));
     let seqs: Vec<u64> = page.unwrap().messages.iter().map(|message| message.seq).collect();

@@ -13,9 +13,9 @@ use roost_client::protocol::limits::{
 };
 use roost_client::protocol::request::{
     Arrange, Ban, ChangeConversation, ChangeMembers, Conversations, CreateConversation, Edit,
-    History, Leave, MarkRead, Members, Mute, NotifyOfMentions, OneConversation, Pin, Ping, Profile,
-    QueryPresence, QueryProfiles, React, Reactions, Recall, Relations, SendMessage,
-    SetNotifications, SetPush, SetRelation, SetRetention, SetRole, Typing, Unread,
+    History, Leave, MarkRead, Members, Mute, OneConversation, Pin, Ping, Profile, QueryPresence,
+    QueryProfiles, React, Reactions, Recall, Relations, SendMessage, SetNotifications, SetPush,
+    SetRelation, SetRetention, SetRole, Typing, Unread,
 };
 use roost_client::protocol::{
     CompactString, ConversationKind, Extras, Operation, OperationKind as Kind, Past, Post,
@@ -24,7 +24,7 @@ use roost_client::protocol::{
 use roost_storage::limits::{MAX_REACTIONS, MAX_TTL_MS};
 
 /// The operations that members draw, and how often.
-const MIX: [(Kind, u32); 33] = [
+const MIX: [(Kind, u32); 32] = [
     (Kind::Send, 30),
     (Kind::Post, 40),
     (Kind::Edit, 12),
@@ -47,7 +47,6 @@ const MIX: [(Kind, u32); 33] = [
     (Kind::SetProfile, 1),
     (Kind::SetPush, 1),
     (Kind::SetNotifications, 1),
-    (Kind::NotifyOfMentions, 1),
     (Kind::Conversations, 1),
     (Kind::Conversation, 1),
     (Kind::Members, 1),
@@ -91,7 +90,7 @@ impl Draw<'_> {
         let kind = drawn.map_or(Kind::Send, |(kind, _)| *kind);
         let kind = if self.owned.is_empty() { Kind::CreateConversation } else { kind };
         let requests = match kind {
-            Kind::Post | Kind::NotifyOfMentions if !self.is_upgraded => None,
+            Kind::Post if !self.is_upgraded => None,
             Kind::Post if self.rng.random_bool(0.02) => self.full_messages(),
             Kind::React if self.is_upgraded && self.rng.random_bool(0.04) => self.all_reactions(),
             kind => self.request(kind).map(|request| vec![request]),
@@ -187,9 +186,6 @@ impl Draw<'_> {
             Kind::SetNotifications => {
                 let on = self.rng.random();
                 Operation::SetNotifications(SetNotifications { conversation, on })
-            }
-            Kind::NotifyOfMentions => {
-                Operation::NotifyOfMentions(NotifyOfMentions::new(conversation))
             }
             Kind::Conversation => {
                 Operation::Conversation(OneConversation { conversation, applied: None })

@@ -7,9 +7,9 @@ use roost_protocol::limits::{
 };
 use roost_protocol::request::{
     Arrange, Ban, ChangeConversation, Conversations, Edit, MarkRead, Members, Mute,
-    NotifyOfMentions, OneConversation, OperationKind, Pin, Ping, Profile, QueryPresence,
-    QueryProfiles, React, Reactions, Recall, Relations, SetNotifications, SetPush, SetRelation,
-    SetRetention, SetRole, Typing, Unread,
+    OneConversation, OperationKind, Pin, Ping, Profile, QueryPresence, QueryProfiles, React,
+    Reactions, Recall, Relations, SetNotifications, SetPush, SetRelation, SetRetention, SetRole,
+    Typing, Unread,
 };
 use roost_protocol::{CompactString, Operation, Past, Retention, Role, Terms, Who};
 
@@ -130,7 +130,6 @@ impl Client {
                 O::SetPush(SetPush { token: self.maybe_text(MAX_PUSH_TOKEN_BYTES), service: None })
             }
             K::SetNotifications => O::SetNotifications(SetNotifications { conversation, on }),
-            K::NotifyOfMentions => O::NotifyOfMentions(NotifyOfMentions::new(conversation)),
             K::Typing => O::Typing(Typing { conversation }),
             K::Ping => O::Ping(Ping {}),
             K::Presence => O::Presence(QueryPresence { users: vec![user] }),
