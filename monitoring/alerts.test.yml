@@ -38,13 +38,20 @@ tests:
               to_do: 'Is that node down, or the network between them?'
   - interval: 30s
     input_series:
-      - {series: 'roost_log_position{instance="a", kind="applied"}', values: '100000x40'}
-      - {series: 'roost_log_position{instance="b", kind="applied"}', values: '70000x40'}
+      - {series: 'roost_apply_lag_entries{instance="b"}', values: '30000x40'}
+      - {series: 'roost_peer_lag_entries{instance="a", peer="3"}', values: '40000x40'}
+      - {series: 'roost_peer_reached{instance="a", peer="3"}', values: '1x40'}
+      - {series: 'roost_peer_lag_entries{instance="a", peer="4"}', values: '50000x40'}
+      - {series: 'roost_peer_reached{instance="a", peer="4"}', values: '0x40'}
     alert_rule_test:
       - eval_time: 20m
         alertname: RoostNodeBehind
         exp_alerts:
-          - exp_labels: {instance: 'b', kind: 'applied', severity: 'warning'}
+          - exp_labels: {instance: 'a', peer: '3', severity: 'warning'}
+            exp_annotations:
+              summary: 'Node 3 is 40000 entries behind'
+              to_do: 'Look at its disk and processors'
+          - exp_labels: {instance: 'b', severity: 'warning'}
             exp_annotations:
               summary: 'b is 30000 entries behind'
               to_do: 'Look at its disk and processors'
@@ -134,6 +141,44 @@ tests:
               to_do: 'Raise LimitNOFILE: each WebSocket is one'
   - interval: 30s
     input_series:
+      # At 20 minutes: five days left of 90, five of six, 60 of 90, expired, and none.
+      - {series: 'roost_certificate_expiry_timestamp_seconds{instance="a", source="acme"}', values: '433200x40'}
+      - {series: 'roost_certificate_lifetime_seconds{instance="a", source="acme"}', values: '7776000x40'}
+      - {series: 'roost_certificate_expiry_timestamp_seconds{instance="b", source="acme"}', values: '433200x40'}
+      - {series: 'roost_certificate_lifetime_seconds{instance="b", source="acme"}', values: '518400x40'}
+      - {series: 'roost_certificate_expiry_timestamp_seconds{instance="c", source="file"}', values: '5185200x40'}
+      - {series: 'roost_certificate_expiry_timestamp_seconds{instance="d", source="file"}', values: '60x40'}
+      - {series: 'roost_certificate_expiry_timestamp_seconds{instance="e", source="acme"}', values: '0x40'}
+      - {series: 'roost_certificate_expiry_timestamp_seconds{instance="f", source="file"}', values: '433200x40'}
+      - {series: 'roost_certificate_lifetime_seconds{instance="f", source="file"}', values: '518400x40'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: RoostCertificateExpiring
+        exp_alerts:
+          - exp_labels: {instance: 'a', source: 'acme', severity: 'warning'}
+            exp_annotations:
+              summary: 'The certificate of a expires in 5d 0h 0m 0s'
+              to_do: 'Renew it. roost status says why a renewal failed or was refused'
+          - exp_labels: {instance: 'f', source: 'file', severity: 'warning'}
+            exp_annotations:
+              summary: 'The certificate of f expires in 5d 0h 0m 0s'
+              to_do: 'Renew it. roost status says why a renewal failed or was refused'
+      - eval_time: 20m
+        alertname: RoostCertificateExpired
+        exp_alerts:
+          - exp_labels: {instance: 'd', source: 'file', severity: 'critical'}
+            exp_annotations:
+              summary: 'The certificate of d has expired: clients reject it'
+              to_do: 'Renew it. roost status says why a renewal failed or was refused'
+      - eval_time: 20m
+        alertname: RoostCertificateMissing
+        exp_alerts:
+          - exp_labels: {instance: 'e', source: 'acme', severity: 'critical'}
+            exp_annotations:
+              summary: 'e has no certificate from ACME'
+              to_do: 'roost status says why the order failed'
+  - interval: 30s
+    input_series:
       - {series: 'roost_webhook_lag_events{instance="a", webhook="shop"}', values: '20000x40'}
     alert_rule_test:
       - eval_time: 20m
@@ -180,8 +225,11 @@ tests:
       - {series: 'roost_is_leader{instance="a"}', values: '1x40'}
       - {series: 'roost_is_leader{instance="b"}', values: '0x40'}
       - {series: 'roost_peer_reached{instance="a", peer="2"}', values: '1x40'}
-      - {series: 'roost_log_position{instance="a", kind="applied"}', values: '0+1000x40'}
-      - {series: 'roost_log_position{instance="b", kind="applied"}', values: '0+1000x40'}
+      # Equal nodes at 1,000 entries a second, scraped 30 s apart.
+      - {series: 'roost_log_position{instance="a", kind="applied"}', values: '30000+30000x40'}
+      - {series: 'roost_log_position{instance="b", kind="applied"}', values: '0+30000x40'}
+      - {series: 'roost_peer_lag_entries{instance="a", peer="2"}', values: '12x40'}
+      - {series: 'roost_apply_lag_entries{instance="b"}', values: '3x40'}
       - {series: 'roost_data_bytes{instance="a"}', values: '50x40'}
       - {series: 'roost_data_limit_bytes{instance="a"}', values: '100x40'}
       - {series: 'roost_fsync_seconds_bucket{instance="a", le="0.001"}', values: '0+60x40'}

@@ -25,11 +25,12 @@ groups:
           summary: "{{ $labels.instance }} does not reach node {{ $labels.peer }}"
           to_do: "Is that node down, or the network between them?"
       - alert: RoostNodeBehind
-        expr: scalar(max(roost_log_position{kind="applied"})) - roost_log_position{kind="applied"} > 20000
+        # Each figure is measured by one node: positions from separate scrapes cannot be compared.
+        expr: (roost_peer_lag_entries > 20000 and roost_peer_reached == 1) or roost_apply_lag_entries > 20000
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value }} entries behind"
+          summary: "{{ with $labels.peer }}Node {{ . }}{{ else }}{{ $labels.instance }}{{ end }} is {{ $value }} entries behind"
           to_do: "Look at its disk and processors"
       - alert: RoostDiskFills
         expr: roost_data_bytes / (roost_data_limit_bytes > 0) > 0.8
@@ -79,6 +80,29 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has nearly as many open files as it may have"
           to_do: "Raise LimitNOFILE: each WebSocket is one"
+      - alert: RoostCertificateExpiring
+        # ACME renews with a third of the lifetime left, however short that is.
+        expr: >-
+          (roost_certificate_expiry_timestamp_seconds - time() > 0) < 14 * 86400
+          unless roost_certificate_expiry_timestamp_seconds - time() > roost_certificate_lifetime_seconds{source="acme"} / 4
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          to_do: "Renew it. roost status says why a renewal failed or was refused"
+      - alert: RoostCertificateExpired
+        expr: (roost_certificate_expiry_timestamp_seconds > 0) <= time()
+        labels: {severity: critical}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} has expired: clients reject it"
+          to_do: "Renew it. roost status says why a renewal failed or was refused"
+      - alert: RoostCertificateMissing
+        expr: roost_certificate_expiry_timestamp_seconds == 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no certificate from ACME"
+          to_do: "roost status says why the order failed"
       - alert: RoostWebhookBehind
         expr: max by (webhook) (roost_webhook_lag_events) > 10000
         for: 10m

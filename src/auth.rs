@@ -9,7 +9,7 @@
 //! Claims: `sub` (the user) and `exp` are required; `nbf` is honoured; `device` binds the token to
 //! one device; `backend: true` and `admin: true` give it [`Rights`]; a token for another audience
 //! (`aud` without `roost` or a configured one) is refused, and one that wants something understood that
-//! is not (`crit`). Clocks may differ by [`LEEWAY_MS`].
+//! is not (`crit`). A provider's token must name an accepted issuer (`iss`), if any is configured. Clocks may differ by [`LEEWAY_MS`].
 //!
 //! No error here says anything of a token but what is wrong with it: tokens never reach a log.
 
@@ -17,6 +17,7 @@ mod checked;
 mod claims;
 mod error;
 mod others;
+mod providers;
 mod signing;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,13 +30,14 @@ use jsonwebtoken::{Algorithm, DecodingKey, Header, Validation};
 use parking_lot::RwLock;
 use roost_cluster::host::unix_ms;
 use roost_protocol::limits::MAX_TOKEN_BYTES;
+use roost_storage::limits::MAX_ID_BYTES;
 use roost_storage::model::{DeviceId, UserId};
-use tokio::sync::Notify;
 use zeroize::Zeroizing;
 
 use self::checked::{Checked, Fingerprint, Proven};
 use self::claims::{Claims, Seconds};
 use self::others::{Others, Owner};
+use self::providers::ProviderRules;
 use self::signing::public_key;
 use crate::config;
 use crate::keys::TokenKeys;
@@ -155,6 +157,8 @@ struct VerifyingKey {
     algorithm: Algorithm,
     /// Whether it is the cluster's, and not the application's.
     own: bool,
+    /// Whether it comes from an identity provider's key set.
+    from_provider: bool,
     /// Whether it serves no token that names no key: there may be many of these.
     only_named: bool,
 }
@@ -172,12 +176,11 @@ pub struct Verifier {
     others: Others,
     /// The cluster's keys that count no more.
     retired: RwLock<BTreeSet<String>>,
-    /// Told when a token names a key that is not there.
-    missed: Notify,
     /// What `aud` may name, if a token has one.
     audiences: Vec<String>,
     /// The most that tokens of the application's keys may do.
     applications: Rights,
+    providers: ProviderRules,
     checked: Checked,
 }
 
@@ -187,9 +190,9 @@ impl Default for Verifier {
             keys: Vec::new(),
             others: Others::default(),
             retired: RwLock::default(),
-            missed: Notify::new(),
             audiences: vec![AUDIENCE.to_owned()],
             applications: Rights::Admin,
+            providers: ProviderRules::default(),
             checked: Checked::default(),
         }
     }
@@ -249,11 +252,6 @@ impl Verifier {
         }
     }
 
-    /// Returns when a token names a key that is not known: a provider may have a new one.
-    pub async fn missed(&self) {
-        self.missed.notified().await;
-    }
-
     /// Accepts the tokens of an Ed25519 public key in a PEM file. Its `kid` is the file's stem, or
     /// the key's thumbprint.
     ///
@@ -301,7 +299,14 @@ impl Verifier {
         if self.keys.len() == MAX_KEYS {
             return Err(KeyError::TooMany);
         }
-        self.keys.push(VerifyingKey { kids, decoding, algorithm, own, only_named: false });
+        self.keys.push(VerifyingKey {
+            kids,
+            decoding,
+            algorithm,
+            own,
+            from_provider: false,
+            only_named: false,
+        });
         Ok(())
     }
 
@@ -356,20 +361,21 @@ impl Verifier {
             }
         };
         let judged = self.keys.iter().find_map(&mut judge).or_else(|| self.others.find(&mut judge));
-        judged.unwrap_or_else(|| {
-            if refusal == AuthError::UnknownKey {
-                self.missed.notify_one();
-            }
-            Err(refusal)
-        })
+        judged.unwrap_or(Err(refusal))
     }
 
     /// What a token may do that this key has signed, if it is for this cluster.
     fn prove(&self, claims: Claims, key: &VerifyingKey) -> Result<Proven, AuthError> {
+        let most = if key.own {
+            Rights::Admin
+        } else if key.from_provider {
+            self.providers.most_rights(&claims)?
+        } else {
+            self.applications
+        };
         if claims.aud.as_ref().is_some_and(|audience| !audience.includes(&self.audiences)) {
             return Err(AuthError::Claim("aud"));
         }
-        let most = if key.own { Rights::Admin } else { self.applications };
         Ok(Proven { rights: claims.rights().min(most), claims })
     }
 }
@@ -420,6 +426,11 @@ fn identity(Proven { claims, rights }: &Proven, now_ms: u64) -> Result<Identity,
         }
     }
     let sub = claims.sub.as_deref().ok_or(AuthError::Claim("sub"))?;
+    for (name, id) in [("sub", sub), ("device", claims.device.as_deref().unwrap_or_default())] {
+        if id.len() > MAX_ID_BYTES {
+            return Err(AuthError::TooLong(name));
+        }
+    }
     let user = UserId::new(sub).ok().filter(|user| !user.is_feed());
     let user = user.ok_or(AuthError::Claim("sub"))?;
     let device = claims.device.as_deref();

@@ -22,6 +22,7 @@ mod log_filter;
 mod memory;
 mod node;
 mod origins;
+mod outside;
 mod otlp;
 mod paths;
 mod text;
@@ -174,6 +175,14 @@ pub struct Settings {
     /// when they change
     #[arg(long, env = "ROOST_TOKEN_JWKS", value_name = "URL|FILE,…", value_delimiter = ',')]
     pub token_jwks: Option<Vec<String>>,
+    /// The `iss` values that tokens signed by those key sets may have, compared exactly; set it whenever you set
+    /// --token-jwks [default: not checked]
+    #[arg(long, env = "ROOST_TOKEN_ISSUERS", value_name = "ISSUER,…", value_delimiter = ',')]
+    pub token_issuers: Option<Vec<String>>,
+    /// The most that tokens signed by those key sets may do: user, backend or admin [default: user if issuers are
+    /// set, otherwise the same as --token-rights]
+    #[arg(long, env = "ROOST_TOKEN_PROVIDER_RIGHTS", value_name = "RIGHTS", ignore_case = true)]
+    pub token_provider_rights: Option<Rights>,
     /// What the `aud` of tokens may name besides roost, as an identity provider sets it
     #[arg(long, env = "ROOST_TOKEN_AUDIENCES", value_name = "NAME,…", value_delimiter = ',')]
     pub token_audiences: Option<Vec<String>>,
@@ -194,6 +203,9 @@ pub struct Settings {
     )]
     #[serde(deserialize_with = "paths::all_in_file")]
     pub webhook_authorities: Option<Vec<PathBuf>>,
+    /// An HTTP proxy for requests to the ACME directory and to identity providers: `http://proxy:3128` [default: none]
+    #[arg(long, env = "ROOST_OUTBOUND_PROXY", value_name = "URL", hide_env_values = true)]
+    pub outbound_proxy: Option<String>,
     /// Which log lines are written, such as warn or info,roost=debug [default:
     /// info,openraft=error,fjall=warn,lsm_tree=warn]
     #[arg(long, env = "ROOST_LOG", value_name = "FILTER")]
@@ -301,11 +313,14 @@ impl Settings {
             token_public_keys: self.token_public_keys.or(other.token_public_keys),
             token_secrets: self.token_secrets.or(other.token_secrets),
             token_jwks: self.token_jwks.or(other.token_jwks),
+            token_issuers: self.token_issuers.or(other.token_issuers),
+            token_provider_rights: self.token_provider_rights.or(other.token_provider_rights),
             token_audiences: self.token_audiences.or(other.token_audiences),
             token_rights: self.token_rights.or(other.token_rights),
             allowed_origins: self.allowed_origins.or(other.allowed_origins),
             webhook_networks: self.webhook_networks.or(other.webhook_networks),
             webhook_authorities: self.webhook_authorities.or(other.webhook_authorities),
+            outbound_proxy: self.outbound_proxy.or(other.outbound_proxy),
             log: self.log.or(other.log),
             log_format: self.log_format.or(other.log_format),
             otlp_endpoint: self.otlp_endpoint.or(other.otlp_endpoint),
@@ -326,6 +341,13 @@ impl Settings {
         let collector = self.otlp_endpoint.as_deref().map(plain).filter(|url| !url.is_empty());
         let otlp = collector.map(|url| Otlp::new(url, self.otlp_rate)).transpose();
         let memory = MemoryBudget(self.memory.map(|size| size.0));
+        let domains = outside::domains(&words(self.acme_domains));
+        let proxy = self.outbound_proxy.as_deref().map(plain).filter(|url| !url.is_empty());
+        let proxy = proxy.map(outside::proxy).transpose();
+        let token_issuers = words(self.token_issuers);
+        let token_rights = self.token_rights.unwrap_or(Rights::Admin);
+        // Configurations from before there was an issuer setting keep their behaviour.
+        let provider_rights = if token_issuers.is_empty() { token_rights } else { Rights::User };
         let config = NodeConfig {
             data: self.data.unwrap_or_else(|| DEFAULT_DATA.into()),
             node_id: self.node_id.unwrap_or(1),
@@ -334,8 +356,9 @@ impl Settings {
             advertise: words(self.advertise.map(|address| vec![address])).pop(),
             tls_certificate: self.tls_certificate,
             tls_key: self.tls_key,
-            acme_domains: words(self.acme_domains),
-            acme_directory: self.acme_directory.unwrap_or_else(|| LETS_ENCRYPT.to_owned()),
+            acme_domains: domains.map_err(invalid("acme-domains"))?,
+            acme_directory: plain(self.acme_directory.as_deref().unwrap_or(LETS_ENCRYPT))
+                .to_owned(),
             plain_http: self.plain_http.unwrap_or(PlainHttp::Anywhere),
             peers: self.peers.unwrap_or_default().0,
             found_cluster: self.found_cluster.unwrap_or(true),
@@ -351,11 +374,14 @@ impl Settings {
             token_public_keys: self.token_public_keys.unwrap_or_default(),
             token_secrets: self.token_secrets.unwrap_or_default(),
             token_jwks: words(self.token_jwks),
+            token_issuers,
+            token_provider_rights: self.token_provider_rights.unwrap_or(provider_rights),
             token_audiences: words(self.token_audiences),
-            token_rights: self.token_rights.unwrap_or(Rights::Admin),
+            token_rights,
             allowed_origins: origins.concat(),
             webhook_networks: networks.map_err(invalid("webhook-networks"))?,
             webhook_authorities: self.webhook_authorities.unwrap_or_default(),
+            outbound_proxy: proxy.map_err(invalid("outbound-proxy"))?,
             log: log_filter::filter(log.unwrap_or(DEFAULT_LOG)).map_err(invalid("log"))?,
             log_format: self.log_format.unwrap_or(LogFormat::Text),
             otlp: otlp.map_err(invalid("otlp-endpoint"))?,

@@ -155,6 +155,7 @@ impl Node {
         accept_key_files(&auth.verifier, &config.token_jwks).map_err(Error::msg)?;
         auth.verifier.accept_audiences(&config.token_audiences);
         auth.verifier.limit_application(config.token_rights);
+        auth.verifier.limit_providers(&config.token_issuers, config.token_provider_rights);
         let hub = Hub::new();
         let options = cluster_options(config, &keys, store_id)?;
         let lost = stopped::lost_nodes(data)?;

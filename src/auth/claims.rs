@@ -33,6 +33,9 @@ pub(super) struct Claims {
     pub(super) roost_iat_ms: Option<u64>,
     #[serde(default, skip_serializing, deserialize_with = "present")]
     pub(super) aud: Option<Audience>,
+    /// Of any type, since it is ignored unless issuers are configured.
+    #[serde(default, skip_serializing)]
+    pub(super) iss: Option<serde_json::Value>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) device: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

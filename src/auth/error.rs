@@ -1,5 +1,7 @@
 //! Why a key or a token is refused.
 
+use roost_storage::limits::MAX_ID_BYTES;
+
 use super::{MAX_KEYS, MIN_SECRET_BYTES};
 
 /// Why a key can't be used. Names the file, never what it holds.
@@ -51,4 +53,12 @@ pub enum AuthError {
     /// The header names extensions that must be understood; none is.
     #[error("the token's header has `crit`, and nothing that it may name is known here")]
     Critical,
+    /// An identity provider's token whose `iss` is not configured.
+    #[error(
+        "the token's issuer (`iss`) is missing or not in `token_issuers`, which must match exactly"
+    )]
+    Issuer,
+    /// A claim that is too long for an id.
+    #[error("the token's claim `{0}` is longer than the limit of {MAX_ID_BYTES} bytes")]
+    TooLong(&'static str),
 }

@@ -53,7 +53,14 @@ pub(super) fn of_nodes<'a>(
         let raw: [u8; 32] = URL_SAFE_NO_PAD.decode(x).ok()?.try_into().ok()?;
         let (kids, decoding) = (vec![kid.clone()], DecodingKey::from_ed_der(&raw));
         let algorithm = Algorithm::EdDSA;
-        Some(VerifyingKey { kids, decoding, algorithm, own: true, only_named: true })
+        Some(VerifyingKey {
+            kids,
+            decoding,
+            algorithm,
+            own: true,
+            from_provider: false,
+            only_named: true,
+        })
     };
     keys.filter_map(key).collect()
 }
@@ -93,7 +100,14 @@ fn of_set_member(jwk: &Jwk) -> Option<VerifyingKey> {
     let decoding = DecodingKey::from_jwk(jwk).ok().filter(|_| !is_for_secrets)?;
     // Without a name it serves tokens that name none.
     let kids = jwk.common.key_id.iter().cloned().collect();
-    Some(VerifyingKey { kids, decoding, algorithm, own: false, only_named: false })
+    Some(VerifyingKey {
+        kids,
+        decoding,
+        algorithm,
+        own: false,
+        from_provider: true,
+        only_named: false,
+    })
 }
 
 #[cfg(test)]

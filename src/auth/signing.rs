@@ -74,6 +74,7 @@ impl SigningKey {
             iat: Some(Seconds::Whole(now_s)),
             roost_iat_ms: Some(now_ms),
             aud: None,
+            iss: None,
             device: grant.device.as_ref().map(|device| device.as_str().to_owned()),
             backend: grant.rights == Rights::Backend,
             admin: grant.rights == Rights::Admin,

@@ -91,7 +91,7 @@ fn claims_are_checked() {
         (json!({"exp": NOW_S + 60}), AuthError::Claim("sub")),
         (json!({"sub": "alice"}), AuthError::Claim("exp")),
         (json!({"sub": "", "exp": NOW_S + 60}), AuthError::Claim("sub")),
-        (json!({"sub": "x".repeat(65), "exp": NOW_S + 60}), AuthError::Claim("sub")),
+        (json!({"sub": "x".repeat(65), "exp": NOW_S + 60}), AuthError::TooLong("sub")),
         (json!({"sub": "alice", "exp": "soon"}), AuthError::Malformed),
         (json!({"sub": "alice", "exp": -1}), AuthError::Claim("exp")),
         (json!({"sub": "alice", "exp": NOW_S - 11}), AuthError::Expired),
@@ -322,4 +322,67 @@ fn an_administrators_token_is_checked_once_and_still_expires() {
     let altered = String::from_utf8(altered).unwrap();
     assert_eq!(verifier.verify_at(&altered, NOW_MS), Err(AuthError::UnknownKey));
     assert_eq!(verifier.verify_at(&admins, first.expires_at_ms), Err(AuthError::Expired));
+}
+
+/// A verifier with a key of its own, an application's secret and a provider's key.
+fn with_provider(own: &SigningKey, provider: &SigningKey) -> Verifier {
+    let dir = tempfile::tempdir().unwrap();
+    let mut verifier = verifier(own);
+    verifier.accept_secret_file(&file(&dir, "shop.key", SECRET)).unwrap();
+    let key =
+        json!({"kty": "OKP", "crv": "Ed25519", "kid": provider.kid, "x": provider.public_x()});
+    verifier.accept_set("provider", &json!({"keys": [key]}).to_string()).unwrap();
+    verifier
+}
+
+#[test]
+fn issuers_match_exactly_and_limit_only_the_providers_tokens() {
+    let (own, provider) = (signing_key(), signing_key());
+    let mut verifier = with_provider(&own, &provider);
+    verifier.limit_providers(&["https://id.example/a".to_owned()], Rights::User);
+    let claims = |iss: Value| json!({"sub": "eve", "exp": NOW_S + 60, "admin": true, "iss": iss});
+    let rights = |token: &str| verifier.verify_at(token, NOW_MS).map(|found| found.rights);
+    assert_eq!(
+        rights(&signed(&provider, &claims(json!("https://id.example/a")))),
+        Ok(Rights::User)
+    );
+    for wrong in [
+        json!("https://id.example/b"),
+        json!("https://id.example/a/"),
+        json!("https://ID.example/a"),
+        json!(["https://id.example/a"]),
+        json!(null),
+    ] {
+        let claims = claims(wrong);
+        assert_eq!(rights(&signed(&provider, &claims)), Err(AuthError::Issuer), "{claims}");
+        assert_eq!(rights(&signed(&own, &claims)), Ok(Rights::Admin));
+        let secret = EncodingKey::from_secret(SECRET);
+        let shops = jsonwebtoken::encode(&Header::new(Algorithm::HS256), &claims, &secret).unwrap();
+        assert_eq!(rights(&shops), Ok(Rights::Admin));
+    }
+}
+
+#[test]
+fn only_a_token_that_a_missing_provider_key_could_make_valid_waits_for_one() {
+    let (own, provider, next) = (signing_key(), signing_key(), signing_key());
+    let mut verifier = with_provider(&own, &provider);
+    verifier.limit_providers(&["ours".to_owned()], Rights::User);
+    let now_s = unix_ms() / 1_000;
+    let token = |kid: Option<&String>, iss: &str, exp: u64| {
+        let header = Header { kid: kid.cloned(), ..Header::new(Algorithm::EdDSA) };
+        let claims = json!({"sub": "alice", "exp": exp, "iss": iss});
+        jsonwebtoken::encode(&header, &claims, &next.encoding).unwrap()
+    };
+    let waits = |token: String, has_all_sets| {
+        verifier.may_need_provider_key(&token, verifier.verify(&token).unwrap_err(), has_all_sets)
+    };
+    assert!(waits(token(Some(&next.kid), "ours", now_s + 600), true));
+    assert!(waits(token(None, "ours", now_s + 600), true));
+    assert!(!waits(token(Some(&next.kid), "theirs", now_s + 600), false));
+    assert!(!waits(token(Some(&next.kid), "ours", now_s - 600), false));
+    assert!(!waits(token(Some(&own.kid), "ours", now_s + 600), false));
+    // Two providers may use the same key id.
+    assert!(!waits(token(Some(&provider.kid), "ours", now_s + 600), true));
+    assert!(waits(token(Some(&provider.kid), "ours", now_s + 600), false));
+    assert!(!waits("nonsense".to_owned(), false));
 }

@@ -26,7 +26,7 @@ use crate::config::{
     LogFormat, NodeConfig, PlainHttp, Settings, path_parser, unknown_parts, variables,
 };
 use crate::disk::{DiskLimits, is_full_disk};
-use crate::edge::{EdgeOptions, Supervisor};
+use crate::edge::{EdgeOptions, SET_ISSUERS, Supervisor};
 use crate::log_lines::{Counted, Journal, Objects};
 use crate::node::{self, MetDamage, Node, Renumbered, is_mending_due};
 use crate::open_files;
@@ -98,6 +98,9 @@ impl Serve {
         let number = Arc::new(AtomicU64::new(config.node_id));
         start_logging(&config, Arc::clone(&number));
         report_ignored(&config.log);
+        if let Some(open) = config.unchecked_issuer() {
+            tracing::warn!("INSECURE: {open}. {SET_ISSUERS}");
+        }
         let files = open_files::raise_limit();
         if files < FEW_FILES {
             tracing::warn!(
@@ -131,6 +134,7 @@ impl Serve {
             tracing::error!(
                 "the disk is full: {failure:#}. The node starts again once there is room"
             );
+            tell_systemd(&[NotifyState::Status("waiting for disk space")]);
             node::release_quarantine(&limits, u64::MAX);
             let room = async {
                 sleep(FULL_PAUSE).await;
@@ -192,7 +196,11 @@ async fn run_node(
         renumbered = node.rejoined(config) => Err(renumbered.into()),
         () = ready => Ok(None),
     };
-    tell_systemd(&[NotifyState::Stopping]);
+    // STOPPING=1 starts systemd's stop timer for good, and after a fault this process may go on.
+    tell_systemd(&[match failure {
+        None => NotifyState::Stopping,
+        Some(_) => NotifyState::Status("recovering from a fault"),
+    }]);
     node.shutdown().await;
     failure
 }
@@ -319,6 +327,10 @@ async fn welcome(config: &NodeConfig, node: &Node) {
     announce!("  {roost} token alice{data}");
     announce!("  {roost} status{data}");
     announce!("  curl http://{address}/healthz");
+    if let Some(open) = config.unchecked_issuer() {
+        announce!("");
+        announce!("WARNING: {open}. {SET_ISSUERS}.");
+    }
     if !address.ip().is_loopback() && config.plain_http == PlainHttp::Anywhere {
         note!(
             "note: clients may still come without encryption; once all use https:// and wss://, \

@@ -56,7 +56,9 @@ impl Status {
             print_tables(&answers);
         }
         troubles.iter().for_each(|trouble| note!("{trouble}"));
-        match verdict(&answers, troubles.len()) {
+        let notices = notices(&answers);
+        notices.iter().for_each(|notice| note!("warning: {notice}"));
+        match verdict(&answers, troubles.len() + unhealthy(&answers)) {
             Some(failure) => Err(failure.into()),
             None => Ok(()),
         }
@@ -191,6 +193,29 @@ pub(super) fn troubles(answers: &[Answer]) -> Vec<Trouble> {
         troubles.push(trouble(format!("scheduled backups fail: {why}"), to_do));
     }
     troubles
+}
+
+/// The warnings that the nodes report, each once. They are no [`troubles`]: none is a reason to postpone a restart.
+pub(super) fn notices(answers: &[Answer]) -> Vec<Trouble> {
+    let mut nodes = BTreeMap::<_, Vec<String>>::new();
+    for status in statuses(answers) {
+        for warning in &status.warnings {
+            let key = (&warning.message, &warning.action);
+            nodes.entry(key).or_default().push(status.node.to_string());
+        }
+    }
+    let notices = nodes.into_iter().map(|((message, action), nodes)| {
+        let plural = if nodes.len() > 1 { "s" } else { "" };
+        // A message may quote an outside service.
+        let [message, action] = [message, action].map(|text| text.replace(char::is_control, " "));
+        trouble(format!("node{plural} {}: {message}", nodes.join(", ")), action)
+    });
+    notices.collect()
+}
+
+/// How many of those warnings are about something that already fails.
+pub(super) fn unhealthy(answers: &[Answer]) -> usize {
+    statuses(answers).flat_map(|status| &status.warnings).filter(|it| it.unhealthy).count()
 }
 
 /// A node that does not say how it is.

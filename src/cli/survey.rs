@@ -20,6 +20,7 @@ use super::access::Access;
 use super::api::{Api, ApiError};
 use super::exit::Cause;
 use crate::config::host_of;
+use crate::edge::Warning;
 
 /// How long a node may take to answer.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -89,6 +90,9 @@ pub(crate) struct NodeStatus {
     /// Why somebody has to look after the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) alarm: Option<String>,
+    /// What it warns of; older nodes send none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) warnings: Vec<Warning>,
 }
 
 /// A state's digest.

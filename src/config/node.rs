@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use ipnet::IpNet;
 use roost_storage::engine::EngineKind;
+use url::Url;
 
 use super::memory::{MIN_BUDGET, MIN_DIRTY_BYTES};
 use super::{ConfigError, LogFormat, MemoryBudget, Otlp, PlainHttp, TlsFiles, host_of};
@@ -68,6 +69,10 @@ pub struct NodeConfig {
     pub token_secrets: Vec<PathBuf>,
     /// Files and addresses with sets of keys (JWKS) whose tokens are accepted.
     pub token_jwks: Vec<String>,
+    /// The accepted `iss` values of tokens signed by those key sets; empty if it is not checked.
+    pub token_issuers: Vec<String>,
+    /// The most that tokens signed by those key sets may do.
+    pub token_provider_rights: Rights,
     /// What else than `roost` a token's `aud` may name.
     pub token_audiences: Vec<String>,
     /// The most that tokens of the application's own keys may do.
@@ -78,6 +83,8 @@ pub struct NodeConfig {
     pub webhook_networks: Vec<IpNet>,
     /// PEM files with authorities for the certificates of webhooks' receivers, besides the system's.
     pub webhook_authorities: Vec<PathBuf>,
+    /// The HTTP proxy for requests to the ACME directory and to identity providers.
+    pub outbound_proxy: Option<Url>,
     /// Which log lines are written, as a `tracing` filter: `info`, `warn,roost=debug`.
     pub log: String,
     /// How they are written.
@@ -107,6 +114,26 @@ impl NodeConfig {
         let certificate = self.tls_certificate.clone()?;
         let key = self.tls_key.clone().unwrap_or_else(|| certificate.clone());
         Some(TlsFiles { certificate, key })
+    }
+
+    /// What these settings leave open, if they accept a provider's tokens without checking the issuer.
+    pub fn unchecked_issuer(&self) -> Option<String> {
+        let rights = match self.token_provider_rights {
+            Rights::User => "",
+            Rights::Backend => {
+                ", and one with the claim `backend` or `admin` can read and write every user's messages"
+            }
+            Rights::Admin => {
+                ", and one with the claim `admin` can download every message and administer the cluster \
+                 (with `backend`: read and write every user's messages)"
+            }
+        };
+        (!self.token_jwks.is_empty() && self.token_issuers.is_empty()).then(|| {
+            format!(
+                "token_jwks is set without token_issuers: a token of any issuer or tenant that shares the \
+                 provider's keys can log in as any user that it names{rights}"
+            )
+        })
     }
 
     /// The hosts by which this node is reached, for its certificate.
@@ -143,6 +170,17 @@ pub(super) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
     }
     if config.tls_certificate.is_some() && !config.acme_domains.is_empty() {
         return invalid("acme-domains: there is a tls-certificate already".into());
+    }
+    let directory = &config.acme_directory;
+    if !config.acme_domains.is_empty()
+        && !Url::parse(directory).is_ok_and(|url| matches!(url.scheme(), "http" | "https"))
+    {
+        return invalid(format!("acme-directory: {directory:?} is not an https:// URL"));
+    }
+    if config.token_jwks.is_empty() && !config.token_issuers.is_empty() {
+        return invalid(
+            "token-issuers: it applies only to the keys of token-jwks, which is not set".into(),
+        );
     }
     if config.memory.0.is_some_and(|budget| budget < MIN_BUDGET) {
         return invalid(format!("memory: at least {}MiB are needed", MIN_BUDGET >> 20));

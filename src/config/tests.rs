@@ -20,7 +20,7 @@ fn file(text: &str) -> Result<Settings, String> {
 }
 
 /// Every setting: its name, a value as a flag and the same as TOML.
-const ALL: [(&str, &str, &str); 31] = [
+const ALL: [(&str, &str, &str); 34] = [
     ("data", "/d", "'/d'"),
     ("node_id", "2", "2"),
     ("listen", "0.0.0.0:1", "'0.0.0.0:1'"),
@@ -43,6 +43,9 @@ const ALL: [(&str, &str, &str); 31] = [
     ("token_public_keys", "/a,/b", "['/a', '/b']"),
     ("token_secrets", "/s", "['/s']"),
     ("token_jwks", "https://a/jwks,/b", "['https://a/jwks', '/b']"),
+    ("token_issuers", "https://a,b", "['https://a', 'b']"),
+    ("token_provider_rights", "backend", "'backend'"),
+    ("outbound_proxy", "http://a:3128", "'http://a:3128'"),
     ("token_audiences", "a,b", "['a', 'b']"),
     ("token_rights", "backend", "'backend'"),
     ("allowed_origins", "https://a,https://b", "['https://a', 'https://b']"),
@@ -99,6 +102,26 @@ fn the_data_folders_own_file_is_read() {
 }
 
 #[test]
+fn providers_get_user_rights_once_an_issuer_is_set_and_a_warning_until_then() {
+    for (more, rights, warning) in [
+        ("", Rights::Admin, Some("download every message")),
+        ("token_issuers = [' ']", Rights::Admin, Some("download every message")),
+        ("token_rights = 'backend'", Rights::Backend, Some("every user's messages")),
+        ("token_rights = 'user'", Rights::User, Some("any issuer")),
+        ("token_issuers = ['a']", Rights::User, None),
+        ("token_issuers = ['a']\ntoken_rights = 'admin'", Rights::User, None),
+        ("token_issuers = ['a']\ntoken_provider_rights = 'admin'", Rights::Admin, None),
+    ] {
+        let config = file(&format!("token_jwks = ['/keys']\n{more}")).unwrap().resolve().unwrap();
+        assert_eq!(config.token_provider_rights, rights, "{more}");
+        let said = config.unchecked_issuer();
+        assert_eq!(said.is_some(), warning.is_some(), "{more}");
+        assert!(said.unwrap_or_default().contains(warning.unwrap_or_default()), "{more}");
+    }
+    assert_eq!(Settings::default().resolve().unwrap().unchecked_issuer(), None);
+}
+
+#[test]
 fn a_named_file_must_be_there() {
     let error = Settings::default().load(Some(Path::new("/nowhere/roost.toml"))).unwrap_err();
     assert!(error.to_string().contains("/nowhere/roost.toml"), "{error}");
@@ -118,6 +141,10 @@ fn contradictions_are_errors_that_name_the_setting() {
         (&["--advertise", "nothing"], "advertise"),
         (&["--advertise", "https://chat.example.org:443"], "advertise"),
         (&["--log", "inof"], "log"),
+        (&["--token-issuers", "https://id.example"], "token-issuers"),
+        (&["--acme-domains", "*.example.org"], "acme-domains"),
+        (&["--acme-domains", "a.org", "--acme-directory", "staging"], "acme-directory"),
+        (&["--outbound-proxy", "socks5://a:1080"], "outbound-proxy"),
         (&["--allowed-origins", "https://chat.example.org/app"], "allowed-origins"),
         (&["--dirty-bytes", "1KiB"], "dirty-bytes"),
         (&["--memory", "191MiB"], "memory"),

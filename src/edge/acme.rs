@@ -2,73 +2,66 @@
 //!
 //! The node that leads orders it. An authority may come to any node to see whether a name is the cluster's, and asks in TLS
 //! on the clients' port (RFC 8737). So the account, the answers and the certificate are settings, which all nodes follow.
+//!
+//! Authorities issue only a few certificates a week for the same names. So an [`order`] is stored before it is finalized,
+//! and is resumed after any failure, by any leader, until its certificate is [`stored`].
+
+mod order;
+mod stored;
 
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::{Request, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use bytes::Bytes;
-use instant_acme::{
-    Account, AccountCredentials, AuthorizationStatus, BodyWrapper, BytesResponse, ChallengeType,
-    HttpClient, Identifier, NewAccount, NewOrder, OrderStatus, RetryPolicy,
-};
-use rcgen::{CertificateParams, CustomExtension, DistinguishedName, KeyPair};
-use reqwest::Client;
+use rcgen::{CertificateParams, CustomExtension, KeyPair};
 use roost_protocol::ErrorBody;
 use roost_storage::model::SettingId;
 use roost_storage::note::About;
-use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
+use self::order::{Attempt, Kept};
+use self::stored::Issued;
 use super::Context;
-use super::events::call::public_client;
 use super::listeners::tls::Certificates;
+use super::listeners::validity::{Validity, date};
+use super::outbound::with_cause;
 use super::settings::change::change;
 use super::settings::{next_look, read};
 
 /// Between two looks where nothing said that a setting changed.
 const LOOK_EVERY: Duration = Duration::from_secs(3);
-/// Time for all nodes to know an answer before the authority comes for it.
-const SPREAD: Duration = Duration::from_secs(1);
-/// The pause after a first order that failed; four times as long after each further one, since authorities count them.
+/// The pause after an attempt; four times as long after each further one that fails, since authorities count them.
 const FIRST_PAUSE: Duration = Duration::from_secs(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(6 * 3_600);
-/// Time for one call of the authority.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// The longest `Retry-After` that is honoured, in milliseconds.
+const LONGEST_HOLD_MS: u64 = 86_400_000;
 
 type Failure = Box<dyn Error + Send + Sync>;
 
-/// The account at an authority.
-#[derive(Serialize, Deserialize)]
-struct Kept {
-    directory: String,
-    credentials: AccountCredentials,
-}
-
 /// The digests that prove to an authority that names are the cluster's, in base64.
-#[derive(Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Proofs(BTreeMap<String, String>);
 
-/// The certificate with its chain, and its key, all DER in base64.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Issued {
-    chain: Vec<String>,
-    key: String,
+/// A time before which no node contacts an authority about these names.
+#[derive(Clone, Serialize, Deserialize)]
+struct Hold {
+    /// See [`order::request`].
+    request: String,
+    until_ms: u64,
+    reason: String,
 }
 
-/// The settings that hold these three.
+/// The names of the settings.
 const ACCOUNT: &str = "acme-account";
 const PROOFS: &str = "acme-proofs";
-const CERTIFICATE: &str = "acme-certificate";
+const ORDER: &str = "acme-order";
+const HOLD: &str = "acme-hold";
 
 fn about(name: &str) -> About {
     About::Setting(SettingId::new(name).expect("a short name"))
@@ -78,33 +71,56 @@ fn about(name: &str) -> About {
 pub(super) async fn follow(context: Arc<Context>, shown: Arc<Certificates>) {
     if !context.options.acme_domains.is_empty() {
         // The leader may be asked about its own order.
-        tokio::join!(show(&context, &shown), renew(&context));
+        let both = async { tokio::join!(show(&context, &shown), renew(&context, &shown)) };
+        tokio::select! {
+            _ = both => {}
+            () = context.stopping() => {}
+        }
     }
 }
 
-async fn renew(context: &Context) {
-    let domains = &context.options.acme_domains;
+fn leads(context: &Context) -> bool {
+    context.cluster.status().leader == Some(context.cluster.node_id())
+}
+
+async fn renew(context: &Context, shown: &Certificates) {
+    let names = context.options.acme_domains.join(", ");
     let mut noted = context.hub.settings_changed();
     let (mut next, mut pause) = (Instant::now(), FIRST_PAUSE);
     loop {
         noted.mark_unchanged();
-        let leads = context.cluster.status().leader == Some(context.cluster.node_id());
         // Older rules of the log know no settings.
-        let can_keep = context.cluster.store().rules() >= 4;
-        if leads && can_keep && Instant::now() >= next {
-            let found = read::<Issued>(context, about(CERTIFICATE)).await;
-            if found.is_ok_and(|issued| issued.is_none_or(|issued| is_due(&issued, context))) {
-                match Box::pin(order(context, domains)).await {
-                    Ok(()) => {
-                        tracing::info!("a certificate for {} was issued", domains.join(", "));
+        if !leads(context) || context.cluster.store().rules() < 4 {
+            shown.set_problem(None);
+        } else if Instant::now() >= next {
+            let problem = match need(context).await {
+                // The cluster cannot be read now, which says nothing about the certificate.
+                Err(_) => shown.problem(),
+                Ok(Need::Nothing) => {
+                    // If this fails, the next round tries again.
+                    let _ = clean_up(context).await;
+                    None
+                }
+                Ok(Need::Wait(Hold { until_ms, reason, .. })) => {
+                    Some(format!("{reason}; the next attempt is at {}", date(until_ms)))
+                }
+                Ok(Need::Certificate) => {
+                    let outcome = Box::pin(Attempt::run(context, shown)).await;
+                    if outcome.is_ok() {
+                        tracing::info!("a certificate for {names} was issued");
                         pause = FIRST_PAUSE;
                     }
-                    Err(why) => {
-                        tracing::warn!("no certificate for {}: {why}", domains.join(", "));
-                        next = Instant::now() + pause;
+                    next = Instant::now() + pause;
+                    outcome.err().map(|why| {
                         pause = (pause * 4).min(LONGEST_PAUSE);
-                    }
+                        with_cause(&*why)
+                    })
                 }
+            };
+            if shown.set_problem(problem.as_deref())
+                && let Some(why) = problem
+            {
+                tracing::warn!("no certificate for {names}: {why}");
             }
         }
         if next_look(context, &mut noted, LOOK_EVERY).await.is_none() {
@@ -113,13 +129,71 @@ async fn renew(context: &Context) {
     }
 }
 
+/// What the leader has to do.
+enum Need {
+    Nothing,
+    Wait(Hold),
+    Certificate,
+}
+
+async fn need(context: &Context) -> Result<Need, Failure> {
+    if !is_due(context).await? {
+        return Ok(Need::Nothing);
+    }
+    // A new leader may not have applied what the last one stored.
+    context.cluster.read_barrier(context.deadline()).await?;
+    if !is_due(context).await? {
+        return Ok(Need::Nothing);
+    }
+    let now_ms = context.cluster.unix_ms();
+    let hold = get::<Hold>(context, HOLD).await?.filter(|hold| {
+        // One that is further away was written by a wrong clock.
+        hold.request == order::request(&context.options)
+            && (now_ms..now_ms + 2 * LONGEST_HOLD_MS).contains(&hold.until_ms)
+    });
+    Ok(hold.map_or(Need::Certificate, Need::Wait))
+}
+
+/// Whether a certificate is to be ordered: there is none, the names or the directory changed, or it is time to renew.
+async fn is_due(context: &Context) -> Result<bool, Failure> {
+    let Some(issued) = stored::load(context).await? else { return Ok(true) };
+    let Ok(validity) = issued.validity() else { return Ok(true) };
+    let directory = match issued.origin.directory {
+        Some(directory) => Some(directory),
+        // Older versions did not record it, but their account is at the authority that issued it.
+        None => get::<Kept>(context, ACCOUNT).await?.and_then(Kept::directory_if_unversioned),
+    };
+    Ok(directory.as_ref() != Some(&context.options.acme_directory)
+        || !validity.covers(&context.options.acme_domains)
+        || context.cluster.unix_ms() >= renewal_ms(&validity, issued.origin.obtained_ms))
+}
+
+/// After two thirds of its lifetime; but a certificate that was backdated that far is used for half of what it had left.
+fn renewal_ms(Validity { from_ms, until_ms, .. }: &Validity, obtained_ms: u64) -> u64 {
+    let by_lifetime = until_ms - until_ms.saturating_sub(*from_ms) / 3;
+    by_lifetime.max(until_ms - until_ms.saturating_sub(obtained_ms) / 2)
+}
+
+/// Removes what a finished order left behind.
+async fn clean_up(context: &Context) -> Result<(), Failure> {
+    for name in [PROOFS, HOLD, ORDER] {
+        if get::<serde_json::Value>(context, name).await?.is_some() {
+            context.cluster.read_barrier(context.deadline()).await?;
+            if leads(context) && !is_due(context).await? {
+                set(context, name, |value: &mut Option<serde_json::Value>| *value = None).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Shows the certificate and the answers that the cluster has.
 async fn show(context: &Context, shown: &Certificates) {
     let mut noted = context.hub.settings_changed();
-    let (mut answered, mut taken) = (Proofs::default(), None);
+    let (mut answered, mut taken, mut told) = (Proofs::default(), None, None);
     loop {
         noted.mark_unchanged();
-        let proofs = read::<Proofs>(context, about(PROOFS)).await.map(Option::unwrap_or_default);
+        let proofs = get::<Proofs>(context, PROOFS).await.map(Option::unwrap_or_default);
         // Each answer takes a new key. Those of an order that failed stay until the next one.
         if let Some(proofs) = proofs.ok().filter(|proofs| *proofs != answered) {
             shown.answer(proofs.0.iter().filter_map(|(name, digest)| {
@@ -128,12 +202,19 @@ async fn show(context: &Context, shown: &Certificates) {
             }));
             answered = proofs;
         }
-        let found = read::<Issued>(context, about(CERTIFICATE)).await.ok().flatten();
+        let found = stored::load(context).await.ok().flatten();
         if let Some(found) = found.filter(|found| taken.as_ref() != Some(found)) {
-            if let Err(why) = take_up(shown, &found) {
-                tracing::error!("the certificate that was issued can't be used: {why}");
+            // One that is refused is offered again: its time may come.
+            match take_up(shown, &found, &context.options.acme_domains)
+                .map_err(|why| why.to_string())
+            {
+                Ok(()) => (taken, told) = (Some(found), None),
+                Err(why) if told.as_ref() != Some(&why) => {
+                    tracing::warn!("the certificate that was issued is not used: {why}");
+                    told = Some(why);
+                }
+                Err(_) => {}
             }
-            taken = Some(found);
         }
         if next_look(context, &mut noted, LOOK_EVERY).await.is_none() {
             return;
@@ -141,10 +222,8 @@ async fn show(context: &Context, shown: &Certificates) {
     }
 }
 
-fn take_up(shown: &Certificates, issued: &Issued) -> Result<(), Failure> {
-    let chain = issued.chain.iter().map(|der| STANDARD.decode(der).map(CertificateDer::from));
-    let key = PrivatePkcs8KeyDer::from(STANDARD.decode(&issued.key)?);
-    shown.show(chain.collect::<Result<_, _>>()?, key.into()).map_err(Failure::from)
+fn take_up(shown: &Certificates, issued: &Issued, names: &[String]) -> Result<(), Failure> {
+    Ok(shown.show(issued.chain()?, issued.key()?, names)?)
 }
 
 /// What an authority is shown that asks for a name (RFC 8737).
@@ -160,134 +239,15 @@ fn answer(
     Ok((certificate.der().clone(), PrivatePkcs8KeyDer::from(key.serialize_der()).into()))
 }
 
-/// Whether another certificate is to be ordered: other names are wanted, or two thirds of its time are over.
-fn is_due(issued: &Issued, context: &Context) -> bool {
-    let Some(Ok(leaf)) = issued.chain.first().map(|der| STANDARD.decode(der)) else { return true };
-    let Ok((_, leaf)) = x509_parser::parse_x509_certificate(&leaf) else { return true };
-    let names = leaf.subject_alternative_name().ok().flatten();
-    let has = |domain: &String| {
-        let mut names = names.iter().flat_map(|names| &names.value.general_names);
-        names.any(|name| {
-            matches!(name, x509_parser::extensions::GeneralName::DNSName(name) if name == domain)
-        })
-    };
-    let (from, until) =
-        (leaf.validity().not_before.timestamp(), leaf.validity().not_after.timestamp());
-    let now = i64::try_from(context.cluster.unix_ms() / 1_000).unwrap_or(i64::MAX);
-    !context.options.acme_domains.iter().all(has) || now >= until - (until - from) / 3
+async fn get<T: DeserializeOwned>(context: &Context, name: &str) -> Result<Option<T>, Failure> {
+    Ok(read(context, about(name)).await.map_err(|why| why.message)?)
 }
 
-/// Gets a certificate, and gives it to all nodes.
-async fn order(context: &Context, domains: &[String]) -> Result<(), Failure> {
-    let account = account(context).await?;
-    let names: Vec<_> = domains.iter().cloned().map(Identifier::Dns).collect();
-    let mut order = account.new_order(&NewOrder::new(&names)).await?;
-    let mut proofs = Proofs::default();
-    let mut authorizations = order.authorizations();
-    while let Some(found) = authorizations.next().await {
-        let mut authorization = found?;
-        if authorization.status == AuthorizationStatus::Valid {
-            continue;
-        }
-        let challenge = authorization.challenge(ChallengeType::TlsAlpn01);
-        let mut challenge = challenge.ok_or("the authority does not ask over TLS (tls-alpn-01)")?;
-        let digest = STANDARD.encode(challenge.key_authorization().digest());
-        let name = challenge.identifier().to_string();
-        // A node that led before may still be busy with its own order.
-        set(context, PROOFS, |all: &mut Option<Proofs>| {
-            let all = &mut all.get_or_insert_default().0;
-            all.retain(|name, _| domains.contains(name));
-            all.insert(name.clone(), digest.clone());
-        })
-        .await?;
-        proofs.0.insert(name, digest);
-        sleep(SPREAD).await;
-        challenge.set_ready().await?;
-    }
-    if order.poll_ready(&RetryPolicy::default()).await? != OrderStatus::Ready {
-        let asked =
-            "it did not find the name here: is port 443 of that name forwarded to these nodes?";
-        return Err(order
-            .state()
-            .error
-            .as_ref()
-            .map_or(asked.into(), |why| why.to_string().into()));
-    }
-    let key = KeyPair::generate()?;
-    let mut params = CertificateParams::new(domains)?;
-    params.distinguished_name = DistinguishedName::new();
-    order.finalize_csr(params.serialize_request(&key)?.der()).await?;
-    let chain = order.poll_certificate(&RetryPolicy::default()).await?;
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain.as_bytes()).collect();
-    let chain = chain?.iter().map(|der| STANDARD.encode(der)).collect();
-    let issued = Issued { chain, key: STANDARD.encode(key.serialize_der()) };
-    set(context, CERTIFICATE, |known: &mut Option<Issued>| {
-        if known.as_ref().is_none_or(|known| is_due(known, context)) {
-            *known = Some(issued.clone());
-        }
-    })
-    .await?;
-    set(context, PROOFS, |all: &mut Option<Proofs>| {
-        all.take_if(|all| {
-            all.0.retain(|name, digest| proofs.0.get(name) != Some(digest));
-            all.0.is_empty()
-        });
-    })
-    .await
-}
-
-/// The cluster's account at the authority of the settings; made if there is none.
-async fn account(context: &Context) -> Result<Account, Failure> {
-    let directory = &context.options.acme_directory;
-    let found = read::<Kept>(context, about(ACCOUNT)).await.map_err(|why| why.message)?;
-    let http = public_client().timeout(PATIENCE).build()?;
-    let builder = Account::builder_with_http(Box::new(Caller(http)));
-    if let Some(kept) = found.filter(|kept| kept.directory == *directory) {
-        return Ok(builder.from_credentials(kept.credentials).await?);
-    }
-    // Somebody who names an authority in the settings has agreed to its terms.
-    let new =
-        NewAccount { contact: &[], terms_of_service_agreed: true, only_return_existing: false };
-    let (account, credentials) = builder.create(&new, directory.clone(), None).await?;
-    let kept = Kept { directory: directory.clone(), credentials };
-    let kept = serde_json::to_value(kept)?;
-    // An account that another node has stored meanwhile stays; this one serves for one order.
-    set(context, ACCOUNT, |known: &mut Option<serde_json::Value>| {
-        if known.as_ref().is_none_or(|known| known["directory"] != kept["directory"]) {
-            *known = Some(kept.clone());
-        }
-    })
-    .await?;
-    Ok(account)
-}
-
-async fn set<T: Serialize + DeserializeOwned>(
+async fn set<T: Serialize + DeserializeOwned, R>(
     context: &Context,
     name: &str,
-    edit: impl Fn(&mut Option<T>),
-) -> Result<(), Failure> {
-    let changed = change(context, about(name), |value| {
-        edit(value);
-        Ok::<_, ErrorBody>(())
-    });
+    edit: impl Fn(&mut Option<T>) -> R,
+) -> Result<R, Failure> {
+    let changed = change(context, about(name), |value| Ok::<_, ErrorBody>(edit(value)));
     changed.await.map_err(|why| why.message.into())
-}
-
-/// The HTTP client that everything here uses.
-struct Caller(Client);
-
-impl HttpClient for Caller {
-    fn request(
-        &self,
-        request: Request<BodyWrapper<Bytes>>,
-    ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, instant_acme::Error>> + Send>> {
-        let http = self.0.clone();
-        Box::pin(async move {
-            let other = |why: reqwest::Error| instant_acme::Error::Other(why.into());
-            let request = request.map(reqwest::Body::wrap);
-            let request = reqwest::Request::try_from(request).map_err(other)?;
-            let response = http.execute(request).await.map_err(other)?;
-            Ok(BytesResponse::from(Response::<reqwest::Body>::from(response)))
-        })
-    }
 }

@@ -3,7 +3,9 @@
 //! Counters are counted where things happen; positions and sizes are asked of the cluster and the
 //! store when somebody looks.
 
-use std::collections::HashSet;
+mod certificate;
+
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -19,6 +21,7 @@ use roost_cluster::{ClockTrust, Cluster};
 use roost_protocol::{ErrorCode, OperationKind};
 use roost_storage::model::WebhookId;
 
+use self::certificate::CertificateMetrics;
 use super::events::webhooks::lag;
 use super::process::ProcessCosts;
 use super::timed::Timed;
@@ -104,6 +107,10 @@ pub(crate) struct Metrics {
     eviction_blocked: Gauge64,
     reached: Family<PeerLabels, Gauge64>,
     clock_ahead_ms: Family<PeerLabels, Gauge>,
+    peer_lag: Family<PeerLabels, Gauge64>,
+    apply_lag: Gauge64,
+    /// The HTTPS certificate's dates.
+    pub(crate) certificate: CertificateMetrics,
     acknowledged: Timed,
     synced: Timed,
     backed_up_ms: Gauge64,
@@ -145,6 +152,9 @@ impl Metrics {
             eviction_blocked: Gauge64::default(),
             reached: Family::default(),
             clock_ahead_ms: Family::default(),
+            peer_lag: Family::default(),
+            apply_lag: Gauge64::default(),
+            certificate: CertificateMetrics::default(),
             acknowledged: Timed::default(),
             synced: Timed::default(),
             backed_up_ms: Gauge64::default(),
@@ -217,6 +227,17 @@ impl Metrics {
             "By how many milliseconds another node's clock was ahead of this one's",
             self.clock_ahead_ms.clone(),
         );
+        r.register(
+            "peer_lag_entries",
+            "On the leader: log entries that another node does not have yet",
+            self.peer_lag.clone(),
+        );
+        r.register(
+            "apply_lag_entries",
+            "Committed log entries that this node has not applied yet",
+            self.apply_lag.clone(),
+        );
+        self.certificate.register(r);
         r.register(
             "acknowledge_seconds",
             "From taking a client's change in to knowing that it is stored",
@@ -340,6 +361,15 @@ impl Metrics {
         self.alarm.set(u64::from(status.alarm.is_some()));
         self.data_limit.set(status.room.map_or(0, |room| room.most));
         self.eviction_blocked.set(u64::from(status.eviction_blocked.is_some()));
+        let behind = |ahead: Option<u64>, at| ahead.unwrap_or(0).saturating_sub(at);
+        self.apply_lag.set(behind(status.committed, status.applied.unwrap_or(0)));
+        self.peer_lag.clear();
+        if status.leader == Some(status.node) {
+            for (&peer, info) in status.nodes.iter().filter(|(id, _)| **id != status.node) {
+                let lag = behind(status.last_log, info.matched.map_or(0, |matched| matched.index));
+                self.peer_lag.get_or_create(&PeerLabels { peer }).set(lag);
+            }
+        }
         self.reached.clear();
         self.clock_ahead_ms.clear();
         for (peer, status) in status.peers {
@@ -356,19 +386,27 @@ impl Metrics {
 
 /// OpenMetrics in the older text format, which all tools read. There a counter's type and help stand under the name
 /// that its lines have; and what has no type in the other is one of our counters whose name does not end as it should.
+/// That format has no `info` type, so such a metric is a gauge.
 pub(crate) fn as_prometheus_text(openmetrics: &str) -> String {
     let types =
         openmetrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));
-    let counters: HashSet<&str> =
-        types.filter(|(_, kind)| *kind == "counter").map(|(name, _)| name).collect();
-    let mut text = String::with_capacity(openmetrics.len() + counters.len() * 16);
+    let types: HashMap<&str, &str> = types.collect();
+    let mut text = String::with_capacity(openmetrics.len() + types.len() * 16);
     for line in openmetrics.lines() {
         let about =
             ["# HELP ", "# TYPE "].iter().find_map(|key| Some((key, line.strip_prefix(key)?)));
         match about.and_then(|(key, rest)| Some((key, rest.split_once(' ')?))) {
             Some((key, (name, rest))) => {
-                let end = if counters.contains(name) { "_total" } else { "" };
-                let rest = if rest == "unknown" { "counter" } else { rest };
+                let end = match types.get(name).copied() {
+                    Some("counter") => "_total",
+                    Some("info") => "_info",
+                    _ => "",
+                };
+                let rest = match rest {
+                    "unknown" => "counter",
+                    "info" => "gauge",
+                    other => other,
+                };
                 text.extend([key, name, end, " ", rest, "\n"]);
             }
             None => text.extend([line, "\n"]),
@@ -400,12 +438,12 @@ mod tests {
     fn in_the_older_format_types_stand_under_the_names_of_their_lines() {
         let text = as_prometheus_text(
             "# HELP a Sends.\n# TYPE a counter\na_total{x=\"1\"} 5\n# HELP b Terms.\n# TYPE b gauge\nb 1\n\
-             # HELP c Bytes.\n# TYPE c unknown\nc 7\n# EOF\n",
+             # HELP c Bytes.\n# TYPE c unknown\nc 7\n# TYPE d info\nd_info 1\n# EOF\n",
         );
         assert_eq!(
             text,
             "# HELP a_total Sends.\n# TYPE a_total counter\na_total{x=\"1\"} 5\n# HELP b Terms.\n# TYPE b gauge\n\
-             b 1\n# HELP c Bytes.\n# TYPE c counter\nc 7\n# EOF\n"
+             b 1\n# HELP c Bytes.\n# TYPE c counter\nc 7\n# TYPE d_info gauge\nd_info 1\n# EOF\n"
         );
     }
 }

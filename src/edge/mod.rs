@@ -22,6 +22,8 @@
 //! | [`signers`] | whose tokens nodes accept of each other |
 //! | [`authority`] | the cluster's certificate authority: sharing its key, and rotating it |
 //! | [`providers`] | which keys identity providers sign tokens with |
+//! | [`acme`] | obtains and renews the HTTPS certificate |
+//! | [`warnings`] | what this node tells its operator |
 //! | [`traces`] | where a request's time went, for OpenTelemetry |
 //! | [`pages`] | what a browser sees: chat, console, the API's reference |
 
@@ -38,6 +40,7 @@ mod settings;
 mod signers;
 mod authority;
 mod timed;
+mod outbound;
 mod providers;
 mod acme;
 mod backups;
@@ -49,11 +52,12 @@ mod filter;
 mod policies;
 mod process;
 mod metrics;
+mod warnings;
 mod traces;
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use roost_cluster::{Cluster, host};
@@ -87,12 +91,16 @@ pub(crate) use process::cpu_seconds;
 pub(crate) use providers::accept_files as accept_key_files;
 pub use signals::hub::Hub;
 pub(crate) use signers::valid_in as valid_token_keys;
+pub(crate) use warnings::{SET_ISSUERS, Warning};
 
 /// What every connection of this node shares.
 pub(crate) struct Context {
     cluster: Cluster,
     hub: Arc<Hub>,
     auth: Auth,
+    providers: providers::Providers,
+    /// Unset where there is no TLS listener, as in the simulation.
+    certificates: OnceLock<Arc<tls::Certificates>>,
     options: EdgeOptions,
     reads: Reads,
     metrics: Metrics,
@@ -127,6 +135,8 @@ impl Context {
     ) -> Arc<Self> {
         Arc::new(Self {
             reads: Reads::new(cluster.clone()),
+            providers: providers::Providers::new(&options.token_jwks),
+            certificates: OnceLock::new(),
             gate: Gate::new(&options),
             budget: Budget::new(&options),
             unsent: Unsent::within(options.max_unsent_bytes),
@@ -251,6 +261,7 @@ impl Edge {
         let traces = options.otlp.as_ref().map(|otlp| Traces::start(otlp, &cluster));
         let traces = traces.transpose().map_err(EdgeError::Traces)?;
         let context = Context::new(cluster, hub, auth, options, traces);
+        context.certificates.get_or_init(|| Arc::clone(&certificates));
         context.filter.call_with(caller.clone());
         // A key that was retired before this start counts for nobody. If this fails, each request tries again.
         let _ = settings::active::load(&context);

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use roost_protocol::limits::{CONNECT_TIMEOUT_MS, IDLE_TIMEOUT_MS, KEEP_ALIVE_MS};
+use url::Url;
 
 use super::Supervisor;
 use crate::config::{NodeConfig, Otlp, PlainHttp, TlsFiles};
@@ -31,6 +32,10 @@ pub struct EdgeOptions {
     pub plain_http: PlainHttp,
     /// Where sets of keys are whose tokens are accepted: files and addresses.
     pub token_jwks: Vec<String>,
+    /// What the settings leave open by not checking the issuer of those tokens.
+    pub unchecked_issuer: Option<String>,
+    /// The HTTP proxy for requests to the ACME directory and to identity providers.
+    pub outbound_proxy: Option<Url>,
     /// The key folder, which may have the cluster's authority.
     pub keys: Option<PathBuf>,
     /// Origins that a browser may connect from, besides the node's own; `*` for any.
@@ -98,6 +103,8 @@ impl EdgeOptions {
             acme_directory: String::new(),
             plain_http: PlainHttp::Anywhere,
             token_jwks: Vec::new(),
+            unchecked_issuer: None,
+            outbound_proxy: None,
             keys: None,
             allowed_origins: Vec::new(),
             webhook_networks: Vec::new(),
@@ -143,6 +150,8 @@ impl From<&NodeConfig> for EdgeOptions {
             acme_directory: config.acme_directory.clone(),
             plain_http: config.plain_http,
             token_jwks: config.token_jwks.clone(),
+            unchecked_issuer: config.unchecked_issuer(),
+            outbound_proxy: config.outbound_proxy.clone(),
             keys: Some(config.keys_folder()),
             allowed_origins: config.allowed_origins.clone(),
             webhook_networks: config.webhook_networks.clone(),

@@ -41,4 +41,5 @@ mod queues;
 mod retention;
 mod accounts;
 mod providers;
+mod acme;
 mod tls;

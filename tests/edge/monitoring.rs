@@ -5,8 +5,11 @@ use std::fs;
 
 use crate::support::TestNode;
 
-/// What is told once there are other nodes, webhooks, and requests.
-const LATER: [&str; 4] = [
+/// What is told once there are other nodes, webhooks, requests, and a certificate.
+const LATER: [&str; 7] = [
+    "roost_certificate_expiry_timestamp_seconds",
+    "roost_certificate_lifetime_seconds",
+    "roost_peer_lag_entries",
     "roost_peer_reached",
     "roost_peer_clock_ahead_ms",
     "roost_webhook_lag_events",
@@ -31,6 +34,7 @@ async fn alerts_and_dashboard_name_what_a_node_tells() {
         let text = fs::read_to_string(path).unwrap();
         let asked = named(&text);
         assert!(asked.len() > 10, "{file}");
+        assert!(!text.contains("[1m]"), "{file}: Prometheus scrapes once a minute by default");
         for name in asked {
             // A histogram without a value yet has no counts either.
             let family =
@@ -53,6 +57,11 @@ async fn a_new_cluster_that_is_ready_takes_every_request() {
                 "send": { "to": "bob", "client_id": place.to_string(), "body": "hi", "mentions": ["bob"] },
             });
             node.administer("POST", "/v1/users/ann/requests", Some(send)).await;
+            let (_, metrics) = node.http("GET", "/metrics", None, None).await;
+            let metrics = metrics.as_str().unwrap();
+            let peers =
+                if metrics.contains("\nroost_is_leader 1") { count as usize - 1 } else { 0 };
+            assert_eq!(metrics.matches("roost_peer_lag_entries{").count(), peers);
         }
     }
 }

@@ -51,7 +51,7 @@ async fn a_providers_new_key_is_looked_up_and_its_old_one_forgotten() {
     accepted(&old).await;
     assert_eq!(status(&new).await, 401);
     *published.lock().unwrap() = set_of(&new);
-    accepted(&new).await;
+    assert_eq!(status(&new).await, 200, "the first token with a new key waits for the fetch");
     assert_eq!(status(&old).await, 401);
     provider.abort();
     node.node.shutdown().await;

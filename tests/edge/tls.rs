@@ -72,6 +72,8 @@ async fn who_asks_for_the_name_of_the_own_certificate_gets_that_one() {
         .unwrap();
     let url = format!("https://chat.example:{}/healthz", node.address().port());
     assert_eq!(client.get(url).send().await.unwrap().status(), 200);
+    let expiry = node.metric("roost_certificate_expiry_timestamp_seconds{source=\"file\"}").await;
+    assert_eq!(expiry, rcgen::CertificateParams::default().not_after.unix_timestamp() as f64);
     let by_address = format!("https://{}/healthz", node.address());
     let cluster = trusting(&node);
     assert_eq!(cluster.get(by_address).send().await.unwrap().status(), 200);

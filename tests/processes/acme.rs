@@ -59,7 +59,8 @@ fn a_cluster_gets_a_certificate_and_all_nodes_show_it() {
     let [directory, management, names, looks] = [(); 4].map(|()| free_port());
     let settings = [
         "--acme-domains",
-        DOMAIN,
+        // More names than are validated at a time, and one as people may type it.
+        &(1..14).fold("Chat.Example.org.".to_owned(), |all, n| format!("{all},n{n}.example.org")),
         "--acme-directory",
         &format!("https://localhost:{directory}/dir"),
     ];
@@ -88,6 +89,8 @@ fn a_cluster_gets_a_certificate_and_all_nodes_show_it() {
     helpers.start(
         Command::new("pebble")
             .env("PEBBLE_VA_NOSLEEP", "1")
+            // Three intermediates of 2,477 bytes follow Let's Encrypt's leaf; these are longer.
+            .env("PEBBLE_CHAIN_LENGTH", "4")
             .arg("-config")
             .arg(path("pebble.json"))
             .args(["-strict", "-dnsserver", &format!("127.0.0.1:{names}")]),

@@ -29,6 +29,7 @@ mod told;
 mod manual;
 mod nginx;
 mod acme;
+mod providers;
 mod quick_start;
 mod upgrade;
 mod released_data;

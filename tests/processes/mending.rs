@@ -90,6 +90,48 @@ fn a_damaged_store_is_replaced_by_a_neighbours() {
     }
 }
 
+/// After `STOPPING=1`, systemd kills a service that has not ended in time, whatever it says later.
+#[test]
+fn systemd_is_told_of_a_stop_only_when_the_process_ends() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let mut cluster = Cluster::start(3, &[]);
+    let mut alice = Sender::new(&cluster, "alice");
+    let hurt = (cluster.leader() + 1) % 3;
+    for _ in 0..20 {
+        let noise: String = (0..BODY_BYTES).map(|_| rand::random_range('a'..='z')).collect();
+        alice.send(&cluster, "bob", &noise);
+    }
+    alice.send(&cluster, "bob", "the last one is short");
+    cluster.await_equal_states();
+    cluster.stop(hurt);
+    flip_a_bit(&cluster.data(hurt).join("shards/0/engine"));
+
+    let (socket, unit) = (cluster.folder().join("notify"), cluster.folder().join("unit"));
+    let systemd = std::os::unix::net::UnixDatagram::bind(&socket).unwrap();
+    systemd.set_nonblocking(true).unwrap();
+    let (socket, program) = (socket.display(), env!("CARGO_BIN_EXE_roost"));
+    fs::write(&unit, format!("#!/bin/sh\nNOTIFY_SOCKET={socket} exec {program} \"$@\"\n")).unwrap();
+    fs::set_permissions(&unit, fs::Permissions::from_mode(0o755)).unwrap();
+    let heard = || {
+        let (mut all, mut buffer) = (String::new(), [0; 256]);
+        while let Ok(length) = systemd.recv(&mut buffer) {
+            all.push_str(&String::from_utf8_lossy(&buffer[..length]));
+        }
+        all
+    };
+    cluster.restart_program(hurt, Some(&unit));
+    cluster.await_ready(hurt);
+    await_whole(&cluster, hurt);
+    cluster.await_ready(hurt);
+    let during_repair = heard();
+    assert!(
+        during_repair.contains("recovering") && !during_repair.contains("STOPPING"),
+        "{during_repair}"
+    );
+    cluster.stop(hurt);
+    assert!(heard().contains("STOPPING=1"));
+}
+
 /// Seed 1 of `roost-jepsen run --faults damage` had a node end at each start.
 #[test]
 fn damage_that_is_met_while_the_log_is_replayed_is_mended() {

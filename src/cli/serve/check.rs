@@ -11,7 +11,7 @@ use anyhow::{Context as _, Error, anyhow};
 use crate::auth::Verifier;
 use crate::cli::exit::{Cause, Failure};
 use crate::cli::folder::refuse_cluster_folder;
-use crate::cli::output::{name, say};
+use crate::cli::output::{name, note, say};
 use crate::config::{NodeConfig, PlainHttp};
 use crate::edge;
 use crate::keys::{ClusterKeys, KeyError};
@@ -40,6 +40,19 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
     settings.extend(config.peers.iter().map(|(id, address)| ("peers", format!("{id}={address}"))));
     settings.extend(config.token_public_keys.iter().map(|file| ("token_public_keys", path(file))));
     settings.extend(config.token_secrets.iter().map(|file| ("token_secrets", path(file))));
+    settings.extend(config.token_jwks.iter().map(|set| ("token_jwks", set.clone())));
+    settings.extend(config.token_issuers.iter().map(|issuer| ("token_issuers", issuer.clone())));
+    if !config.token_jwks.is_empty() {
+        let rights = format!("{:?}", config.token_provider_rights).to_lowercase();
+        settings.push(("token_provider_rights", rights));
+    }
+    settings.extend(config.acme_domains.iter().map(|domain| ("acme_domains", domain.clone())));
+    if !config.acme_domains.is_empty() {
+        settings.push(("acme_directory", config.acme_directory.clone()));
+    }
+    // Without its password.
+    let proxy = config.outbound_proxy.iter().map(|url| url.origin().ascii_serialization());
+    settings.extend(proxy.map(|proxy| ("outbound_proxy", proxy)));
     settings.extend(config.allowed_origins.iter().map(|it| ("allowed_origins", it.clone())));
     let networks = config.webhook_networks.iter().map(ToString::to_string);
     settings.extend(networks.map(|network| ("webhook_networks", network)));
@@ -51,6 +64,9 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
     say!("These settings can be used:");
     for (setting, value) in settings {
         say!("  {setting:<20} {value}");
+    }
+    if let Some(open) = config.unchecked_issuer() {
+        note!("warning: {open}. {}", edge::SET_ISSUERS);
     }
     Ok(())
 }
@@ -73,7 +89,10 @@ fn tried(config: &NodeConfig) -> anyhow::Result<()> {
     }
     edge::accept_key_files(&verifier, &config.token_jwks).map_err(Error::msg)?;
     if let Some(files) = &config.tls() {
-        edge::check_certificate(files).map_err(|why| anyhow!("tls-certificate: {why}"))?;
+        let rejected = edge::check_certificate(files);
+        if let Some(why) = rejected.map_err(|why| anyhow!("tls-certificate: {why}"))? {
+            note!("warning: tls-certificate: clients will reject it: {why}");
+        }
     }
     for (setting, address) in [("listen", config.listen), ("peer-listen", config.peer_listen)] {
         // Any port will do: whether this machine has the address is the question.

@@ -11,7 +11,7 @@ use ratatui::widgets::{Block, Cell, Paragraph, Row, Sparkline, Table, Wrap};
 use super::Picture;
 use super::figures::Figures;
 use crate::cli::output::{name, number};
-use crate::cli::status::{statuses, troubles};
+use crate::cli::status::{notices, statuses, troubles, unhealthy};
 use crate::cli::survey::Answer;
 
 /// The table's columns, with their widths.
@@ -30,7 +30,9 @@ const COLUMNS: [(&str, u16); 10] = [
 
 /// Draws all of it.
 pub(super) fn draw(frame: &mut Frame<'_>, picture: &Picture) {
-    let troubles = troubles(&picture.answers);
+    let mut troubles = troubles(&picture.answers);
+    let urgent = troubles.len() + unhealthy(&picture.answers);
+    troubles.extend(notices(&picture.answers));
     let nodes = u16::try_from(picture.answers.len()).unwrap_or(u16::MAX);
     let [head, table, curve, help, foot] = Layout::vertical([
         Constraint::Length(2),
@@ -41,8 +43,9 @@ pub(super) fn draw(frame: &mut Frame<'_>, picture: &Picture) {
     ])
     .areas(frame.area());
 
-    let verdict = match troubles.len() {
-        0 => " All is well ".black().on_green(),
+    let verdict = match urgent {
+        0 if troubles.is_empty() => " All is well ".black().on_green(),
+        0 => " See the warnings ".black().on_yellow(),
         _ => " Look after this cluster ".white().on_red(),
     };
     let heading = Line::from(vec!["roost ".bold(), verdict.bold(), "  ".into(), held(picture)]);

@@ -19,7 +19,7 @@ use super::ApiError;
 use super::input::{JsonBody, Params};
 use super::unknown::NoBody;
 use crate::auth::Identity;
-use crate::edge::{Context, authority, signers};
+use crate::edge::{Context, authority, signers, warnings};
 
 /// `GET /v1/cluster`: the status, what the store holds, and the digest of its state. Two nodes with
 /// digests of the same `applied` have the same digest.
@@ -67,6 +67,7 @@ pub(super) async fn show(State(context): State<Arc<Context>>) -> Result<Json<Val
         "eviction_blocked": status.eviction_blocked,
         "alarm": status.alarm,
         "backups": crate::edge::backups::health::health(&context),
+        "warnings": warnings::all(&context),
     })))
 }
 

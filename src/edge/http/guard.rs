@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, ETAG, IF_MATCH};
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, Method};
+use axum::http::{HeaderMap, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use roost_protocol::ErrorCode;
@@ -19,7 +19,7 @@ use super::{ApiError, EVENTS_PATH};
 use crate::auth::{Identity, Rights};
 use crate::edge::events::MAX_WAIT;
 use crate::edge::listeners::origin;
-use crate::edge::{Context, traces};
+use crate::edge::{Context, providers, traces};
 
 /// How long a browser may remember that a page of another node may ask.
 const PREFLIGHT: Duration = Duration::from_secs(600);
@@ -35,7 +35,7 @@ pub(super) async fn require(
     mut request: Request,
     next: Next,
 ) -> Response {
-    match check(&context, needed, &request) {
+    match check(&context, needed, request.headers()).await {
         Ok(by) => {
             let change = (needed == Rights::Admin && request.method() != Method::GET).then(|| {
                 (request.method().clone(), request.uri().path().to_owned(), by.user.clone())
@@ -53,16 +53,18 @@ pub(super) async fn require(
     }
 }
 
-fn check(context: &Context, needed: Rights, request: &Request) -> Result<Identity, ApiError> {
+async fn check(
+    context: &Context,
+    needed: Rights,
+    headers: &HeaderMap,
+) -> Result<Identity, ApiError> {
     let unauthorized = |message: String| ApiError::new(ErrorCode::Unauthorized, message);
-    let token = request
-        .headers()
+    let token = headers
         .get(AUTHORIZATION)
         .and_then(|value| value.to_str().ok())
         .and_then(bearer)
         .ok_or_else(|| unauthorized(format!("{} Bearer token is needed", whose(needed))))?;
-    let identity =
-        context.auth.verifier.verify(token).map_err(|why| unauthorized(why.to_string()))?;
+    let identity = providers::verify(context, token).await?;
     if identity.rights >= needed {
         // Where the store can't be asked now, what needs it says so.
         if !identity.is_command_line()

@@ -57,8 +57,10 @@ pub(super) async fn metrics(
     let accepted = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
     let openmetrics = accepted.into_iter().any(|value| value.contains(OPENMETRICS));
     // Off the async threads: files are looked at.
-    let text =
-        host::apart(move || context.metrics.exposition(&context.cluster, context.hub.devices()));
+    let text = host::apart(move || {
+        context.metrics.certificate.refresh(&context);
+        context.metrics.exposition(&context.cluster, context.hub.devices())
+    });
     let text = text.await.unwrap_or_default();
     if openmetrics {
         let format = "application/openmetrics-text; version=1.0.0; charset=utf-8";

@@ -9,6 +9,8 @@ pub(crate) mod origin;
 
 pub(crate) mod tls;
 
+pub(crate) mod validity;
+
 pub(crate) mod wire;
 
 pub(crate) mod ws;

@@ -2,7 +2,7 @@
 //!
 //! Who asks for the cluster's own names gets the certificate that its authority signed, as on QUIC. All others get the
 //! one of the settings, if there is one, or the one that the cluster got itself. Files are read again and again, so that a
-//! renewed one needs no restart.
+//! renewed one needs no restart. A working certificate is replaced only by one that works too ([`Validity`]).
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,8 +19,8 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use tokio::time::sleep;
 pub(crate) use tokio_rustls::TlsAcceptor;
-use x509_parser::extensions::GeneralName;
 
+use super::validity::Validity;
 use crate::config::{TlsFiles, read_text};
 use crate::edge::Certificate;
 use crate::keys::CLUSTER_NAME;
@@ -36,11 +36,19 @@ const ACME: &[u8] = b"acme-tls/1";
 /// A certificate with its key, from the settings' files.
 #[derive(Debug)]
 struct Own {
-    /// What the files held, to see a change.
-    text: String,
     key: Arc<CertifiedKey>,
-    /// Whether it names IP addresses, for which clients do not ask by name.
-    names_addresses: bool,
+    validity: Validity,
+}
+
+impl Own {
+    fn new(
+        chain: Vec<CertificateDer<'static>>,
+        key: PrivateKeyDer<'static>,
+    ) -> Result<Self, String> {
+        let validity = Validity::of(&chain)?;
+        let key = CertifiedKey::from_der(chain, key, &ring::default_provider());
+        Ok(Self { key: Arc::new(key.map_err(|why| why.to_string())?), validity })
+    }
 }
 
 /// What clients are shown.
@@ -48,25 +56,53 @@ struct Own {
 pub(crate) struct Certificates {
     clusters: RwLock<Arc<CertifiedKey>>,
     own: RwLock<Option<Own>>,
+    /// Why that one could not be obtained or renewed, for the operator.
+    problem: RwLock<Option<String>>,
     /// What authorities are shown, by the name that they ask for.
     answers: RwLock<BTreeMap<String, Arc<CertifiedKey>>>,
 }
 
 impl Certificates {
-    /// Shows this certificate from now on.
+    /// Serves this certificate for `names` from now on.
     ///
     /// # Errors
-    /// The key is another one's.
+    /// Why it is unusable, or worse than the one in use, which then stays.
     pub(crate) fn show(
         &self,
         chain: Vec<CertificateDer<'static>>,
         key: PrivateKeyDer<'static>,
+        names: &[String],
     ) -> Result<(), String> {
-        let names_addresses = names_addresses(&chain);
-        let key = CertifiedKey::from_der(chain, key, &ring::default_provider());
-        let key = Arc::new(key.map_err(|why| why.to_string())?);
-        *self.own.write() = Some(Own { text: String::new(), key, names_addresses });
-        Ok(())
+        self.replace(Own::new(chain, key)?, names).map(drop)
+    }
+
+    /// Returns whether the certificate changed.
+    fn replace(&self, new: Own, names: &[String]) -> Result<bool, String> {
+        let mut own = self.own.write();
+        if let Some(old) = &*own {
+            if old.key.cert == new.key.cert {
+                return Ok(false);
+            }
+            new.validity.may_replace(&old.validity, names, host::unix_ms())?;
+        }
+        *own = Some(new);
+        Ok(true)
+    }
+
+    /// The dates and names of the certificate from the files or from ACME, if one is in use.
+    pub(crate) fn validity(&self) -> Option<Validity> {
+        self.own.read().as_ref().map(|own| own.validity.clone())
+    }
+
+    /// Why the last attempt to obtain or renew the certificate failed.
+    pub(crate) fn problem(&self) -> Option<String> {
+        self.problem.read().clone()
+    }
+
+    /// Records the outcome of such an attempt. Returns whether it differs from the last one.
+    pub(crate) fn set_problem(&self, problem: Option<&str>) -> bool {
+        let before = std::mem::replace(&mut *self.problem.write(), problem.map(str::to_owned));
+        before.as_deref() != problem
     }
 
     /// Replaces the certificate that the cluster's authority signed.
@@ -102,7 +138,7 @@ impl ResolvesServerCert for Certificates {
         let own = self.own.read();
         let own = own.as_ref().filter(|own| match hello.server_name() {
             Some(name) => !is_clusters(name),
-            None => own.names_addresses,
+            None => own.validity.names_addresses,
         });
         Some(own.map_or_else(|| Arc::clone(&self.clusters.read()), |own| Arc::clone(&own.key)))
     }
@@ -126,8 +162,16 @@ pub(crate) fn acceptor(
     let clusters = CertifiedKey::from_der(certificate.chain, certificate.key, &provider)
         .map_err(|why| why.to_string())?;
     let own = files.as_ref().map(read).transpose()?;
+    if let Some(Err(why)) = own.as_ref().map(|own| own.validity.check(host::unix_ms())) {
+        tracing::error!("tls_certificate: clients will reject it: {why}");
+    }
     let (clusters, own) = (RwLock::new(Arc::new(clusters)), RwLock::new(own));
-    let certificates = Arc::new(Certificates { clusters, own, answers: RwLock::default() });
+    let certificates = Arc::new(Certificates {
+        clusters,
+        own,
+        problem: RwLock::default(),
+        answers: RwLock::default(),
+    });
     if let Some(files) = files {
         host::spawn(follow(Arc::downgrade(&certificates), files));
     }
@@ -142,38 +186,31 @@ pub(crate) fn acceptor(
 
 /// Takes up what the files hold once that is another certificate, as long as somebody shows it.
 async fn follow(certificates: Weak<Certificates>, files: TlsFiles) {
-    let mut told = None;
     loop {
         sleep(LOOK_EVERY).await;
         let asked = files.clone();
         let Ok(found) = host::apart(move || read(&asked)).await else { return };
         let Some(certificates) = certificates.upgrade() else { return };
-        match found {
-            Ok(found) => {
-                told = None;
-                let is_new =
-                    certificates.own.read().as_ref().is_none_or(|own| own.text != found.text);
-                if is_new {
-                    *certificates.own.write() = Some(found);
-                    tracing::info!(file = %files.certificate.display(), "a new certificate is in use");
-                }
-            }
+        let file = files.certificate.display();
+        let replaced = found.and_then(|found| {
+            certificates.replace(found, &[]).map_err(|why| format!("{file} is not used: {why}"))
+        });
+        let is_news = certificates.set_problem(replaced.as_ref().err().map(String::as_str));
+        match replaced {
+            Ok(true) => tracing::info!(%file, "a new certificate is in use"),
             // Whoever renews it writes two files: a moment later they fit. Each cause is told once.
-            Err(why) if told.as_ref() != Some(&why) => {
-                tracing::warn!("the certificate that is in use stays: {why}");
-                told = Some(why);
-            }
-            Err(_) => {}
+            Err(why) if is_news => tracing::warn!("the certificate that is in use stays: {why}"),
+            _ => {}
         }
     }
 }
 
-/// Whether the files can be used.
+/// Whether the files can be used, and if so, why clients would reject the certificate now.
 ///
 /// # Errors
 /// What is wrong with them, in words.
-pub(crate) fn check(files: &TlsFiles) -> Result<(), String> {
-    read(files).map(drop)
+pub(crate) fn check(files: &TlsFiles) -> Result<Option<String>, String> {
+    Ok(read(files)?.validity.check(host::unix_ms()).err())
 }
 
 fn read(TlsFiles { certificate, key }: &TlsFiles) -> Result<Own, String> {
@@ -193,19 +230,9 @@ fn read(TlsFiles { certificate, key }: &TlsFiles) -> Result<Own, String> {
         };
         format!("{} {cause}", key.display())
     })?;
-    let names_addresses = names_addresses(&chain);
-    let key = CertifiedKey::from_der(chain, parsed, &ring::default_provider()).map_err(|why| {
+    Own::new(chain, parsed).map_err(|why| {
         format!("{} does not go with {}: {why}", key.display(), certificate.display())
-    })?;
-    // The key changes with its certificate.
-    Ok(Own { text: chain_text.to_string(), key: Arc::new(key), names_addresses })
-}
-
-fn names_addresses(chain: &[CertificateDer<'_>]) -> bool {
-    let parsed = chain.first().and_then(|first| x509_parser::parse_x509_certificate(first).ok());
-    let Some((_, parsed)) = parsed else { return false };
-    let Ok(Some(names)) = parsed.subject_alternative_name() else { return false };
-    names.value.general_names.iter().any(|name| matches!(name, GeneralName::IPAddress(_)))
+    })
 }
 
 #[cfg(test)]
@@ -260,6 +287,45 @@ mod tests {
         assert!(shows(&acceptor, new.cert.der()).await);
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn a_certificate_that_would_not_work_does_not_replace_one_that_does() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("both.pem");
+        let write = |name: &str, from: i32, until: i32| {
+            let key = rcgen::KeyPair::generate().unwrap();
+            let mut params = rcgen::CertificateParams::new([name.to_owned()]).unwrap();
+            params.not_before = rcgen::date_time_ymd(from, 1, 1);
+            params.not_after = rcgen::date_time_ymd(until, 1, 1);
+            let certificate = params.self_signed(&key).unwrap();
+            std::fs::write(&file, certificate.pem() + &key.serialize_pem()).unwrap();
+            (certificate.der().clone(), PrivateKeyDer::try_from(key.serialize_der()).unwrap())
+        };
+        let (node, key) = write("roost", 2000, 3000);
+        write("b.org", 2000, 2001);
+        let files = TlsFiles { certificate: file.clone(), key: file.clone() };
+        assert!(check(&files).unwrap().unwrap().contains("expired on 2001"));
+        let (acceptor, shown) =
+            acceptor(Certificate { chain: vec![node], key }, Some(files)).unwrap();
+
+        let (good, _) = write("a.org", 2000, 3000);
+        sleep(LOOK_EVERY * 3).await;
+        assert!(shows(&acceptor, &good).await, "an expired one makes way for any name");
+        for (name, from, until, cause) in [
+            ("a.org", 2000, 2001, "expired on 2001"),
+            ("a.org", 2999, 3000, "not valid before 2999"),
+            ("b.org", 2000, 3000, "is for b.org"),
+        ] {
+            write(name, from, until);
+            sleep(LOOK_EVERY * 3).await;
+            assert!(shows(&acceptor, &good).await, "{cause}");
+            assert!(shown.problem().unwrap().contains(cause), "{:?}", shown.problem());
+        }
+        let (renewed, _) = write("a.org", 2001, 3001);
+        sleep(LOOK_EVERY * 3).await;
+        assert!(shows(&acceptor, &renewed).await);
+        assert_eq!(shown.problem(), None);
+    }
+
     #[test]
     fn files_that_can_not_be_used_name_the_cause() {
         let folder = tempfile::tempdir().unwrap();
@@ -277,7 +343,7 @@ mod tests {
         let tried = |certificate: &str, key: &str| {
             check(&TlsFiles { certificate: path(certificate), key: path(key) })
         };
-        assert_eq!(tried("good.crt", "good.key"), Ok(()));
+        assert_eq!(tried("good.crt", "good.key"), Ok(None));
         for (certificate, key, cause) in [
             ("none.crt", "good.key", "none.crt can't be read"),
             ("good.key", "good.key", "good.key holds no certificate"),

@@ -22,6 +22,7 @@ use crate::auth::Identity;
 use crate::edge::Context;
 use crate::edge::convert::{device_id, device_kind};
 use crate::edge::errors::{bad_request, error, submit_error};
+use crate::edge::providers;
 use crate::edge::settings::active;
 use crate::edge::signals::hub::{Registration, Undated};
 use crate::edge::signals::signal::Signal;
@@ -57,7 +58,7 @@ pub(crate) async fn admit(
         return Err(bad_request("`after` is beyond all sequences"));
     }
     let verified_at = context.settings.get().version;
-    let identity = authorize(context, &connect, &device)?;
+    let identity = authorize(context, &connect, &device).await?;
     let deadline = context.deadline();
 
     let arrival = context.hub.arrival();
@@ -65,7 +66,7 @@ pub(crate) async fn admit(
     // The token's key may have been retired just before.
     let version = active::load(context)?.version;
     if version.is_none() || version != verified_at {
-        authorize(context, &connect, &device)?;
+        authorize(context, &connect, &device).await?;
     }
     if let Some(refusal) = context.reads.deleted_token(&identity)? {
         return Err(refusal);
@@ -138,16 +139,12 @@ pub(crate) async fn admit(
     Ok(Admitted { admission, seat, expires_at_ms, grant: terminal.grant })
 }
 
-fn authorize(
+async fn authorize(
     context: &Context,
     connect: &Connect,
     device: &DeviceId,
 ) -> Result<Identity, ErrorBody> {
-    let identity = context
-        .auth
-        .verifier
-        .verify(connect.token.as_str())
-        .map_err(|why| error(ErrorCode::Unauthorized, why.to_string()))?;
+    let identity = providers::verify(context, connect.token.as_str()).await?;
     if identity.device.as_ref().is_some_and(|bound| bound != device) {
         return Err(error(ErrorCode::Unauthorized, "the token is for another device"));
     }

@@ -1,0 +1,49 @@
+//! The dates of the HTTPS certificate in use, as metrics. A node with neither files nor ACME exports none.
+
+use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::registry::Registry;
+
+use super::Gauge64;
+use crate::edge::Context;
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct SourceLabels {
+    source: &'static str,
+}
+
+/// The gauges.
+#[derive(Debug, Default)]
+pub(crate) struct CertificateMetrics {
+    expiry: Family<SourceLabels, Gauge64>,
+    lifetime: Family<SourceLabels, Gauge64>,
+}
+
+impl CertificateMetrics {
+    pub(super) fn register(&self, registry: &mut Registry) {
+        registry.register(
+            "certificate_expiry_timestamp_seconds",
+            "When the HTTPS certificate in use expires, in seconds since the Unix epoch; 0 while ACME has provided none",
+            self.expiry.clone(),
+        );
+        registry.register(
+            "certificate_lifetime_seconds",
+            "The length of that certificate's validity period",
+            self.lifetime.clone(),
+        );
+    }
+
+    /// Reads the certificate that is in use now.
+    pub(crate) fn refresh(&self, context: &Context) {
+        let validity = context.certificates.get().and_then(|shown| shown.validity());
+        let source = match (context.options.acme_domains.is_empty(), &validity) {
+            (false, _) => "acme",
+            (true, Some(_)) => "file",
+            (true, None) => return,
+        };
+        let (from_ms, until_ms) = validity.map_or((0, 0), |it| (it.from_ms, it.until_ms));
+        let labels = SourceLabels { source };
+        self.expiry.get_or_create(&labels).set(until_ms / 1_000);
+        self.lifetime.get_or_create(&labels).set(until_ms.saturating_sub(from_ms) / 1_000);
+    }
+}

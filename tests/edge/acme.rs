@@ -1,0 +1,155 @@
+//! Certificates by ACME where something goes wrong. `tests/processes/acme.rs` has a real server that validates names.
+
+mod authority;
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use roost_storage::command::Command;
+use roost_storage::note::About;
+use serde_json::Value;
+use tokio::time::{Duration, Instant, sleep};
+
+use self::authority::{Authority, Fault};
+use crate::support::{PATIENCE, TestNode};
+
+const DOMAIN: &str = "chat.example.test";
+const EXPIRY: &str = "roost_certificate_expiry_timestamp_seconds{source=\"acme\"}";
+
+fn using(authority: &Authority) -> impl FnOnce(&mut roost::edge::EdgeOptions) {
+    let directory = authority.directory();
+    move |edge| (edge.acme_domains, edge.acme_directory) = (vec![DOMAIN.to_owned()], directory)
+}
+
+async fn restart(node: TestNode, authority: &Authority) -> TestNode {
+    let status = node.node.cluster().status();
+    let peer = status.nodes[&status.node].peer_addr.parse().unwrap();
+    let (data, keys) = node.stop().await;
+    let node = TestNode::start_on(data, keys, peer, BTreeMap::new(), using(authority)).await;
+    node.ready().await;
+    node
+}
+
+async fn until(what: &str, condition: impl AsyncFn() -> bool) {
+    let deadline = Instant::now() + PATIENCE;
+    while !condition().await {
+        assert!(Instant::now() < deadline, "{what}");
+        sleep(Duration::from_millis(100)).await;
+    }
+}
+
+/// Waits until a client that trusts only this authority accepts the node.
+async fn await_trusted(node: &TestNode, authority: &Authority) {
+    let browser = reqwest::Client::builder()
+        .no_proxy()
+        .tls_built_in_root_certs(false)
+        .add_root_certificate(reqwest::Certificate::from_der(authority.root()).unwrap())
+        .resolve(DOMAIN, node.address())
+        .build()
+        .unwrap();
+    let url = format!("https://{DOMAIN}:{}/healthz", node.address().port());
+    until("the certificate is served", async || browser.get(&url).send().await.is_ok()).await;
+}
+
+async fn warnings(node: &TestNode) -> Value {
+    node.administer("GET", "/v1/cluster", None).await["warnings"].take()
+}
+
+async fn await_warning(node: &TestNode, words: &str) {
+    until(words, async || warnings(node).await.to_string().contains(words)).await;
+}
+
+/// Sets or removes a setting; whether the cluster took that.
+async fn note(node: &TestNode, name: &str, value: Option<Bytes>) -> bool {
+    let command = Command::Note { about: About::Setting(name.parse().unwrap()), value };
+    node.node.cluster().submit(command, Instant::now() + PATIENCE).await.is_ok()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_order_outlasts_a_failed_download_a_restart_and_failed_writes() {
+    let authority = Authority::start().await;
+    authority.ledger().fault = Fault::NoDownload;
+    let node = TestNode::start_with(using(&authority)).await;
+    await_warning(&node, "502").await;
+    assert_eq!(warnings(&node).await[0]["unhealthy"], true);
+    assert_eq!(node.metric(EXPIRY).await, 0.0);
+
+    let mut fillers = 0;
+    while note(&node, &format!("filler-{fillers}"), Some("1".into())).await {
+        fillers += 1;
+    }
+    authority.ledger().fault = Fault::None;
+    let node = restart(node, &authority).await;
+    await_warning(&node, "cannot be stored").await;
+    for filler in 0..fillers {
+        assert!(note(&node, &format!("filler-{filler}"), None).await);
+    }
+    await_trusted(&node, &authority).await;
+    assert!(node.metric(EXPIRY).await > 2e9);
+
+    let node = restart(node, &authority).await;
+    await_trusted(&node, &authority).await;
+    assert_eq!(warnings(&node).await, serde_json::json!([]));
+    assert_eq!(authority.ledger().orders, 1);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_directory_gets_an_order_and_only_a_working_certificate_replaces_the_old_one() {
+    let staging = Authority::start().await;
+    let mut node = TestNode::start_with(using(&staging)).await;
+    await_trusted(&node, &staging).await;
+    for (fault, cause) in [
+        (Fault::Expired, "it expired on 2001"),
+        (Fault::OtherName, "lacks some of the names"),
+        (Fault::OtherKey, "KeyMismatch"),
+        (Fault::RateLimit, "too many"),
+    ] {
+        let broken = Authority::start().await;
+        broken.ledger().fault = fault;
+        node = restart(node, &broken).await;
+        await_warning(&node, cause).await;
+        if fault == Fault::RateLimit {
+            // The pause is the cluster's, so neither a restart nor another leader shortens it.
+            node = restart(node, &broken).await;
+            await_warning(&node, "the next attempt is at").await;
+        }
+        await_trusted(&node, &staging).await;
+        assert_eq!(broken.ledger().orders, 1, "{cause}");
+    }
+    let production = Authority::start().await;
+    let node = restart(node, &production).await;
+    await_trusted(&node, &production).await;
+    assert_eq!((staging.ledger().orders, production.ledger().orders), (1, 1));
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_older_versions_certificate_stays_until_the_directory_changes() {
+    use base64::Engine as _;
+    let base64 = |der: &[u8]| base64::engine::general_purpose::STANDARD.encode(der);
+    let (staging, production) = (Authority::start().await, Authority::start().await);
+    let node = TestNode::start().await;
+    let old = rcgen::generate_simple_self_signed([DOMAIN.to_owned()]).unwrap();
+    let (chain, key) = (base64(old.cert.der()), base64(&old.signing_key.serialize_der()));
+    for (name, value) in [
+        ("acme-certificate", serde_json::json!({ "chain": [chain], "key": key })),
+        (
+            "acme-account",
+            serde_json::json!({ "directory": staging.directory(), "credentials": {} }),
+        ),
+        ("acme-proofs", serde_json::json!({})),
+    ] {
+        assert!(note(&node, name, Some(value.to_string().into())).await);
+    }
+    let node = restart(node, &staging).await;
+    let proofs = About::Setting("acme-proofs".parse().unwrap());
+    let left = || node.node.cluster().store().view(|view| view.note(&proofs)).unwrap();
+    until("the leader finds nothing to order, and cleans up", async || left().is_none()).await;
+    until("it is served", async || node.metric(EXPIRY).await > 2e9).await;
+    assert_eq!(staging.ledger().orders, 0);
+
+    let node = restart(node, &production).await;
+    await_trusted(&node, &production).await;
+    node.stop().await;
+}
