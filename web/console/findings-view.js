@@ -15,7 +15,9 @@ export class Findings {
 
   /** @param {Finding[]} found the worst first */
   show(found) {
-    const keys = found.map(({ kind, values }) => `${kind} ${values.webhook ?? values.node ?? ''}`)
+    const keys = found.map(
+      ({ kind, values }) => `${kind} ${values.code ?? ''} ${values.webhook ?? values.node ?? ''}`,
+    )
     for (const [key, { node }] of this.#shown)
       if (!keys.includes(key)) {
         node.remove()

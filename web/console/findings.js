@@ -48,7 +48,22 @@ function ofAll({ nodes, serves, up, voters, needed, view, webhooks = [] }) {
   if (versions.length > 1)
     found.push({ kind: 'versions', level: 'info', values: { versions: versions.sort().join(', ') } })
   if (view && voters === 2) found.push({ kind: 'two', level: 'info', values: {} })
-  return [...found, ...webhooks.flatMap(ofWebhook)]
+  return [...found, ...ofWarnings(nodes), ...webhooks.flatMap(ofWebhook)]
+}
+
+/** The warnings that the nodes report, each once. @param {Node[]} nodes @returns {Finding[]} */
+function ofWarnings(nodes) {
+  /** @type {Map<string, Finding>} */
+  const found = new Map()
+  for (const { id, up, view } of nodes)
+    for (const { code, message, action, unhealthy } of (up && view?.warnings) || []) {
+      const earlier = found.get(message)?.values.nodes
+      const values = { code, message, action, node: id, nodes: earlier ? `${earlier}, ${id}` : String(id) }
+      const kind =
+        code === 'issuer_unchecked' ? 'issuer' : code.startsWith('certificate_') ? 'certificate' : 'warning'
+      found.set(message, { kind, level: unhealthy ? 'bad' : 'warn', values })
+    }
+  return [...found.values()]
 }
 
 /** @param {import('./watch.js').Webhook} webhook @returns {Finding[]} */

@@ -16,6 +16,7 @@ import { grown, parse, reading } from './metrics.js'
  *   last_log: number | null, applied: number | null, committed: number | null, checkpoint: number | null,
  *   purged: number | null, removed?: string | null, alarm?: string | null, room?: { used: number, most: number } | null, connected_devices: number,
  *   backups?: { state: string, reason: string | null } | null,
+ *   warnings?: { code: string, message: string, action: string, unhealthy: boolean }[],
  *   time?: { clock: string, ahead_ms: number },
  *   counts: { users: number, conversations: number, messages: number, references: number },
  *   tiers: { dirty_bytes: number, warm_bytes: number, cold_bytes: number },
