@@ -197,9 +197,10 @@ async fn run_node(
         () = ready => Ok(None),
     };
     // STOPPING=1 starts systemd's stop timer for good, and after a fault this process may go on.
-    tell_systemd(&[match failure {
-        None => NotifyState::Stopping,
-        Some(_) => NotifyState::Status("recovering from a fault"),
+    tell_systemd(&[match &failure {
+        Ok(None) => NotifyState::Stopping,
+        Ok(Some(_)) => NotifyState::Status("recovering from a fault"),
+        Err(_) => NotifyState::Status("rejoining the cluster"),
     }]);
     node.shutdown().await;
     failure

@@ -20,7 +20,7 @@ fn file(text: &str) -> Result<Settings, String> {
 }
 
 /// Every setting: its name, a value as a flag and the same as TOML.
-const ALL: [(&str, &str, &str); 34] = [
+const ALL: [(&str, &str, &str); 36] = [
     ("data", "/d", "'/d'"),
     ("node_id", "2", "2"),
     ("listen", "0.0.0.0:1", "'0.0.0.0:1'"),
@@ -32,6 +32,8 @@ const ALL: [(&str, &str, &str); 34] = [
     ("acme_directory", "https://a/dir", "'https://a/dir'"),
     ("plain_http", "loopback", "'loopback'"),
     ("peers", "1=a:1,2=b:2", "{ 1 = 'a:1', 2 = 'b:2' }"),
+    ("found_cluster", "false", "false"),
+    ("rejoin", "true", "true"),
     ("keys", "/k", "'/k'"),
     ("engine", "fjall", "'fjall'"),
     ("verify_store", "true", "true"),
