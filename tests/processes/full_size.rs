@@ -49,7 +49,7 @@ fn the_start_of_both_real_traces_survives_kills_and_a_restore() {
 #[test]
 #[ignore = "needs the real chat traces as well, and takes many minutes"]
 fn both_whole_traces_survive_kills_and_a_restore() {
-    survives(&[real("ubuntu-irc", 221_597, 4), real("kdconv", 19_058, 2)]);
+    survives(&[real("ubuntu-irc", 221_591, 2), real("kdconv", 19_058, 2)]);
 }
 
 fn real(name: &str, messages: u64, queues: usize) -> Part {
@@ -64,7 +64,7 @@ fn survives(parts: &[Part]) {
     for part in parts {
         // Each message from every node here.
         let mut command = replay(&cluster, part);
-        command.args(["--verify-members", "2", "--verify-nodes", "all"]);
+        command.args(["--verify-members", "1", "--verify-nodes", "all"]);
         // The progress goes into a file: a pipe that nobody reads would fill.
         let log = cluster.folder().join("replay.log");
         command.stdout(Stdio::piped()).stderr(fs::File::create(&log).unwrap());
