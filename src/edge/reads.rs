@@ -13,7 +13,7 @@
 pub(crate) mod answer;
 mod access;
 mod lives;
-mod people;
+pub(super) mod people;
 mod pieces;
 
 use std::io;

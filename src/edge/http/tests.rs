@@ -117,7 +117,11 @@ fn the_description_has_the_limits_in_force() {
         ("mentions", limits::MAX_MENTIONS),
         ("name", limits::MAX_NAME_BYTES),
         ("picture", limits::MAX_PICTURE_BYTES),
+        ("reaction", limits::MAX_REACTION_BYTES),
+        ("remark", limits::MAX_NAME_BYTES),
+        ("text", limits::MAX_GREETING_BYTES),
         ("token", limits::MAX_PUSH_TOKEN_BYTES),
+        ("users", crate::edge::reads::people::MAX_PROFILES),
     ];
     let mut found = BTreeSet::new();
     bounds("", &description(), &mut found);

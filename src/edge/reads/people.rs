@@ -15,7 +15,7 @@ use crate::edge::convert::{conversation_id, relation_out, user_id, user_ids};
 use crate::edge::errors::error;
 
 /// Users whose profiles one request may ask for.
-const MAX_PROFILES: usize = 100;
+pub(in crate::edge) const MAX_PROFILES: usize = 100;
 
 impl Reads {
     /// What users show of themselves.

@@ -126,6 +126,17 @@ impl Generator {
         let (first, here) = (self.tail_of(group) + 1, Target::Conversation(group.clone()));
         let (user, conversation) = (|| owner.clone(), || group.clone());
         let mut all = Vec::new();
+        // One member may introduce only some of a message's reactions.
+        let mut reactors = vec![user()];
+        if matches!(burst, Burst::FullMessages | Burst::Reactions) {
+            let members = vec![self.fresh("r"), self.fresh("r")];
+            reactors.extend(members.clone());
+            all.push(Command::AddMembers {
+                actor: Actor::Admin,
+                conversation: conversation(),
+                members,
+            });
+        }
         match burst {
             Burst::FullMessages => {
                 for n in 0..count {
@@ -133,7 +144,12 @@ impl Generator {
                     let is_long = n >= count * 2 / 3 && self.rng.chance(30);
                     all.push(self.full_message(owner, group, is_long));
                     if n % 40 == 7 || is_long && self.rng.chance(20) {
-                        all.extend(self.reactions(owner, group, first + n as u64, MAX_REACTIONS));
+                        all.extend(self.reactions(
+                            &reactors,
+                            group,
+                            first + n as u64,
+                            MAX_REACTIONS,
+                        ));
                     }
                 }
             }
@@ -184,7 +200,7 @@ impl Generator {
             }
             Burst::Reactions => {
                 all.push(self.send(owner, here, 10, None));
-                all.extend(self.reactions(owner, group, first, count));
+                all.extend(self.reactions(&reactors, group, first, count));
             }
             Burst::Pins => {
                 for seq in first..first + count as u64 {
@@ -308,13 +324,13 @@ impl Generator {
 
     fn reactions(
         &mut self,
-        user: &UserId,
+        users: &[UserId],
         group: &ConversationId,
         seq: u64,
         count: usize,
     ) -> Vec<Command> {
-        let react = |_| Command::React {
-            user: user.clone(),
+        let react = |n: usize| Command::React {
+            user: users[n % users.len()].clone(),
             conversation: group.clone(),
             seq,
             reaction: self.letters(MAX_REACTION_BYTES).into(),
