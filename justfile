@@ -15,7 +15,7 @@ quick:
     cargo fmt --all --check
     cargo test --workspace --locked --lib --test tidy --test imports
 
-# The Rust checks that need no root and no services: the stages `lint` and `test` of `.ci/run`. Changes no file.
+# The Rust checks that need no root and no services. Changes no file.
 verify: lint doc deny test
 
 # Formatting and lints.
@@ -47,8 +47,8 @@ fix:
     cargo fmt --all
 
 # The tests that play parts of the real chat traces, plain and at full size; DATA is the folder that has them.
-trace DATA="../shared/data":
-    ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored replay_chaos full_size::the_start
+trace DATA="../shared/data" TESTS="replay_chaos full_size::the_start":
+    ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored {{ TESTS }}
 
 # Both traces whole and at full size, through kills, a backup and a restore. Reads back tens of gigabytes.
 whole-traces DATA="../shared/data":
