@@ -84,7 +84,7 @@ impl Schedule {
             let at = time(at_ms);
             match (name, error) {
                 (Some(name), Some(why)) => {
-                    say!("{what}: {name}, by node {node} at {at}, but {why}")
+                    say!("{what}: {name}, by node {node} at {at}, but {why}");
                 }
                 (Some(name), None) => say!("{what}: {name}, by node {node} at {at}"),
                 (None, Some(why)) => say!("{what}: failed at node {node} at {at}: {why}"),

@@ -156,6 +156,10 @@ fn assert_refused(what: &Path, reason: &str) {
 #[test]
 fn files_of_two_histories_are_never_spliced() {
     let save = |node: &Node, to: &TempDir| {
+        // Names have the time in seconds, and this test goes by their order.
+        let second = || std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+        let began = second();
+        eventually("the next second", || second() > began);
         node.lines(&["backup", to.path().to_str().unwrap(), "--since-last"]).join("")
     };
     let [shared, apart] = [(); 2].map(|()| TempDir::new().unwrap());

@@ -19,7 +19,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
-fn a_node_from_another_backup_than_its_neighbours_stops_and_they_go_on() {
+fn a_node_from_a_later_backup_refuses_its_neighbours_and_keeps_its_messages() {
     let mut cluster = Cluster::start(3, &[]);
     let folder = |cluster: &Cluster, node: usize| cluster.folder().join(format!("node-{node}"));
     let mut alice = Sender::new(&cluster, "alice");
@@ -48,11 +48,16 @@ fn a_node_from_another_backup_than_its_neighbours_stops_and_they_go_on() {
         carol.send(&cluster, "bob", &format!("after the restore {n}"));
     }
     cluster.restart(2);
-    let said = cluster.await_end(2);
-    // openraft asserts that logs grow: in a build with such checks, it may see before the node that this one's does not.
-    let is_told = said.to_lowercase().contains("remove this node");
-    assert!(is_told || said.contains("assertion failed"), "{said}");
-    carol.send(&cluster, "bob", "the others go on");
+    // Both sides have acknowledged messages that the other lacks. Neither may replace the other: an operator decides.
+    for node in 0..2 {
+        eventually("the older copies are refused", || {
+            cluster.printed(node).contains("runs on an older copy of its data folder").then_some(())
+        });
+    }
+    let kept = eventually("the third node has replayed its log", || {
+        cluster.status(2)?["counts"]["messages"].as_u64().filter(|messages| *messages >= 20)
+    });
+    assert!(kept <= 21, "it took {kept} messages from the other history");
 }
 
 #[test]

@@ -343,7 +343,7 @@ impl Seen {
             }
             Command::ShortenCall { id, next, to } => self.shortening(id, *next, *to),
             Command::SignOut { user, device, at_ms } => {
-                self.sign_out(user, device.as_ref(), *at_ms)
+                self.sign_out(user, device.as_ref(), *at_ms);
             }
             Command::Suspend { user, on } => {
                 self.user("user", user);
