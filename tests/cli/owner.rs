@@ -43,7 +43,7 @@ fn root_leaves_only_files_of_the_folders_owner() {
     stdout(joined.path(), &["join", &invitation, "--no-start"]);
     let first = node.stop();
     stdout(first.path(), &["check", "--stopped"]);
-    assert_eq!(foreign(&place), [Path::new(""); 0], "the schedule can prune it");
+    assert_eq!(foreign(&place), Vec::<std::path::PathBuf>::new(), "the schedule can prune it");
 
     // Only root can read these, and a file names the data folder.
     let (new, key) = (machine(), backups.path().join("key"));
@@ -54,7 +54,7 @@ fn root_leaves_only_files_of_the_folders_owner() {
         ["restore", "new", "--backup-key", "key", "--with-keys", "--config", "roost.toml"];
     stdout(backups.path(), &restore);
     for machine in [&first, &joined, &new] {
-        assert_eq!(foreign(&machine.path().join("roost-data")), [Path::new(""); 0]);
+        assert_eq!(foreign(&machine.path().join("roost-data")), Vec::<std::path::PathBuf>::new());
     }
     assert_eq!(read(&Node::start_in(new)).len(), 1);
 }

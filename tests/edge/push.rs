@@ -117,7 +117,9 @@ async fn a_notified_device_is_told_when_its_badge_falls_whoever_leads() {
     say(node, "alice", &prompt, json!({})).await;
     ask(node, "prompt", "read", json!({ "conversation": prompt, "seq": 1 })).await;
     until_taken(node).await;
-    assert_eq!(told(&hook, "read", "badge"), [2, 2]);
+    // The first has a badge of 1 if it left before the second message came.
+    let notified = told(&hook, "read", "badge");
+    assert!(notified == [2, 2] || notified == [1, 2], "{notified:?}");
 
     let leader = node.node.cluster().status().leader.unwrap();
     cluster.kill(leader as usize - 1);
@@ -146,6 +148,6 @@ async fn a_notified_device_is_told_when_its_badge_falls_whoever_leads() {
         assert_eq!(told(&hook, way, "conversation").last(), Some(group));
     }
     ask(node, "read", "read", at(0, json!({ "seq": 2 }))).await;
-    eventually("all is read", async || told(&hook, "read", "badge") == [2, 2, 1, 0]).await;
+    eventually("all is read", async || told(&hook, "read", "badge")[1..] == [2, 1, 0]).await;
     assert_eq!(hook.events().len(), 2 * ways.len() + 2, "{:?}", hook.events());
 }
