@@ -56,8 +56,9 @@ fn post(to: &str, n: usize, body: usize, data: BTreeMap<CompactString, CompactSt
 }
 
 fn react_fully(node: &mut Node, id: &str, seq: u64) {
-    let react = |n| Command::React {
-        user: user("bob"),
+    // One member may introduce only half of them.
+    let react = |n: usize| Command::React {
+        user: user(["alice", "bob"][n % 2]),
         conversation: conversation(id),
         seq,
         reaction: format_compact!("{n:MAX_REACTION_BYTES$}"),
