@@ -125,6 +125,7 @@ test('a logout removes the push token first, and works without a network too', a
 test('the conversation with a deleted user is not the one with whoever has the name next', async () => {
   const node = new ScriptedNode(withBob([message(1, 'hello')]))
   const roost = node.client()
+  await online(roost)
   await until('the message', () => bodies(roost).length === 1)
   Object.assign(node.answers, withBob([message(1, 'hello')], { with: 'deleted-1' }))
   node.push({ seq: 1, kind: 'conversation', conversation })
