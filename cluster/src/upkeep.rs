@@ -356,8 +356,10 @@ async fn greet_old(route: &Route) -> BTreeSet<NodeId> {
         return BTreeSet::new();
     }
     let deadline = Instant::now() + ANSWER_TIMEOUT;
-    let greeted = others(route)
-        .map(|(id, _)| async move { route.transport.hello(id, deadline).await.ok().map(|_| id) });
+    let greeted = others(route).map(|(id, member)| async move {
+        let answer = route.transport.greet(id, Some(&member), deadline).await;
+        matches!(answer, Ok(Answer::Hello(_))).then_some(id)
+    });
     join_all(greeted).await.into_iter().flatten().gather()
 }
 

@@ -296,7 +296,20 @@ impl Transport {
         Ok(live.hello.clone())
     }
 
+    /// The connection for a call. With `node`, the peer must run on that member's data folder: a connection that stands
+    /// may have been made for a call that named none.
     async fn connection(
+        &self,
+        target: NodeId,
+        node: Option<&MemberNode>,
+        call: &[Bytes],
+    ) -> Result<Arc<Live>, String> {
+        let live = self.any_connection(target, node, call).await?;
+        check_store(node, &live.hello).inspect_err(|reason| self.refused(target, reason))?;
+        Ok(live)
+    }
+
+    async fn any_connection(
         &self,
         target: NodeId,
         node: Option<&MemberNode>,
@@ -361,9 +374,7 @@ impl Transport {
             Ok(_) => Err("unexpected answer to the greeting".to_owned()),
         };
         let hello = greeted.inspect_err(|_| connection.close())?;
-        let expected =
-            node.map(|node| BTreeMap::from([(target, node.clone())])).unwrap_or_default();
-        if let Err(reason) = check_store(&expected, &hello) {
+        if let Err(reason) = check_store(node, &hello) {
             connection.close();
             self.refused(target, &reason);
             return Err(reason);

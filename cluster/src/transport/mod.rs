@@ -82,11 +82,8 @@ pub(crate) async fn members_at(
 /// Whether a data folder is the one that the membership names for this node.
 ///
 /// A member without a known folder is accepted: it was just configured and is not formed yet.
-pub(crate) fn check_store(
-    members: &BTreeMap<NodeId, MemberNode>,
-    hello: &Hello,
-) -> Result<(), String> {
-    match members.get(&hello.node_id) {
+pub(crate) fn check_store(member: Option<&MemberNode>, hello: &Hello) -> Result<(), String> {
+    match member {
         Some(_) if planted::is(Bug::WipedTakenBack) => Ok(()),
         Some(member) if member.store_id != hello.store_id => Err(format!(
             "node {0} runs on another data folder than the one that joined. If its data was lost, start it with \

@@ -1,4 +1,4 @@
-//! Calls to peers that are slow to answer.
+//! Calls to peers that are slow to answer, or run on another data folder.
 
 use async_trait::async_trait;
 use tokio::sync::Semaphore;
@@ -51,6 +51,23 @@ async fn a_long_call_holds_up_no_short_one() {
         _ = long => panic!("it has no end"),
         answer = short => assert_eq!(answer.unwrap(), hello(2)),
     }
+}
+
+#[tokio::test]
+async fn a_connection_that_stands_does_not_reach_a_member_on_another_data_folder() {
+    let own = Own { hello: Arc::new(|| hello(1)), runs: None };
+    let link = Arc::new(Thorough(tokio::sync::Mutex::default()));
+    let transport = Transport::new(link, own, BTreeMap::from([(2, "peer:1".to_owned())]));
+    let deadline = Instant::now() + Duration::from_secs(60);
+    assert_eq!(transport.hello(2, deadline).await.unwrap().store_id, 1);
+    let on = |store_id| MemberNode {
+        peer_addr: "peer:1".to_owned(),
+        client_addr: "a:1".to_owned(),
+        store_id,
+    };
+    let refusal = transport.greet(2, Some(&on(7)), deadline).await.unwrap_err();
+    assert!(matches!(&refusal, TransportError::Unreachable(why) if why.contains("another data")));
+    assert!(transport.greet(2, Some(&on(1)), deadline).await.is_ok());
 }
 
 /// A peer that answers a greeting only when it is let.
