@@ -166,7 +166,8 @@ impl Member {
             self.route.transport.removal().refused(hello);
             return Err(Answer::Removed(removal::reason(hello.node_id)));
         }
-        check_store(self.route.replica.members().get(&hello.node_id), hello).map_err(Answer::Refused)
+        check_store(self.route.replica.members().get(&hello.node_id), hello)
+            .map_err(Answer::Refused)
     }
 
     /// Passes on that a user is typing, unless the members can't be told now: then it is forgotten.

@@ -416,7 +416,7 @@ fn note_clocks(route: &Route, clocks: Clocks) {
         match clocks.trust {
             ClockTrust::Shared => tracing::info!("a majority of the nodes has this node's time"),
             ClockTrust::Unknown => tracing::warn!(
-                "no majority of the nodes has the same time: a jump of the clock is believed only once it stays"
+                "too few nodes answer with this node's time: a jump of the clock is believed only once it stays"
             ),
             ClockTrust::Contradicted => tracing::error!(
                 ahead_s,

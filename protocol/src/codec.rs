@@ -7,7 +7,7 @@ use bytes::{BufMut as _, Bytes, BytesMut};
 use serde::Serialize;
 use serde::de::{DeserializeSeed, IgnoredAny};
 
-use crate::additions::WholeRequest;
+use crate::additions::{WholeAnswer, WholeReply, WholeRequest};
 use crate::decode_request::{EnvelopeSeed, RequestError};
 use crate::decode_server::{Pass, ServerSeed};
 use crate::frame::{FrameHeader, HEADER_BYTES};
@@ -56,6 +56,15 @@ impl Framing {
     /// A node's envelope as the connection carries it, in memory of just its size: it may wait long
     /// for a client that reads slowly.
     pub fn server_frame(self, frame: &ServerFrame) -> Bytes {
+        self.envelope(frame)
+    }
+
+    /// The same for the reply to request `id`, with the fields that its answer's type has no place for.
+    pub fn whole_reply(self, id: u64, ok: &WholeAnswer) -> Bytes {
+        self.envelope(&WholeReply { id, ok })
+    }
+
+    fn envelope(self, frame: &impl Serialize) -> Bytes {
         SCRATCH.with_borrow_mut(|scratch| {
             scratch.clear();
             scratch.extend_from_slice(&[0; websocket::MAX_HEADER_BYTES]);

@@ -44,7 +44,7 @@ pub mod websocket;
 pub mod size;
 mod value;
 
-pub use additions::{Additions, WholeRequest};
+pub use additions::{Additions, WholeAnswer, WholeRequest};
 pub use body::Body;
 pub use code::{CloseCode, ErrorCode};
 pub use codec::{Encoding, FrameError, Framing};

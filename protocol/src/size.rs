@@ -22,8 +22,8 @@ pub const MAX_PAGE_BYTES: usize = MAX_FRAME_BYTES - PAGE_OVERHEAD_BYTES;
 pub(crate) const MESSAGE_FIELDS: usize = 200;
 /// The same of an item, without its message.
 pub(crate) const ITEM_FIELDS: usize = 160;
-/// The same of a conversation, without its last message.
-const SUMMARY_FIELDS: usize = 640;
+/// The same of a conversation, with its additions, without its last message.
+const SUMMARY_FIELDS: usize = 664;
 /// The same of a device that is online.
 const ONLINE_FIELDS: usize = 80;
 /// The same of a member, and of what it reacts with.

@@ -52,6 +52,11 @@ async fn a_notification_reaches_the_right_devices_and_no_others() {
         ask(&node, user, "set_notifications", off(mentions)).await;
         let own = &ask(&node, user, "conversations", json!({})).await["conversations"][0];
         assert_eq!(own["notifications"], false);
+        assert_eq!(own["mentions_only"].as_bool(), mentions.then_some(true));
+        let one = ask(&node, user, "conversation", json!({ "conversation": group })).await;
+        assert_eq!(&one["conversation"], own);
+        let listed = node.administer("GET", &format!("/v1/users/{user}/conversations"), None).await;
+        assert_eq!(&listed["conversations"][0], own);
     }
     ask(&node, "alice", "set_profile", json!({ "name": "Alice" })).await;
     ask(&node, "blocker", "set_relation", json!({ "user": "alice", "blocked": true })).await;

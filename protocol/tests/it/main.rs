@@ -7,6 +7,9 @@ mod samples;
 mod newer;
 
 #[cfg(test)]
+mod additions;
+
+#[cfg(test)]
 mod golden;
 
 #[cfg(test)]

@@ -83,6 +83,7 @@ const SHOWN = [
   'pins',
   'muted_until_ms',
   'notifications',
+  'mentions_only',
   'pinned',
   'hidden',
   'marked_unread',

@@ -46,6 +46,7 @@
  * @property {number} seen up to where all others have read, as far as that is told
  * @property {Message | null} last the newest message
  * @property {false} [notifications] there, and false, if this user turned them off
+ * @property {true} [mentions_only] there, and true, if messages that mention this user still notify
  * @property {string} [picture] where its picture is
  * @property {Record<string, string>} [data] the application's own
  * @property {number} [version] how often name, picture, data or terms were changed

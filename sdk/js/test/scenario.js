@@ -162,6 +162,8 @@ export class Scenario {
           conversation,
           [this.#pick(['pinned', 'hidden', 'unread'])]: this.below(3) > 0,
         }),
+      notify: ({ conversation }) =>
+        this.#act(ann, 'set_notifications', { conversation, on: !this.below(3), mentions: !this.below(2) }),
       leave: ({ conversation }) => this.#act(this.#pick([ann, ann, bob]), 'leave', { conversation }),
       remove: ({ conversation }) =>
         this.#act(bob, 'remove_members', { conversation, members: [this.#pick([ann, cat])] }),

@@ -21,6 +21,8 @@ const FIELDS = [
   'cleared_to',
   'pinned',
   'marked_unread',
+  'notifications',
+  'mentions_only',
   'retention',
 ]
 

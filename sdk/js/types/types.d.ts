@@ -103,6 +103,10 @@ export type Conversation = {
      */
     notifications?: false;
     /**
+     * there, and true, if messages that mention this user still notify
+     */
+    mentions_only?: true;
+    /**
      * where its picture is
      */
     picture?: string;
@@ -405,6 +409,7 @@ export type Stored = {
  * @property {number} seen up to where all others have read, as far as that is told
  * @property {Message | null} last the newest message
  * @property {false} [notifications] there, and false, if this user turned them off
+ * @property {true} [mentions_only] there, and true, if messages that mention this user still notify
  * @property {string} [picture] where its picture is
  * @property {Record<string, string>} [data] the application's own
  * @property {number} [version] how often name, picture, data or terms were changed

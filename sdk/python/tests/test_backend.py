@@ -292,7 +292,8 @@ def test_notifications_for_mentions_only(cluster: Cluster, named: Named) -> None
     with Client(cluster.addresses, token=cluster.token(ann)) as client:
         for mentions in (True, False):
             client.set_notifications(room, on=False, mentions=mentions)
-            assert not client.conversation(room).notifications
+            shown = client.conversation(room)
+            assert (shown.notifications, shown.mentions_only) == (False, mentions)
             client.set_notifications(room, on=True)
 
 

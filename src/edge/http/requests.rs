@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use roost_protocol::{
-    Additions, CompactString, Encoding, ErrorCode, OkBody, Operation, RequestError,
+    Additions, CompactString, Encoding, ErrorCode, Operation, RequestError, WholeAnswer,
 };
 use roost_storage::command::Attempt;
 use serde_json::{Map, Value};
@@ -24,12 +24,14 @@ pub(super) async fn carry_out(
     State(context): State<Arc<Context>>,
     Path(user): Path<CompactString>,
     JsonBody(request): JsonBody<Map<String, Value>>,
-) -> Result<Json<OkBody>, ApiError> {
+) -> Result<Json<WholeAnswer>, ApiError> {
     let user = field("user", user_id(&user))?;
     let (operation, additions) = read(request)?;
     let deadline = context.deadline();
     match commands::work(&user, None, operation, additions, Attempt(rand::random()))? {
-        Work::Submit(command) => Ok(Json(back_end::carry_out(&context, command, deadline).await?)),
+        Work::Submit(command) => {
+            Ok(Json(back_end::carry_out(&context, command, deadline).await?.into()))
+        }
         Work::Look(query) => {
             context.refreshed(false).await?;
             let asker = Asker { user, signal: Arc::new(Signal::default()) };

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use roost_protocol::limits::MAX_PUSH_TOKEN_BYTES;
-use roost_protocol::reply::{ConversationsPage, Page};
+use roost_protocol::reply::Page;
 use roost_protocol::request::{Conversations, Pull};
-use roost_protocol::{CompactString, ConversationOrder};
+use roost_protocol::{CompactString, ConversationOrder, OkBody, WholeAnswer};
 use roost_storage::command::Command;
 use roost_storage::model::DeviceId;
 use roost_storage::note::About;
@@ -68,11 +68,12 @@ pub(super) async fn conversations(
     State(context): State<Arc<Context>>,
     Path(user): Path<CompactString>,
     Params(ConversationsParams { order, after, limit, local }): Params<ConversationsParams>,
-) -> Result<Json<ConversationsPage>, ApiError> {
+) -> Result<Json<WholeAnswer>, ApiError> {
     let user = user_id(&user)?;
     context.refreshed(local).await?;
     let page = Conversations { order, after, limit, applied: None };
-    Ok(Json(context.reads.conversations(user, page).await?))
+    let page = context.reads.conversations(user.clone(), page).await?;
+    Ok(Json(context.reads.whole(user, OkBody::Conversations(page)).await?))
 }
 
 /// `GET /v1/users/{user}/devices`.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use roost_protocol::{ErrorBody, ErrorCode, OkBody};
+use roost_protocol::{ErrorBody, ErrorCode, OkBody, WholeAnswer};
 use roost_storage::model::UserId;
 use tokio::time::{Instant, timeout_at};
 
@@ -34,8 +34,12 @@ pub(crate) async fn answer(
     query: Query,
     seen: u64,
     deadline: Instant,
-) -> Result<OkBody, ErrorBody> {
-    let answer = answer_untimed(context, asker, query, seen, deadline);
+) -> Result<WholeAnswer, ErrorBody> {
+    let answer = async {
+        let user = asker.user.clone();
+        let ok = answer_untimed(context, asker, query, seen, deadline).await?;
+        context.reads.whole(user, ok).await
+    };
     // What waits for the cluster has the same deadline, and says more: it comes first.
     timeout_at(deadline + LITTLE_MORE, answer).await.unwrap_or_else(|_| {
         let message = "too many clients read at this node";

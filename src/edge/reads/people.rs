@@ -1,10 +1,12 @@
 //! What a user asks of its relations, and of one conversation.
 
+use std::collections::BTreeSet;
+
 use roost_protocol::reply::{
     ConversationShown, Profiles, Reacting, ReactionsPage, RelationsPage, UnreadCount,
 };
 use roost_protocol::request::{OneConversation, QueryProfiles, Reactions, Relations};
-use roost_protocol::{self as protocol, CompactString, ErrorBody, ErrorCode};
+use roost_protocol::{self as protocol, CompactString, ErrorBody, ErrorCode, OkBody, WholeAnswer};
 use roost_storage::model::UserId;
 use roost_storage::note::About;
 use roost_storage::store::HistoryRange;
@@ -54,6 +56,26 @@ impl Reads {
         let (relations, more) = found.await?;
         let next = relations.last().filter(|_| more).map(|last| last.user.clone());
         Ok(RelationsPage { relations, more, next, applied })
+    }
+
+    /// Adds to an answer for this user what its type has no place for.
+    pub(crate) async fn whole(&self, user: UserId, ok: OkBody) -> Result<WholeAnswer, ErrorBody> {
+        let mut answer = WholeAnswer::from(ok);
+        let quiet = answer.conversations().iter().filter(|one| !one.notifications);
+        let quiet = quiet.map(|one| conversation_id(&one.id)).collect::<Result<Vec<_>, _>>()?;
+        if !quiet.is_empty() {
+            let found = self.view(move |view| {
+                let mut found = BTreeSet::new();
+                for id in &quiet {
+                    if view.mentions_only(id, &user)? {
+                        found.insert(CompactString::from(id.clone()));
+                    }
+                }
+                Ok(found)
+            });
+            answer.mentions_only = found.await?;
+        }
+        Ok(answer)
     }
 
     /// One conversation of the user's.

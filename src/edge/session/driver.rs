@@ -423,7 +423,7 @@ impl<L: Link> Driver<L> {
                 let operation = query.operation();
                 let user = &self.terminal.as_ref().expect("reads follow an admission").user;
                 if let Some(result) = self.context.reads.answer_now(user, &query, seen) {
-                    let event = Event::Answered { id, operation, result };
+                    let event = Event::Answered { id, operation, result: result.map(Into::into) };
                     return ControlFlow::Continue(Some(event));
                 }
                 let asker = Asker { user: user.clone(), signal: Arc::clone(&self.signal) };

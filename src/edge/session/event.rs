@@ -10,7 +10,7 @@ use roost_protocol::request::{
     Connect, Conversations, History, Members, OneConversation, OperationKind, Pull, QueryPresence,
     QueryProfiles, Reactions, Relations, Typing, Unread,
 };
-use roost_protocol::{CloseCode, CompactString, ErrorBody, ErrorCode, Item, OkBody, Push};
+use roost_protocol::{CloseCode, CompactString, ErrorBody, ErrorCode, Item, Push, WholeAnswer};
 use roost_storage::command::Command;
 use roost_storage::model::{DeviceId, UserId};
 
@@ -46,7 +46,7 @@ pub(crate) enum Event {
         /// Which operation it was.
         operation: OperationKind,
         /// What came of it.
-        result: Result<OkBody, ErrorBody>,
+        result: Result<WholeAnswer, ErrorBody>,
     },
     /// A request was refused before it became a command of the log.
     Denied {

@@ -17,7 +17,7 @@ use roost_protocol::limits::MAX_IN_FLIGHT;
 use roost_protocol::reply::{Closing, ItemsPush, Pong};
 use roost_protocol::{
     CloseCode, ErrorBody, ErrorCode, Framing, OkBody, Operation, OperationKind, Push, Request,
-    RequestError, ServerFrame, WholeRequest,
+    RequestError, ServerFrame, WholeAnswer, WholeRequest,
 };
 use roost_storage::command::{Attempt, Command, Reply};
 use roost_storage::model::{DeviceId, UserId};
@@ -267,7 +267,7 @@ impl Session {
             known: tail,
         }));
         let ok = OkBody::Connected(Box::new(connected));
-        self.finish(id, OperationKind::Connect, Ok(ok), out);
+        self.finish(id, OperationKind::Connect, Ok(ok.into()), out);
     }
 
     fn refused(&mut self, id: u64, error: ErrorBody, out: &mut Vec<Action>) {
@@ -310,7 +310,7 @@ impl Session {
             }
             Ok(Work::TellTime) => {
                 let pong = OkBody::Pong(Pong { server_time_ms: self.now_ms });
-                self.answer(id, Some(kind), Ok(pong), out);
+                self.answer(id, Some(kind), Ok(pong.into()), out);
             }
             Err(refusal) => self.answer(id, Some(kind), Err(refusal), out),
         }
@@ -327,7 +327,7 @@ impl Session {
         }
         match job {
             Job::Request { id, operation } => {
-                self.finish(id, operation, commands::answer(result), out);
+                self.finish(id, operation, commands::answer(result).map(Into::into), out);
             }
             Job::Acks { ids, seq } => {
                 if let Phase::Open(open) = &mut self.phase {
@@ -337,7 +337,7 @@ impl Session {
                         open.known = open.known.max(*cursor);
                     }
                 }
-                let answer = commands::answer(result);
+                let answer = commands::answer(result).map(WholeAnswer::from);
                 for id in ids {
                     self.finish(id, OperationKind::Ack, answer.clone(), out);
                 }
@@ -369,7 +369,7 @@ impl Session {
         &mut self,
         id: u64,
         operation: OperationKind,
-        result: Result<OkBody, ErrorBody>,
+        result: Result<WholeAnswer, ErrorBody>,
         out: &mut Vec<Action>,
     ) {
         self.in_flight -= 1;
@@ -380,23 +380,26 @@ impl Session {
         &mut self,
         id: u64,
         operation: Option<OperationKind>,
-        result: Result<OkBody, ErrorBody>,
+        result: Result<WholeAnswer, ErrorBody>,
         out: &mut Vec<Action>,
     ) {
         let error = result.as_ref().err().map(|error| error.code);
-        let frame = match result {
-            Ok(mut ok) => {
-                self.numbers.show_answer(&mut ok);
-                ServerFrame::Reply { id, ok }
+        let bytes = match result {
+            Ok(mut answer) => {
+                self.numbers.show_answer(&mut answer.ok);
+                self.framing.whole_reply(id, &answer)
             }
-            Err(error) => ServerFrame::Error { id, error },
+            Err(error) => self.framing.server_frame(&ServerFrame::Error { id, error }),
         };
         out.push(Action::Count { operation, error });
-        self.send(&frame, out);
+        self.send_bytes(bytes, out);
     }
 
     fn send(&mut self, frame: &ServerFrame, out: &mut Vec<Action>) {
-        let bytes: Bytes = self.framing.server_frame(frame);
+        self.send_bytes(self.framing.server_frame(frame), out);
+    }
+
+    fn send_bytes(&mut self, bytes: Bytes, out: &mut Vec<Action>) {
         self.queued_frames += 1;
         self.queued_bytes += bytes.len();
         out.push(Action::Send(bytes));

@@ -471,6 +471,6 @@ fn answers_that_come_after_the_end_are_dropped() {
     s.client(&send(2, "a"));
     s.step(Event::End(CloseCode::Replaced));
     assert!(s.committed(2, OperationKind::Send, sent(1)).is_empty());
-    let result = Ok(OkBody::Pong(roost_protocol::reply::Pong { server_time_ms: 1 }));
+    let result = Ok(OkBody::Pong(roost_protocol::reply::Pong { server_time_ms: 1 }).into());
     assert!(s.step(Event::Answered { id: 3, operation: OperationKind::Pull, result }).is_empty());
 }

@@ -270,6 +270,8 @@ class Conversation:
     banned: tuple[str, ...] = ()
     # As `set_retention` takes it.
     retention: Retention = "forever"
+    # While `notifications` are off: whether messages that mention the user still notify.
+    mentions_only: bool = False
 
     @classmethod
     def parse(cls, found: Json, banned: Iterable[str] = ()) -> Conversation:
@@ -300,6 +302,7 @@ class Conversation:
             found.get("cleared_to", 0),
             tuple(banned),
             as_read(found.get("retention", "forever")),
+            found.get("mentions_only", False),
         )
 
 

@@ -1,0 +1,40 @@
+//! Fields that answers have beside their released types.
+
+use roost_protocol::reply::{ConversationShown, ConversationsPage, ServerFrame};
+use roost_protocol::{Encoding, Framing, OkBody, OperationKind, WholeAnswer};
+use serde_json::Value;
+
+use crate::newer::summary;
+
+#[test]
+fn mentions_only_is_one_more_field_that_released_readers_pass_over() {
+    let page = ConversationsPage {
+        conversations: vec![summary()],
+        more: true,
+        next: Some("g-0-1".into()),
+        applied: 9,
+    };
+    let one = ConversationShown { conversation: summary(), banned: vec!["eve".into()], applied: 9 };
+    for (kind, ok, row) in [
+        (OperationKind::Conversations, OkBody::Conversations(page), "/ok/conversations/0"),
+        (OperationKind::Conversation, OkBody::Conversation(Box::new(one)), "/ok/conversation"),
+    ] {
+        let frame = ServerFrame::Reply { id: 3, ok: ok.clone() };
+        for encoding in [Encoding::Json, Encoding::MessagePack] {
+            let read = |bytes: &[u8]| match encoding {
+                Encoding::Json => serde_json::from_slice::<Value>(bytes).unwrap(),
+                Encoding::MessagePack => rmp_serde::from_slice(bytes).unwrap(),
+            };
+            let (mut answer, plain) =
+                (WholeAnswer::from(ok.clone()), encoding.server_bytes(&frame));
+            assert_eq!(Framing::Bare(encoding).whole_reply(3, &answer), plain);
+
+            answer.mentions_only.insert(summary().id);
+            let whole = Framing::Bare(encoding).whole_reply(3, &answer);
+            let mut expected = read(&plain);
+            expected.pointer_mut(row).unwrap()["mentions_only"] = true.into();
+            assert_eq!(read(&whole), expected);
+            assert_eq!(encoding.decode_server(&whole, &|_| Some(kind)), Ok(Some(frame.clone())));
+        }
+    }
+}
