@@ -54,7 +54,7 @@ trace DATA="../shared/data" TESTS="replay_chaos full_size::the_start":
 whole-traces DATA="../shared/data":
     ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored --nocapture full_size::both_whole
 
-# A web page's way through the real nginx, with the lines of `docs/operations.md`. Needs Debian's package.
+# A web page's way through the real nginx, with the lines of `docs/operations/proxy.md`. Needs Debian's package.
 proxy:
     cargo test --workspace --locked --test processes -- --ignored nginx
 

@@ -1,4 +1,4 @@
-//! `docs/operations.md`, followed word by word: its commands are run as they stand there, on machines that are folders
+//! `docs/operations/`, followed word by word: its commands are run as they stand there, on machines that are folders
 //! of this one with loopback addresses of their own.
 
 use std::fs::{self, File};
@@ -13,7 +13,10 @@ use tempfile::TempDir;
 
 use crate::harness::{Ends, eventually, roost, said, turn};
 
-const PAGE: &str = include_str!("../../docs/operations.md");
+const PAGE: &str = concat!(
+    include_str!("../../docs/operations/start.md"),
+    include_str!("../../docs/operations/membership.md"),
+);
 
 /// The commands of a section, one a block.
 fn commands(section: &str) -> Vec<&'static str> {
@@ -105,13 +108,13 @@ impl Machines {
 
     /// What an invitation on one machine, by a command of the page, makes of its command for the next one.
     fn invite(&self, machine: usize, by: &str, flags: &str) -> String {
-        let section = "Add, remove and replace nodes";
+        let section = if by == "roost node replace" { "Replace a node" } else { "Add a node" };
         let output =
             self.shell(machine, &format!("{} {flags}", command(section, by))).output().unwrap();
         assert!(output.status.success(), "{}", said(&output));
         let text = String::from_utf8(output.stdout).unwrap();
         let invitation = text.trim().strip_prefix("roost join ").expect("a command for the others");
-        command(section, "roost join").replace("$INVITATION", invitation)
+        command("Add a node", "roost join").replace("$INVITATION", invitation)
     }
 
     /// Has a new node join, which is broken off wherever it is; then again, as the page says.
@@ -199,16 +202,16 @@ impl Drop for Machines {
 }
 
 fn command_of_data() -> &'static str {
-    command("Start", "export ROOST_DATA=")
+    command("Data directory", "export ROOST_DATA=")
 }
 
 #[test]
 fn three_machines_are_a_cluster_whose_nodes_move_and_are_replaced() {
     let machines = Machines::new();
     // Keys are made in the home of a sixth machine, and stay there with the authority's.
-    machines.run(6, command("Start", "roost keys init"));
+    machines.run(6, command("Three nodes", "roost keys init"));
     let office = machines.path(6, "home/keys");
-    let first = command("Start", "roost serve --keys");
+    let first = command("Three nodes", "roost serve --keys");
     for machine in 1..=3 {
         machines.copy_keys_without_authority(&office, machine);
         let own = first
@@ -217,20 +220,20 @@ fn three_machines_are_a_cluster_whose_nodes_move_and_are_replaced() {
         machines.serve(machine, &own);
     }
     (1..=3).for_each(|machine| machines.await_sends(machine));
-    machines.run(3, command("Start", "roost node lead"));
+    machines.run(3, command("Transfer leadership", "roost node lead"));
 
     machines.stop(3);
     fs::create_dir_all(machines.path(5, "")).unwrap();
     fs::rename(machines.path(3, "data"), machines.path(5, "data")).unwrap();
     machines.copy_keys(&machines.path(3, "keys"), 5);
-    machines.serve(5, command("A node moves", "roost serve"));
+    machines.serve(5, command("Move a node", "roost serve"));
     machines.await_sends(5);
-    machines.run(2, command("A node moves", "roost node move"));
+    machines.run(2, command("Move a node", "roost node move"));
 
-    let section = "Add, remove and replace nodes";
-    machines.run(1, command("Start", "roost node lead"));
+    let section = "Add a node with an offline CA";
+    machines.run(1, command("Transfer leadership", "roost node lead"));
     machines.stop(5);
-    machines.run(1, command(section, "roost node remove"));
+    machines.run(1, command("Remove a node", "roost node remove"));
     machines.run(6, command(section, "roost keys init"));
     machines.copy_keys_without_authority(&office, 4);
     machines.serve(4, command(section, "roost serve"));
@@ -258,10 +261,10 @@ fn send_on(machines: &Machines, goes_on: &AtomicBool) -> usize {
 #[test]
 fn one_node_becomes_three_and_five_and_three_again_while_messages_flow() {
     let machines = Machines::new();
-    machines.serve(1, command("Start", "roost serve"));
+    machines.serve(1, command("Single node", "roost serve"));
     machines.await_sends(1);
     machines.stop(1);
-    machines.serve(1, command("One node becomes three", "roost serve --listen"));
+    machines.serve(1, command("Grow a single node", "roost serve --listen"));
     machines.await_sends(1);
 
     let goes_on = AtomicBool::new(true);
@@ -277,7 +280,7 @@ fn one_node_becomes_three_and_five_and_three_again_while_messages_flow() {
         // Machine 6 takes the place of machine 3, and two more leave.
         let join = machines.invite(1, "roost node replace", "--retire-keys");
         machines.join(6, &join);
-        let remove = command("Add, remove and replace nodes", "roost node remove");
+        let remove = command("Remove a node", "roost node remove");
         machines.run(2, &remove.replace('3', "4"));
         machines.run(6, &remove.replace('3', "5"));
         // The token keys of node 3 were retired when it left; those of node 4 are valid until now.

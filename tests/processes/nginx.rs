@@ -1,4 +1,4 @@
-//! The lines for nginx in `docs/operations.md`, with the real one before a node.
+//! The lines for nginx in `docs/operations/proxy.md`, with the real one before a node.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use crate::harness::{Cluster, DEADLINE, eventually};
 
-const PAGE: &str = include_str!("../../docs/operations.md");
+const PAGE: &str = include_str!("../../docs/operations/proxy.md");
 
 struct Nginx {
     address: SocketAddr,

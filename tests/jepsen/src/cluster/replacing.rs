@@ -1,5 +1,5 @@
 //! A node's place is taken by a new one: removed, its machine emptied, and joined with an invitation, as
-//! `docs/operations.md` has it.
+//! `docs/operations/membership.md` has it.
 
 use std::fs;
 use std::time::Duration;
