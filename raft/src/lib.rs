@@ -12,7 +12,8 @@
 //!   [`Fault`](roost_storage::Fault) neither votes nor leads.
 //!
 //! Modules, in reading order: [`types`] (what openraft is told about us), [`history`] (what must never
-//! be cut off), [`log_store`] and [`state_machine`] (its storage traits), [`host`] (the clock, and where to wait for the disk), [`wire`]
+//! be cut off), [`log_store`] and [`state_machine`] (its storage traits), `applier` (the thread for large entries),
+//! [`host`] (the clock, and where to wait for the disk), [`wire`]
 //! (peer messages as bytes), `patience` (when to wait for more), [`network`] (sending them), [`snapshot`] (moving a whole state),
 //! [`checkpoints`] (when the store writes itself down and the log is purged), `stopper` (faults that
 //! openraft does not meet), [`replica`] (the handle), [`recovery`] (going on with the one node that is left),
@@ -37,6 +38,7 @@ mod purge;
 pub mod network;
 pub mod snapshot;
 
+mod applier;
 pub mod checkpoints;
 mod stopper;
 

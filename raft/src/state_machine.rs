@@ -2,7 +2,7 @@
 //!
 //! Entries are applied in order: small ones in place, since another thread costs more than they do;
 //! large ones, and all of them while the store is at its memory bound and waits for a checkpoint,
-//! on a thread that may block. The state is in place before anybody hears of it: first the
+//! on a thread of their own (`applier`). The state is in place before anybody hears of it: first the
 //! store, then the applied index, then the observer, then the proposer's reply.
 
 use std::io;
@@ -19,6 +19,7 @@ use roost_storage::store::{Applied, AppliedState, Payload, Store};
 use roost_storage::{Fault, codec};
 use tokio::sync::watch;
 
+use crate::applier::Applier;
 use crate::host;
 use crate::snapshot::{SnapshotData, SnapshotSource, membership_of};
 use crate::timeline::{Step, Timeline};
@@ -50,6 +51,7 @@ pub struct StateMachine {
     /// The index after the newest snapshot that openraft was given.
     given: Arc<AtomicU64>,
     timeline: Timeline,
+    applier: Applier,
 }
 
 impl StateMachine {
@@ -62,7 +64,8 @@ impl StateMachine {
         let index = source.store().applied_state().applied.map(|position| position.index);
         applied.send_replace(index);
         let given = AtomicU64::new(next_index(&source.store().checkpoint_state()));
-        Self { source, observer, applied, given: Arc::new(given), timeline: Timeline::default() }
+        let (timeline, applier) = Default::default();
+        Self { source, observer, applied, given: Arc::new(given), timeline, applier }
     }
 
     /// The same, which notes there when it applies entries.
@@ -176,7 +179,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             let rest = self.apply_in_place(chunk)?;
             if !rest.is_empty() {
                 let machine = self.clone();
-                host::blocking(move || machine.apply_chunk(rest)).await?;
+                self.applier.run(move || machine.apply_chunk(rest)).await?;
             }
         }
         Ok(())
