@@ -99,7 +99,8 @@ impl Catalog {
     pub(crate) fn next_name(&self, now_ms: u64, origin: Option<Origin>, is_sealed: bool) -> Name {
         let new = Name::new(now_ms, origin, is_sealed);
         let earliest = self.files.iter().filter_map(|file| match file.cluster() == new.cluster() {
-            true if new.is_part => Some(file.time_ms),
+            // Two parts without commands would have the same name.
+            true if new.is_part && !(file.is_part && file.end() == new.end()) => Some(file.time_ms),
             false if file.time_ms > now_ms + AHEAD_MS => None,
             _ => Some(file.time_ms + 1_000),
         });
@@ -241,11 +242,16 @@ impl Catalog {
     }
 }
 
-/// A chain without the parts after the one that reaches this time.
+/// A chain without the parts that have nothing up to this time.
 pub(crate) fn up_to(mut chain: Chain<'_>, until_ms: u64) -> Chain<'_> {
-    if let Some(last) = chain.parts.iter().position(|part| part.time_ms >= until_ms) {
-        chain.parts.truncate(last + 1);
-    }
+    let through = |time_ms: u64| {
+        let last = chain.parts.iter().position(|part| part.time_ms >= time_ms);
+        last.map_or(chain.parts.len(), |last| last + 1)
+    };
+    // Names are rounded up: a part may end up to a second before its time, and the next ones have the rest.
+    let rest = through(until_ms.saturating_add(1_000)).min(chain.linked());
+    let count = through(until_ms).max(rest);
+    chain.parts.truncate(count);
     chain
 }
 
@@ -294,10 +300,29 @@ mod tests {
         for files in [tagged, kinds.map(|(second, kind)| untagged(second, kind)).to_vec()] {
             assert_eq!(chosen(&files, None, 99), files[2..]);
             assert_eq!(chosen(&files, None, 35), files[2..4]);
-            assert_eq!(chosen(&files, None, 20), files[..2]);
+            assert_eq!(chosen(&files, None, 19), files[..2]);
             assert_eq!(chosen(&files, None, 25), [&*files[0], &*files[1], &*files[3]]);
             assert!(Catalog::new(files).choose(None, 9_000).is_err());
         }
+    }
+
+    #[test]
+    fn parts_of_one_second_are_all_taken_in_their_order() {
+        let files = [
+            full(A, 10, 6),
+            part(A, 20, 6, 9),
+            part(A, 20, 9, 9),
+            part(A, 20, 9, 12),
+            part(A, 21, 12, 15),
+        ];
+        let reversed: Vec<_> = files.iter().rev().cloned().collect();
+        assert_eq!(chosen(&reversed, None, 20), files);
+        let with_gap = [&files[..3], &files[4..]].concat();
+        assert_eq!(chosen(&with_gap, None, 20), files[..3]);
+
+        let empty = Name::parse(&files[2]).unwrap();
+        let next = Catalog::new(files[..3].to_vec()).next_name(20_000, empty.origin, false);
+        assert_eq!(next.text, part(A, 21, 9, 9), "it replaces no other part");
     }
 
     #[test]

@@ -98,8 +98,9 @@ impl Name {
     }
 
     /// Sorts files from the oldest to the newest.
-    pub(super) fn order(&self) -> (u64, u64, bool) {
-        (self.time_ms, self.end(), self.is_part)
+    pub(super) fn order(&self) -> (u64, u64, bool, Option<u64>) {
+        let start = self.origin.as_ref().and_then(|origin| origin.start);
+        (self.time_ms, self.end(), self.is_part, start)
     }
 }
 

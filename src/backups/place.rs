@@ -31,7 +31,10 @@ impl Place {
             Some((scheme, rest)) if scheme.eq_ignore_ascii_case(BUCKET) => {
                 Some(Arc::new(Bucket::new(rest)?))
             }
-            _ if text.is_empty() || text.contains("://") => {
+            _ if text.is_empty()
+                || text.contains("://")
+                || text.to_lowercase().starts_with("s3:") =>
+            {
                 bail!("{text:?} is neither a folder nor s3://BUCKET/PREFIX")
             }
             _ => None,
@@ -168,7 +171,7 @@ mod tests {
     #[test]
     fn an_address_that_is_no_place_is_named() {
         assert_eq!(Place::parse(" /mnt/backups ").unwrap().folder(), Some("/mnt/backups".as_ref()));
-        for wrong in ["", "s3://", "ftp://a/b"] {
+        for wrong in ["", "s3://", "s3:/chat/x", "S3:chat", "ftp://a/b"] {
             assert!(Place::parse(wrong).is_err(), "{wrong}");
         }
         let (place, name) = Place::of_file("/mnt/a.backup").unwrap();

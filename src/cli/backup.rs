@@ -194,7 +194,8 @@ impl Backup {
         let prepared = async {
             let (draft, origin) = self.write(&place).await?;
             // Named once it is written: it has nothing from later.
-            anyhow::Ok((draft, place.catalog().await?.next_name(unix_ms(), origin, self.encrypt)))
+            let name = place.catalog().await?.next_name(unix_ms(), origin, draft.key.is_some());
+            anyhow::Ok((draft, name))
         };
         let (draft, name) = tokio::select! {
             prepared = prepared => prepared?,
@@ -217,19 +218,27 @@ impl Backup {
         let cluster = ask_schedule(&self.target).await?.cluster.filter(|id| is_cluster_id(id));
         // Also finds an unusable bucket before the backup is taken.
         let catalog = place.catalog().await?;
-        let key = || Key::open_or_make(&self.target.folders.keys_folder()?);
-        let key = self.encrypt.then(key).transpose()?;
+        let chain = cluster.as_ref().filter(|_| self.since_last).and_then(|id| catalog.newest(id));
+        let last = chain.and_then(|chain| chain.last());
+        let key = if self.encrypt {
+            Some(Key::open_or_make(&self.target.folders.keys_folder()?)?)
+        } else if last.is_some_and(|last| last.is_sealed) {
+            // An encrypted chain stays encrypted.
+            Some(Key::read(&self.target.folders.backup_key()?)?)
+        } else {
+            None
+        };
         let near = place.folder().map_or_else(std::env::temp_dir, Path::to_owned);
         let draft = Draft { scratch: Scratch::new(&near)?, key };
         let origin = |lineage: &Lineage, start| {
             Some(Origin { cluster: cluster.clone()?, mark: lineage.mark()?, start })
         };
-        let chain = cluster.as_ref().filter(|_| self.since_last).and_then(|id| catalog.newest(id));
-        let last = chain.and_then(|chain| chain.last());
         if let Some(last) = last.filter(|last| last.is_sealed || !self.encrypt) {
             let (key, mut download) = (|| self.target.folders.backup_key(), None);
             let file = fetch(place, &last.text, &key, &mut download, &near).await?;
-            if let Some(since) = lineage(file, last.is_part).await?
+            let since = lineage(file, last.is_part).await;
+            let since = since.inspect_err(|why| note!("{why:#}; writing a full backup instead"));
+            if let Ok(Some(since)) = since
                 && let Some(part) = draft.save_since(&self.target, &since).await?
             {
                 return Ok((draft, origin(&part, Some(last.end()))));

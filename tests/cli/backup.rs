@@ -265,17 +265,37 @@ fn has_text(path: &Path, text: &str) -> bool {
 fn an_encrypted_backup_never_writes_plaintext() {
     let (node, place) = (Node::start(), TempDir::new().unwrap());
     let secret = "a private sentence";
-    for flags in [&["--with-keys"], &["--since-last"]] {
+    // A part of an encrypted chain is encrypted, asked for or not.
+    for flags in
+        [&["--encrypt", "--with-keys"][..], &["--encrypt", "--since-last"], &["--since-last"]]
+    {
         crate::bucket::fill(&node, 10, secret);
         let mut command = roost(node.folder.path());
-        command.args(["backup", "--encrypt"]).args(flags).arg(place.path());
+        command.arg("backup").args(flags).arg(place.path());
         let mut backup = Process::start(command.env("TMPDIR", place.path()).stdout(Stdio::null()));
         while backup.0.try_wait().unwrap().is_none() {
             assert!(!has_text(place.path(), secret) && !has_text(place.path(), "PRIVATE KEY"));
         }
         assert!(backup.wait().success());
     }
-    assert_eq!(names(place.path()).len(), 3);
+    assert_eq!(names(place.path()).len(), 4);
     let verified = node.lines(&["backup", "verify", place.path().to_str().unwrap()]);
-    assert!(verified[0].contains("1 log parts"), "{verified:?}");
+    assert!(verified[0].contains("2 log parts"), "{verified:?}");
+}
+
+#[test]
+fn parts_without_changes_keep_a_chain_whole_and_an_unreadable_one_ends_it() {
+    let (node, place) = (Node::start(), TempDir::new().unwrap());
+    let folder = place.path().to_str().unwrap();
+    let save = || node.lines(&["backup", folder, "--since-last"]).join("");
+    send(&node, "one");
+    save();
+    send(&node, "two");
+    let parts = [(); 3].map(|()| save());
+    let verified = node.lines(&["backup", "verify", folder]);
+    assert!(verified[0].contains("3 log parts"), "{verified:?}");
+
+    fs::write(parts[2].split(" (").next().unwrap(), "").unwrap();
+    assert!(save().contains(".backup ("));
+    assert_eq!(read(&restore(place.path())).len(), 2);
 }
