@@ -5,6 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use rustls::pki_types::CertificateDer;
 use x509_parser::certificate::X509Certificate;
+use x509_parser::error::X509Error;
 use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
 use x509_parser::time::ASN1Time;
@@ -26,10 +27,12 @@ pub(crate) struct Validity {
 /// What follows the first certificate.
 #[derive(Debug, Clone, Copy)]
 enum Chain {
-    /// Nothing, or it needs nothing.
+    /// Nothing is needed.
+    SelfSigned,
+    /// Nothing: clients must know its issuer.
     Absent,
     /// Its issuer, which is valid until then.
-    Issuer { until_ms: u64 },
+    Issuer { until_ms: u64, is_root: bool },
     /// Only certificates that did not issue it.
     Foreign,
 }
@@ -61,7 +64,7 @@ impl Validity {
             return Err(format!("it is not valid before {}", date(self.from_ms)));
         }
         match self.chain {
-            Chain::Issuer { until_ms } if now_ms > until_ms => {
+            Chain::Issuer { until_ms, .. } if now_ms > until_ms => {
                 Err(format!("its issuer's certificate expired on {}", date(until_ms)))
             }
             _ => Ok(()),
@@ -88,6 +91,12 @@ impl Validity {
         if matches!(self.chain, Chain::Foreign) && !matches!(old.chain, Chain::Foreign) {
             return Err("its chain does not contain its issuer".to_owned());
         }
+        if matches!((self.chain, old.chain), (Chain::Absent, Chain::Issuer { is_root: false, .. }))
+        {
+            return Err("the file lacks its issuer's certificate: use the full chain, or restart the node to \
+                        serve it alone"
+                .to_owned());
+        }
         let (own, theirs) = (self.listed(), old.listed());
         if wanted.is_empty() {
             let is_shared = |name: &String| {
@@ -111,14 +120,24 @@ impl Validity {
 
 impl Chain {
     fn of(leaf: &X509Certificate<'_>, rest: &[CertificateDer<'_>]) -> Self {
-        if rest.is_empty() || leaf.issuer().as_raw() == leaf.subject().as_raw() {
+        if issued(leaf, leaf) {
+            return Self::SelfSigned;
+        }
+        if rest.is_empty() {
             return Self::Absent;
         }
         let rest = rest.iter().filter_map(|der| Some(parse_x509_certificate(der).ok()?.1));
-        let issuers = rest.filter(|other| other.subject().as_raw() == leaf.issuer().as_raw());
-        let until_ms = issuers.map(|issuer| unix_ms(issuer.validity().not_after)).max();
-        until_ms.map_or(Self::Foreign, |until_ms| Self::Issuer { until_ms })
+        let issuers = rest.filter(|other| issued(other, leaf));
+        let newest = issuers.map(|it| (unix_ms(it.validity().not_after), issued(&it, &it))).max();
+        newest.map_or(Self::Foreign, |(until_ms, is_root)| Self::Issuer { until_ms, is_root })
     }
+}
+
+/// Whether `issuer` signed a certificate. For an algorithm that cannot be verified here, the name decides.
+fn issued(issuer: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -> bool {
+    issuer.subject().as_raw() == certificate.issuer().as_raw()
+        && certificate.verify_signature(Some(issuer.public_key()))
+            != Err(X509Error::SignatureVerificationError)
 }
 
 fn name(name: &GeneralName<'_>) -> Option<String> {
@@ -155,22 +174,36 @@ mod tests {
 
     const NOW_MS: u64 = 1_800_000_000_000;
 
-    fn authority(name: &str, until: i32) -> CertifiedIssuer<'static, KeyPair> {
+    fn authority(name: &str, until: i32) -> CertificateParams {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, name);
         params.not_after = date_time_ymd(until, 1, 1);
-        CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+        params
     }
 
     #[test]
     fn a_replacement_needs_the_name_and_a_valid_chain_of_its_own() {
-        let [ours, expired, other] =
-            [("a", 3000), ("a", 2001), ("b", 3000)].map(|(name, until)| authority(name, until));
-        let issued = |name: &str, chain: &CertifiedIssuer<'_, KeyPair>| {
+        let new_key = || KeyPair::generate().unwrap();
+        let (key, root) = (new_key().serialize_pem(), authority("root", 3000));
+        let root = CertifiedIssuer::self_signed(root, new_key()).unwrap();
+        let same_key = || KeyPair::from_pem(&key).unwrap();
+        let [ours, expired, namesake, other] = [
+            ("a", 3000, same_key()),
+            ("a", 2001, same_key()),
+            ("a", 3000, new_key()),
+            ("b", 3000, new_key()),
+        ]
+        .map(|(name, until, key)| {
+            CertifiedIssuer::signed_by(authority(name, until), key, &root).unwrap()
+        });
+        let leaf = |name: &str| {
             let params = CertificateParams::new([name.to_owned()]).unwrap();
-            let leaf = params.signed_by(&KeyPair::generate().unwrap(), &ours).unwrap();
-            Validity::of(&[leaf.der().clone(), chain.der().clone()]).unwrap()
+            params.signed_by(&new_key(), &ours).unwrap().der().clone()
         };
+        let issued = |name: &str, chain: &CertifiedIssuer<'_, KeyPair>| {
+            Validity::of(&[leaf(name), chain.der().clone()]).unwrap()
+        };
+        let alone = || Validity::of(&[leaf("chat.a.org")]).unwrap();
         let old = issued("chat.a.org", &ours);
         for wanted in [vec![], vec!["chat.a.org".to_owned()]] {
             let verdict = |new: Validity| new.may_replace(&old, &wanted, NOW_MS);
@@ -178,7 +211,10 @@ mod tests {
             assert_eq!(verdict(issued("*.a.org", &ours)), Ok(()));
             assert!(verdict(issued("*.org", &ours)).unwrap_err().contains("is for *.org"));
             assert!(verdict(issued("chat.a.org", &expired)).unwrap_err().contains("expired"));
-            assert!(verdict(issued("chat.a.org", &other)).unwrap_err().contains("its issuer"));
+            for wrong in [issued("chat.a.org", &other), issued("chat.a.org", &namesake), alone()] {
+                assert!(verdict(wrong).unwrap_err().contains("its issuer"));
+            }
+            assert_eq!(alone().may_replace(&alone(), &wanted, NOW_MS), Ok(()));
         }
         assert_eq!(issued("b.org", &ours).may_replace(&old, &["b.org".to_owned()], NOW_MS), Ok(()));
     }
