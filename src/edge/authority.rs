@@ -205,6 +205,10 @@ async fn look(context: &Context, in_use: &mut InUse) -> anyhow::Result<bool> {
     // The old authority's key may be kept off all nodes, or lost.
     let next = rotation.and_then(|it| from_pem(&it.next).pop());
     let needed = next.unwrap_or_else(|| keys.ca().clone());
+    // Until the switch, invitations need the old key.
+    if needed != *keys.ca() && !keys.has_key(keys.ca()) {
+        fetch_key(context, keys.ca().clone()).await?;
+    }
     let has_key = keys.has_key(&needed) || fetch_key(context, needed).await?;
     let Some(setting) = setting else { return Ok(has_key) };
     in_use.renew(context, &keys).await?;

@@ -62,6 +62,9 @@ fn every_member_gets_the_key_and_a_rotation_waits_for_one_that_is_down() {
     await_all(&cluster, "ca.key", &old_key);
 
     assert!(rotate(&cluster, "start").contains("all nodes trust it"));
+    // As a node that joins now, it lacks the key that invitations need.
+    fs::remove_file(cluster.data(2).join("keys/ca.key")).unwrap();
+    await_all(&cluster, "ca.key", &old_key);
     assert!(rotate(&cluster, "cancel").contains("no rotation"));
     await_all(&cluster, "ca.crt", &old);
 
