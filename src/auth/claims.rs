@@ -1,8 +1,9 @@
 //! What a token says, and what it may say it for.
 
 use clap::ValueEnum;
-use serde::de::IgnoredAny;
+use serde::de::{Error as _, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 
 /// The first second after the year 9999. What is later was meant in milliseconds.
 const END_OF_DATES_S: u64 = 253_402_300_800;
@@ -35,12 +36,12 @@ pub(super) struct Claims {
     pub(super) aud: Option<Audience>,
     /// Of any type, since it is ignored unless issuers are configured.
     #[serde(default, skip_serializing)]
-    pub(super) iss: Option<serde_json::Value>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) iss: Option<Value>,
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "device")]
     pub(super) device: Option<String>,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not", deserialize_with = "is_true")]
     pub(super) backend: bool,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not", deserialize_with = "is_true")]
     pub(super) admin: bool,
 }
 
@@ -85,6 +86,19 @@ impl Audience {
 /// A claim that is there, whatever it says: `null` too.
 fn present<'de, D: Deserializer<'de>>(claim: D) -> Result<Option<Audience>, D::Error> {
     Audience::deserialize(claim).map(Some)
+}
+
+/// Only `true` grants a right. Any other value is the issuer's own use of the name.
+fn is_true<'de, D: Deserializer<'de>>(claim: D) -> Result<bool, D::Error> {
+    Ok(Value::deserialize(claim)? == true)
+}
+
+/// An object is the issuer's own use of the name. Anything else may be meant to restrict the token, and must be a text.
+fn device<'de, D: Deserializer<'de>>(claim: D) -> Result<Option<String>, D::Error> {
+    match Value::deserialize(claim)? {
+        Value::Object(_) => Ok(None),
+        other => serde_json::from_value(other).map_err(D::Error::custom),
+    }
 }
 
 /// A time in seconds since the Unix epoch, which may have a fraction (RFC 7519, `NumericDate`).

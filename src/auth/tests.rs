@@ -98,7 +98,7 @@ fn claims_are_checked() {
         (json!({"sub": "alice", "exp": NOW_S + 60, "nbf": NOW_S + 30}), AuthError::NotYetValid),
         (json!({"sub": "alice", "exp": NOW_S + 60, "device": ""}), AuthError::Claim("device")),
         (json!({"sub": "alice", "exp": NOW_S + 60, "aud": "billing"}), AuthError::Claim("aud")),
-        (json!({"sub": "alice", "exp": NOW_S + 60, "admin": "yes"}), AuthError::Malformed),
+        (json!({"sub": "alice", "exp": NOW_S + 60, "device": 7}), AuthError::Malformed),
         (json!({"sub": "alice", "exp": NOW_MS + 60_000}), AuthError::NotInSeconds("exp")),
         (json!({"sub": "alice", "exp": NOW_S + 60, "nbf": NOW_MS}), AuthError::NotInSeconds("nbf")),
     ];
@@ -139,6 +139,16 @@ fn what_a_header_calls_critical_is_not_ignored() {
     let claims = json!({"sub": "alice", "exp": NOW_S + 60});
     let token = jsonwebtoken::encode(&header, &claims, &key.encoding).unwrap();
     assert_eq!(verifier(&key).verify_at(&token, NOW_MS), Err(AuthError::Critical));
+}
+
+#[test]
+fn an_issuers_own_use_of_a_claims_name_grants_nothing_and_refuses_nobody() {
+    let key = signing_key();
+    let claims = json!({
+        "sub": "alice", "exp": NOW_S + 60, "admin": "true", "backend": {"a": 1}, "device": {"id": 1},
+    });
+    let identity = verifier(&key).verify_at(&signed(&key, &claims), NOW_MS).unwrap();
+    assert_eq!((identity.rights, identity.device), (Rights::User, None));
 }
 
 #[test]
