@@ -169,7 +169,8 @@ impl Filter {
             return Err("too many questions wait for it".to_owned());
         };
         self.standing.lock().admit()?;
-        let found = call(settings, caller, question).await.and_then(|answer| read(kind, &answer));
+        let found = call(settings, caller, question).await;
+        let found = found.and_then(|answer| read(kind, question, &answer));
         self.standing.lock().heard(found.as_ref().err());
         found
     }
@@ -258,7 +259,7 @@ enum Refusal {
     Coded { code: Option<String>, message: String },
 }
 
-fn read(kind: Kind, answer: &[u8]) -> Result<Verdict, String> {
+fn read(kind: Kind, question: &Value, answer: &[u8]) -> Result<Verdict, String> {
     let answer = answer.strip_prefix("\u{feff}".as_bytes()).unwrap_or(answer).trim_ascii();
     // What web frameworks send for a handler that returns nothing, or only a status.
     let empty = ["", "null", "ok", "\"ok\"", "created", "accepted"];
@@ -269,7 +270,14 @@ fn read(kind: Kind, answer: &[u8]) -> Result<Verdict, String> {
     let Ok(answer @ Value::Object(_)) = serde_json::from_slice(answer) else {
         return Err(wrong("it is neither empty nor a JSON object"));
     };
-    let wants_change = CONTENT.iter().any(|field| !answer[field].is_null());
+    let wants_change = match kind.has_body() {
+        true => rewrites_extras(question, &answer),
+        false => CONTENT.iter().any(|field| !answer[field].is_null()),
+    };
+    let failure = answer["error"]
+        .as_str()
+        .filter(|why| !why.is_empty())
+        .map(|_| wrong("it reports an `error`"));
     let Answer { refuse, body, body_base64, content_type } =
         serde_json::from_value(answer).map_err(|why| wrong(&why.to_string()))?;
     if let Some(refusal) = refuse {
@@ -283,12 +291,12 @@ fn read(kind: Kind, answer: &[u8]) -> Result<Verdict, String> {
         }
         return Ok(Verdict::Refuse(error(code, message)));
     }
-    if wants_change && !kind.has_body() {
+    if wants_change {
         // It cannot be changed, and the filter did not want it as it is.
         return Ok(Verdict::Refuse(error(ErrorCode::Forbidden, "the filter does not accept this")));
     }
     if body.is_none() && body_base64.is_none() {
-        return Ok(Verdict::Pass);
+        return failure.map_or(Ok(Verdict::Pass), Err);
     }
     let body = message_body(body, body_base64).map_err(|why| wrong(&why.message))?.into_bytes();
     let type_bytes = content_type.as_ref().map_or(0, |text| text.len());
@@ -296,6 +304,15 @@ fn read(kind: Kind, answer: &[u8]) -> Result<Verdict, String> {
         return Err(wrong("the message that it makes is too long"));
     }
     Ok(Verdict::Change(Change { body, content_type }))
+}
+
+/// Whether an answer has other values for a message's `data` or `mentions`. Any other `data` is the filter's own.
+fn rewrites_extras(question: &Value, answer: &Value) -> bool {
+    let differs =
+        |asked: &Value, told: &Value| !asked.is_null() && !told.is_null() && asked != told;
+    let mut data = question["data"].as_object().into_iter().flatten();
+    differs(&question["mentions"], &answer["mentions"])
+        || data.any(|(name, value)| differs(value, &answer["data"][name]))
 }
 
 /// The command with what the filter made of it. What the user asked for stays what tells a repetition.
@@ -341,6 +358,11 @@ mod tests {
 
     use super::*;
 
+    fn read(kind: Kind, answer: &[u8]) -> Result<Verdict, String> {
+        let question = serde_json::json!({ "data": { "k": "bad" }, "mentions": ["bob"] });
+        super::read(kind, &question, answer)
+    }
+
     #[test]
     fn an_answer_passes_changes_or_refuses() {
         let read = |answer: &[u8]| read(Kind::Message, answer);
@@ -372,6 +394,7 @@ mod tests {
         {
             assert!(read(Kind::Message, wrong.as_bytes()).is_err(), "{wrong}");
         }
+        assert!(read(Kind::Message, br#"{"error": "the model is down"}"#).is_err());
         let marked = read(Kind::Message, "\u{feff}{\"refuse\": \"no\"}".as_bytes());
         assert!(matches!(marked, Ok(Verdict::Refuse(_))));
     }
@@ -382,6 +405,14 @@ mod tests {
             assert!(matches!(read(Kind::Profile, answer.as_bytes()), Ok(Verdict::Refuse(_))));
         }
         assert_eq!(read(Kind::Profile, br#"{"ok": true}"#), Ok(Verdict::Pass));
+        for answer in [r#"{"body": "***", "data": {"k": "***"}}"#, r#"{"mentions": []}"#] {
+            assert!(matches!(read(Kind::Message, answer.as_bytes()), Ok(Verdict::Refuse(_))));
+        }
+        for answer in
+            [r#"{"data": {"k": "bad"}, "mentions": ["bob"]}"#, r#"{"data": {"score": 0}}"#]
+        {
+            assert_eq!(read(Kind::Message, answer.as_bytes()), Ok(Verdict::Pass), "{answer}");
+        }
     }
 
     #[tokio::test(start_paused = true)]
