@@ -65,6 +65,8 @@ export class Device {
     await this.ready
     if (this.#ended) throw closed()
     const at_ms = Date.now() + this.tokens.ahead_ms
+    // A reply stays in its conversation, even if another user has that name by the time it is sent.
+    if (message.reply_to) message.conversation ||= this.state.find(message)?.id ?? ''
     this.#tell({
       outbox: [await this.#store.enqueue({ ...message, seq: 0, sender: this.state.user, at_ms })],
     })

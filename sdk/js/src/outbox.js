@@ -125,7 +125,7 @@ export class Outbox {
 async function ask(connection, entry) {
   const { to, conversation, client_id, body, body_base64, content_type, ttl_ms } = entry
   const { reply_to, mentions, data, silent } = entry
-  const target = to ? { to } : { conversation }
+  const target = to && !(reply_to && conversation) ? { to } : { conversation }
   try {
     const answer = await connection.request('send', {
       ...target,

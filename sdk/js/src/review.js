@@ -46,7 +46,8 @@ export const follows = ({ at_ms, expires_at_ms = Infinity }, retention) =>
 /** When a conversation needs its next review, in the server's time. @param {Conversation} row */
 export function reviewAt(row) {
   if (row.review || (row.unread && !row.ends_known)) return 0
-  return Math.min((row.unread && row.ends?.[0]) || Infinity, row.last?.expires_at_ms ?? Infinity)
+  const ends = [row.unread && row.ends?.[0], row.last?.expires_at_ms, row.muted_until_ms]
+  return Math.min(...ends.map((end) => end || Infinity))
 }
 
 /**
@@ -70,6 +71,7 @@ export function reviewed(known, told, asked_ms) {
   }
   row.ends_known ||= !row.unread
   if (hasExpired(row.last, asked_ms)) row.last = null
+  if ((row.muted_until_ms ?? Infinity) <= asked_ms) row.muted_until_ms = undefined
   return readBy(row, {})
 }
 

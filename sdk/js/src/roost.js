@@ -319,9 +319,9 @@ export class Roost {
 
   /** Has `online` tell of these users too. @param {string[]} users */
   async watch(users) {
-    const fresh = users.filter((user) => !this.#watched.has(user))
-    for (const user of fresh) this.#watched.set(user, new Set())
-    if (fresh.length) await this.#watch(fresh).catch(unlessClosed)
+    for (const user of users) if (!this.#watched.has(user)) this.#watched.set(user, new Set())
+    // Also for those who are watched already: the node ends a watch that is no longer allowed.
+    await this.#watch([...new Set(users)]).catch(unlessClosed)
   }
 
   // The client

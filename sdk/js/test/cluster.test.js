@@ -130,6 +130,20 @@ test('a group is made, joined and left, and each of its people sees it', async (
   await until('him to be gone', () => gina.online.value.hugo === false)
 })
 
+test('a watch that the node has ended begins again when it is asked for', async () => {
+  const [kim, lou] = [client('kim'), client('lou')]
+  await Promise.all([online(kim), online(lou)])
+  await kim.watch(['lou'])
+  assert.deepEqual(kim.online.value, { lou: true })
+  await lou.setRelation('kim', { blocked: true })
+  await until('the end of the watch', () => kim.online.value.lou === false)
+  await lou.setRelation('kim', { blocked: false })
+  await lou.send({ to: 'kim', body: 'sorry' })
+  await until('his message', () => kim.conversations.value.length)
+  await kim.watch(['lou'])
+  assert.deepEqual(kim.online.value, { lou: true })
+})
+
 test('who runs a group names it, mutes and bans, and each member has it where it wants it', async () => {
   const [olga, paul] = [client('olga'), client('paul')]
   await Promise.all([online(olga), online(paul)])
@@ -156,7 +170,9 @@ test('who runs a group names it, mutes and bans, and each member has it where it
   await olga.mute(conversation, 'paul')
   await until('that he is muted', () => (row()?.muted_until_ms ?? 0) > Date.now())
   await assert.rejects(paul.send({ conversation, body: 'yes' }), { code: 'forbidden' })
-  await olga.mute(conversation, 'paul', { on: false })
+  const until_ms = Date.now() + 1_500
+  await olga.mute(conversation, 'paul', { until_ms })
+  await until('the end of that', () => row()?.muted_until_ms === undefined)
   await paul.arrange(conversation, { pinned: true, cleared_to: seq })
   await until('it at the top, and empty', () => row()?.pinned && row()?.cleared_to === seq)
   const history = paul.history({ conversation })

@@ -147,6 +147,21 @@ test('a conversation shows what somebody changed, and stands where the user want
   await roost.close()
 })
 
+test('a reply names its conversation, since the name of the other user may go to somebody else', async () => {
+  const node = new ScriptedNode(withBob([message(1, 'hello')], { tail: 1, read: 1 }))
+  /** @type {unknown[]} */
+  const targets = []
+  node.answers.send = ({ to, conversation }) => {
+    return { conversation: 'd-bob', seq: 1 + targets.push(to ?? conversation), at_ms: 1 }
+  }
+  const roost = node.client()
+  await online(roost)
+  await roost.send({ to: 'bob', body: 'hi' })
+  await roost.send({ to: 'bob', body: 'hi again', reply_to: 1 })
+  assert.deepEqual(targets, ['bob', 'd-bob'])
+  await roost.close()
+})
+
 test('what the user cleared is gone from the screen and from what is stored, and nothing older is asked for', async () => {
   const store = new MemoryStore()
   const node = new ScriptedNode(withBob([message(1, 'one'), message(2, 'two')], { tail: 2 }))

@@ -1,16 +1,18 @@
-"""A bot that is killed again and again answers each message once."""
+"""A bot answers each message once, however often it is killed, and other bots not for ever."""
 
 from __future__ import annotations
 
+import asyncio
 import subprocess
 import sys
 from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 
+import pytest
 from cluster import Cluster, until
 
-from roost_im import MessageItem
+from roost_im import Bot, Message, MessageItem
 
 # Its answers differ each time, as those of real bots do.
 BOT = """
@@ -64,3 +66,37 @@ def test_each_message_is_answered_once_though_bot_and_nodes_are_killed(
             assert found == sorted(found, key=int), "in the order of the questions"
         log.seek(0)
         assert "Traceback" not in log.read()
+
+
+def test_bots_stop_answering_each_other_and_still_answer_people(
+    cluster: Cluster, named: Callable[[str], str], caplog: pytest.LogCaptureFixture
+) -> None:
+    ann, bots = named("ann"), [named("ping"), named("pong")]
+    group = cluster.backend.create_conversation([ann, *bots])
+    heard: list[str] = []
+
+    def echo(message: Message) -> str:
+        heard.append(message.text)
+        return message.text
+
+    def ask() -> None:
+        for number, text in enumerate(["first", "second"], 1):
+            cluster.backend.send(text, sender=ann, conversation=group)
+            until("both stop", lambda n=number: caplog.text.count("keep answering") == 2 * n)
+
+    async def run() -> None:
+        tasks = []
+        for user in bots:
+            bot = Bot(cluster.addresses, token=cluster.token_of(user), max_chain=3)
+            bot.on_message(echo)
+            tasks.append(asyncio.create_task(bot.serve()))
+        try:
+            await asyncio.to_thread(ask)
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    asyncio.run(run())
+    # Each: the person's message, and three answers of the other bot.
+    assert Counter(heard) == {"first": 8, "second": 8}

@@ -9,8 +9,9 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
+import re
 import ssl
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from os import PathLike
@@ -32,6 +33,8 @@ Handler = Callable[[Message], Answer | Awaitable[Answer]]
 H = TypeVar("H", bound=Handler)
 
 WEEK_S = 7 * 86_400.0
+# The client ids of answers: those of a `Bot`, and those of a webhook.
+OF_A_BOT = re.compile(r"re-\d+-\d+$|bot/")
 
 
 class Bot:
@@ -47,14 +50,20 @@ class Bot:
         parallel: int = 16,
         max_age_s: float = WEEK_S,
         tls: ssl.SSLContext | None = None,
+        max_chain: int = 100,
     ) -> None:
         """Takes what `AsyncClient` takes, and how many conversations are answered at a time.
 
         What is older than `max_age_s` is passed over: a new bot for a user who has been there for
         years does not answer all that was ever written.
+
+        Of the answers of other bots in a row, it handles `max_chain` in one conversation; 0 is no
+        limit. Any other message there starts the count again.
         """
         self.client = AsyncClient(nodes, token=token, store=store, device=device, tls=tls)
         self._max_age_ms = max_age_s * 1000
+        self._max_chain = max_chain
+        self._chains: Counter[str] = Counter()
         self._handlers: list[Handler] = []
         self._places = asyncio.Semaphore(parallel)
         self._lanes: dict[str, deque[tuple[MessageItem, Ticket]]] = {}
@@ -91,7 +100,17 @@ class Bot:
 
     def _concerns(self, message: Message, user: str) -> bool:
         young = self.client.now_ms() - message.at_ms <= self._max_age_ms
-        return young and message.sender != user
+        return young and message.sender != user and not self._ends_chain(message)
+
+    def _ends_chain(self, message: Message) -> bool:
+        if not OF_A_BOT.match(message.client_id):
+            del self._chains[message.conversation]
+            return False
+        self._chains[message.conversation] += 1
+        excess = self._chains[message.conversation] - self._max_chain if self._max_chain else 0
+        if excess == 1:
+            log.warning("bots keep answering each other in %s: skipping them", message.conversation)
+        return excess > 0
 
     def _put(self, item: MessageItem, ticket: Ticket) -> None:
         conversation = item.message.conversation
