@@ -30,7 +30,7 @@ pub trait Calls: Sync {
         let call = self.call(ask.into_operation());
         async move {
             A::from_ok(call.await?)
-                .ok_or_else(|| ClientError::Protocol("an answer to another operation".into()))
+                .ok_or_else(|| ClientError::Protocol("a response to a different operation".into()))
         }
     }
 

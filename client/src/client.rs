@@ -256,7 +256,7 @@ impl Client {
         deadline: Instant,
     ) -> Result<OkBody, ClientError> {
         if matches!(operation, Operation::Connect(_)) {
-            return Err(ClientError::Invalid("the client connects by itself".into()));
+            return Err(ClientError::Invalid("the client sends `connect` automatically".into()));
         }
         let refusal = Refusal::default();
         let called = async {

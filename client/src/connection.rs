@@ -101,7 +101,7 @@ impl Connection {
             Ok(opened) => opened,
             Err(_) => Err(ClientError::Connect {
                 endpoint: options.endpoint.to_string(),
-                reason: "no answer in time".into(),
+                reason: "timed out".into(),
             }),
         }
     }
@@ -135,7 +135,7 @@ impl Connection {
             let OkBody::Connected(connected) =
                 reply.map_err(|error| connect_failed(options, error))?
             else {
-                return Err(ClientError::Protocol("an answer to another operation".into()));
+                return Err(ClientError::Protocol("a response to a different operation".into()));
             };
             let in_flight = usize::try_from(connected.limits.max_in_flight).unwrap_or(usize::MAX);
             shared.permits.forget_permits(limits::MAX_IN_FLIGHT.saturating_sub(in_flight.max(1)));
@@ -297,7 +297,7 @@ impl Shared {
         let pending = PendingReply { id, reply, deadline, shared: self.clone() };
         let bytes = transport::encode(self.transport, id, operation);
         if bytes.len() > limits::MAX_FRAME_BYTES {
-            return Err(ClientError::Invalid("the request does not fit into a frame".into()));
+            return Err(ClientError::Invalid("the request exceeds the frame size limit".into()));
         }
         Ok((pending, bytes))
     }
@@ -384,7 +384,7 @@ impl Driver {
             let bytes = match tokio::time::timeout(self.idle_timeout, source.next()).await {
                 Ok(Ok(bytes)) => bytes,
                 Ok(Err(reason)) => return reason,
-                Err(_) => return CloseReason::lost("the node is silent"),
+                Err(_) => return CloseReason::lost("the node stopped responding"),
             };
             self.shared.table.lock().last_heard = Instant::now();
             if bytes.is_empty() {

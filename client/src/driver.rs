@@ -291,7 +291,7 @@ impl Driver {
             }
             alive = optional(&mut live.probe) => {
                 live.probe = None;
-                let silent = || End::Reconnect(CloseReason::lost("the node is silent"));
+                let silent = || End::Reconnect(CloseReason::lost("the node stopped responding"));
                 (!alive).then(silent)
             }
             () = tokio::time::sleep_until(wake) => {
@@ -374,7 +374,7 @@ impl Driver {
             Settled::PutOff => {
                 live.trouble += 1;
                 let elsewhere = live.trouble >= TROUBLE_LIMIT && self.options.endpoints.len() > 1;
-                let reason = || CloseReason::lost("the node cannot serve now");
+                let reason = || CloseReason::lost("the node is not available");
                 (elsewhere && live.connection.close_reason().is_none())
                     .then(|| End::Reconnect(reason()))
             }

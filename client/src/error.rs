@@ -27,7 +27,7 @@ impl CloseReason {
 
     /// A repetition failed in a way that says nothing of the attempt before it.
     pub(crate) fn after_unknown(error: &ClientError) -> Self {
-        let reason = format!("an earlier attempt had no answer, and now: {error}");
+        let reason = format!("an earlier attempt got no response, and the retry failed: {error}");
         Self { reconnect: false, ..Self::lost(reason) }
     }
 
@@ -77,10 +77,10 @@ pub enum ClientError {
     #[error("{}: {}", .0.code, .0.message)]
     Refused(ErrorBody),
     /// No answer by the deadline: the outcome is unknown.
-    #[error("no answer in time; the outcome is unknown")]
+    #[error("the request timed out; the outcome is unknown")]
     DeadlineExceeded,
     /// The connection ended before the answer: the outcome is unknown.
-    #[error("the connection ended before the answer ({0}); the outcome is unknown")]
+    #[error("the connection ended before the response ({0}); the outcome is unknown")]
     Lost(CloseReason),
     /// The connection had ended before the request was sent: it has no effect.
     #[error("not connected: {0}")]
@@ -97,7 +97,7 @@ pub enum ClientError {
     #[error("{0}")]
     Invalid(String),
     /// The node broke the protocol.
-    #[error("unexpected answer: {0}")]
+    #[error("unexpected response: {0}")]
     Protocol(String),
 }
 

@@ -20,7 +20,7 @@ pub struct Endpoint {
 
 /// A text that is no `host:port`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("an endpoint is host:port, as 127.0.0.1:7070 or [::1]:7070")]
+#[error("an endpoint must be host:port, such as 127.0.0.1:7070 or [::1]:7070")]
 pub struct InvalidEndpoint;
 
 impl FromStr for Endpoint {

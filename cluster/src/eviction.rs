@@ -161,7 +161,7 @@ async fn decide(
                     messages,
                     bytes,
                     before_ms,
-                    "this node's disk is nearly full: the oldest messages are evicted on all nodes"
+                    "this node's disk is nearly full: evicting the oldest messages on all nodes"
                 );
             }
             Ok(None)

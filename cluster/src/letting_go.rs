@@ -52,14 +52,14 @@ struct Search<S> {
 pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     let expired = Search {
         every: expire_every,
-        found: "took expired messages out of the store",
+        found: "deleted expired messages",
         begin: || ExpirySearch::default(),
         step: |view, search, now_ms| view.expired(search, now_ms),
         has_ended: ExpirySearch::has_ended,
     };
     let needless = Search {
         every: expire_every.min(TRIM_EVERY),
-        found: "let go of messages that nobody needs any more",
+        found: "deleted messages that are no longer retained",
         begin: || match host::is_simulated() {
             true => ReleaseSearch::in_steps_of(SIMULATED_STEP),
             false => ReleaseSearch::default(),
@@ -69,14 +69,14 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     };
     let overfull = Search {
         every: expire_every.min(TRIM_EVERY),
-        found: "let go of the oldest items of queues",
+        found: "trimmed the oldest queue items",
         begin: || TrimSearch::default(),
         step: |view, search, now_ms| view.overfull(search, now_ms),
         has_ended: TrimSearch::has_ended,
     };
     let deleted = Search {
         every: expire_every.min(ERASE_EVERY),
-        found: "took deleted users out of what they were part of",
+        found: "removed deleted users from their conversations and relations",
         begin: || false,
         step: |view, is_done, _| {
             let steps = view.erasures()?;
@@ -96,7 +96,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     host::spawn(run(node(), evicted));
     let unindexed = Search {
         every: expire_every.min(ERASE_EVERY),
-        found: "indexed where data from before the upgrade names users",
+        found: "indexed references to users in data from before the upgrade",
         begin: TraceSearch::default,
         step: |view, search, _| view.unindexed(search),
         has_ended: TraceSearch::has_ended,

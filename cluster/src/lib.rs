@@ -113,19 +113,19 @@ pub enum SubmitError {
     #[error(transparent)]
     Rejected(#[from] Rejection),
     /// No leader can be reached now; nothing was proposed.
-    #[error("no leader now")]
+    #[error("no leader is available")]
     NotAvailable,
     /// No answer by the deadline; the command may or may not take effect.
-    #[error("no answer in time; the outcome is unknown")]
+    #[error("the request timed out; the outcome is unknown")]
     DeadlineExceeded,
     /// Too many commands are waiting on this node; nothing was proposed.
     #[error("too many requests are waiting")]
     Overloaded,
     /// This user's commands that write to many queues are waiting; nothing was proposed.
-    #[error("your other changes of many people's queues are still under way")]
+    #[error("your other writes with a large fan-out are still in progress")]
     RateLimited,
     /// This member's disk is full; nothing was proposed.
-    #[error("the disk of node {0} is full: nothing is stored until there is room")]
+    #[error("the disk of node {0} is full: nothing is stored until disk space is freed")]
     NoRoom(NodeId),
     /// This node stopped at a fault; nothing was proposed.
     #[error("this node has stopped")]

@@ -86,7 +86,7 @@ impl Answers for Member {
             | Call::Succeed { shard, .. }
                 if shard != self.route.shard =>
             {
-                Answer::Refused(format!("shard {} is not here", shard.0))
+                Answer::Refused(format!("shard {} is not on this node", shard.0))
             }
             Call::Raft { message, .. } => {
                 Answer::Raft(self.route.replica.handle(&message).await.into())

@@ -60,7 +60,7 @@ impl Lent {
         let loan = self.0.lock().remove(&to);
         let begun = loan.filter(|loan| offset > 0 && loan.next == offset);
         if offset > 0 && begun.is_none() {
-            return Err("it was not asked for this in time".to_owned());
+            return Err("the state transfer timed out".to_owned());
         }
         let snapshot = match begun {
             Some(loan) => loan.snapshot,
@@ -76,7 +76,7 @@ impl Lent {
         let read = host::background(move || state_part(&store, Some(snapshot)));
         let (part, snapshot) = read.await.map_err(|error| error.to_string())?;
         if snapshot.state.applied.is_none_or(|applied| applied.index < least) {
-            return Err("it has less than the damaged node had".to_owned());
+            return Err("its applied index is behind that of the corrupt node".to_owned());
         }
         if !part.is_empty() {
             let loan = Loan { snapshot, next: offset + part.len() as u64, asked: Instant::now() };
@@ -171,7 +171,7 @@ async fn fetch_from(
         let part = match answer.map_err(|error| error.to_string())? {
             Answer::State(part) => part?,
             Answer::Refused(why) => return Err(why),
-            _ => return Err("unexpected answer".to_owned()),
+            _ => return Err("unexpected response".to_owned()),
         };
         let (file, at) = (file.clone(), offset);
         offset += part.bytes.len() as u64;

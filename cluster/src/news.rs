@@ -30,7 +30,7 @@ pub(crate) async fn leaders(node: Weak<Inner>) {
             return;
         }
         if let Some(leader) = leader {
-            let own = if leader == route.node_id { ", which is this one" } else { "" };
+            let own = if leader == route.node_id { " (this node)" } else { "" };
             tracing::info!(term = status.term, "the leader is node {leader}{own}");
             known = Some(leader);
         }
@@ -71,12 +71,12 @@ impl Peers {
                 Ok(()) => {
                     *heard = now;
                     if self.lost.remove(&peer) {
-                        tracing::info!("node {peer} answers again");
+                        tracing::info!("node {peer} is reachable again");
                     }
                 }
                 Err(why) if now - *heard >= LOST_AFTER => {
                     if self.lost.insert(peer) {
-                        tracing::warn!("node {peer} is lost: {why}");
+                        tracing::warn!("node {peer} is unreachable: {why}");
                     }
                 }
                 Err(_) => in_doubt = true,
@@ -92,11 +92,11 @@ impl Peers {
         let all = voters.len();
         if no_majority && !self.no_majority {
             tracing::error!(
-                "the majority is lost: this node reaches {reached} of {all} nodes, itself among them. Nothing can \
-                 be stored here until more are back"
+                "quorum lost: this node reaches {reached} of {all} nodes, including itself. It cannot \
+                 accept writes until more are reachable"
             );
         } else if self.no_majority && !no_majority {
-            tracing::info!("the majority is back: this node reaches {reached} of {all} nodes");
+            tracing::info!("quorum restored: this node reaches {reached} of {all} nodes");
         }
         self.no_majority = no_majority;
     }

@@ -69,10 +69,10 @@ pub enum NodeChanged {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum NodeChangeError {
     /// There is no leader that can be asked.
-    #[error("no leader now")]
+    #[error("no leader is available")]
     NotAvailable,
     /// Nobody knows whether it was done. The same request may be repeated.
-    #[error("no answer in time; the outcome is unknown")]
+    #[error("the request timed out; the outcome is unknown")]
     DeadlineExceeded,
     /// There is no such node.
     #[error("node {0} does not belong to this cluster")]
@@ -158,7 +158,7 @@ async fn hand_over(route: &Route, deadline: Instant) -> Result<NodeId, NodeChang
     let others = status.voters.iter().filter(|id| **id != route.node_id);
     let matched = |id: &&NodeId| status.matched.get(*id).copied().flatten();
     let Some(&successor) = others.max_by_key(matched) else {
-        let why = format!("node {} is the only one that votes", route.node_id);
+        let why = format!("node {} is the only voting node", route.node_id);
         return Err(NodeChangeError::Refused(why));
     };
     route.replica.transfer_leader(successor).await;
@@ -223,7 +223,7 @@ async fn find(
         |why: String| NodeChangeError::Refused(format!("node {node} at {peer_addr}: {why}"));
     let hello = route.transport.meet(node, &peer_addr, deadline).await.map_err(refused)?;
     if hello.store_id != member.store_id {
-        return Err(refused("it runs on another data folder than the one that joined".to_owned()));
+        return Err(refused("its data directory is not the one it joined with".to_owned()));
     }
     Ok(MemberNode { peer_addr, client_addr: hello.client_addr, ..member.clone() })
 }
@@ -249,8 +249,10 @@ pub(crate) async fn announce(route: &Route, others: impl IntoIterator<Item = Nod
         }
     };
     match told.iter().any(Result::is_ok) {
-        true => tracing::info!("the others look for this node at {peer_addr} from now on"),
-        false => tracing::debug!(?told, "the others look for this node at {}", known.peer_addr),
+        true => tracing::info!("peers now reach this node at {peer_addr}"),
+        false => {
+            tracing::debug!(?told, "peers still use this node's old address {}", known.peer_addr)
+        }
     }
 }
 
@@ -275,8 +277,8 @@ async fn leaves_majority(route: &Route, node: NodeId) -> Result<(), NodeChangeEr
         return Ok(());
     }
     Err(NodeChangeError::Refused(format!(
-        "{silent} of the {} voting nodes that would be left do not answer, so nothing could be stored; start them, or \
-         remove them first",
+        "{silent} of the {} remaining voting nodes do not respond, so the cluster would lose quorum; \
+         start them, or remove them first",
         voters.len()
     )))
 }
@@ -326,10 +328,12 @@ async fn meet(
     let (members, retired) = (route.replica.members(), route.replica.store().retired_nodes());
     let refused = |why: String| Err(NodeChangeError::Refused(why));
     if !members.contains_key(&node) && node <= newest {
-        return refused(format!("a new node has a number above {newest}: none is used again"));
+        return refused(format!(
+            "a new node needs an ID above {newest}: node IDs are never reused"
+        ));
     }
     if retired.contains(&node) {
-        return refused(format!("node {node} is being removed; ask for that again to finish it"));
+        return refused(format!("node {node} is being removed; repeat the removal to finish it"));
     }
     let hello = match route.transport.meet(node, &peer_addr, deadline).await {
         Ok(hello) => hello,
@@ -337,10 +341,10 @@ async fn meet(
     };
     match members.get(&node) {
         Some(member) if member.store_id != hello.store_id => {
-            refused(format!("node {node} runs on another data folder than the one that joined"))
+            refused(format!("node {node} is not using the data directory it joined with"))
         }
         None if hello.initialized && !was_joining(route, node, deadline).await => {
-            refused(format!("node {node} belongs to a cluster already"))
+            refused(format!("node {node} already belongs to a cluster"))
         }
         _ => Ok(MemberNode { peer_addr, client_addr: hello.client_addr, store_id: hello.store_id }),
     }

@@ -46,7 +46,7 @@ pub struct OnlineUser {
 
 /// A peer that could not be asked or told in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the peer does not answer")]
+#[error("the peer does not respond")]
 pub struct Silent;
 
 /// The members besides this node.

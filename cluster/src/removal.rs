@@ -33,8 +33,8 @@ const PATIENCE: Duration = Duration::from_secs(1);
 /// Why a node gets no answers.
 pub(crate) fn reason(node: NodeId) -> String {
     format!(
-        "node {node} does not belong to this cluster any more, and its number is not given again; \
-         to use the machine, empty the data folder and add it as a new node"
+        "node {node} does not belong to this cluster any more, and its ID cannot be reused; to reuse \
+         the machine, empty the data directory and add it as a new node"
     )
 }
 
@@ -68,7 +68,7 @@ impl Removal {
     pub(crate) fn refused(&self, hello: &Hello) {
         let last = self.refused.lock().insert(hello.node_id, hello.incarnation);
         if last != Some(hello.incarnation) {
-            tracing::warn!("refused a node that is back: {}", reason(hello.node_id));
+            tracing::warn!("refused a removed node: {}", reason(hello.node_id));
         }
     }
 }
@@ -115,7 +115,7 @@ async fn ask(route: &Route) {
 }
 
 async fn stop(route: &Route, reason: &str) {
-    tracing::error!("this node stops, and sends its clients to others: {reason}");
+    tracing::error!("this node is stopping and redirecting its clients: {reason}");
     // Before the replica stops: whoever hears of that asks why. It is set once.
     let _ = route.transport.removal().reason.set(reason.to_owned());
     route.replica.stop(reason).await;

@@ -64,12 +64,12 @@ impl Rooms {
                     node,
                     used,
                     most,
-                    "a node's disk is full: nothing is added until there is room"
+                    "a node's disk is full: nothing is added until disk space is freed"
                 );
             } else if scarce(*room) && !was(scarce) {
                 tracing::warn!(node, used, most, "a node's disk is nearly full");
             } else if !full(*room) && was(full) {
-                tracing::info!(node, used, most, "a node's disk has room again");
+                tracing::info!(node, used, most, "a node has enough disk space again");
             }
         }
         let full = rooms.iter().find(|(_, room)| room.is_full());

@@ -73,9 +73,9 @@ pub(crate) enum Refusal {
 impl Refusal {
     pub(crate) fn reason(self, node: NodeId) -> String {
         match self {
-            Self::Late => format!("node {node} has been restarted since this greeting"),
+            Self::Late => format!("node {node} has restarted since this handshake"),
             Self::Outdated => format!(
-                "node {node} runs on an older copy of its data folder, and may have forgotten votes and \
+                "node {node} runs on an older copy of its data directory, and may have lost votes and \
                  acknowledged entries"
             ),
         }
@@ -165,7 +165,7 @@ impl Runs {
         let number = match &read {
             Some(record) => record.own.last().map_or(1, |last| last.number + 1),
             None => {
-                tracing::warn!("the record of this node's runs is corrupt, and begins anew");
+                tracing::warn!("the record of this node's runs is corrupt; starting a new one");
                 // Above any number that peers know, as if the earlier runs had been dropped.
                 host::unix_ms()
             }
@@ -335,7 +335,7 @@ pub(crate) async fn keep(node: Weak<Inner>, runs: Arc<Runs>) {
         let Some(route) = node.upgrade().map(|inner| inner.route.clone()) else { return };
         runs.route.get_or_init(|| Arc::downgrade(&route));
         if let Some(reason) = runs.outdated.get() {
-            tracing::error!("this node stops: {reason}");
+            tracing::error!("this node is stopping: {reason}");
             return route.replica.stop(reason).await;
         }
         let status = route.replica.status();

@@ -41,7 +41,7 @@ pub(crate) async fn run(node: Weak<Inner>) {
             scrub = further;
             sleep((REST * part.elapsed()).max(LEAST_REST)).await;
         }
-        tracing::debug!(took = ?began.elapsed(), "read all that is stored");
+        tracing::debug!(took = ?began.elapsed(), "finished a scrub of all stored data");
         rest = EVERY.saturating_sub(began.elapsed());
     }
 }

@@ -74,7 +74,7 @@ impl fmt::Display for EvictionBlocked {
             Self::TooFewMessages => {
                 "the messages that are old enough take too little space; add disk space or lower the minimum age"
             }
-            Self::SpaceNotBack => "the space of the last eviction has not come back yet",
+            Self::SpaceNotBack => "the disk space of the last eviction has not been reclaimed yet",
             Self::Upgrading => "eviction pauses until all nodes are upgraded",
         })
     }

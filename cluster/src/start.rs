@@ -153,7 +153,7 @@ pub enum StartError {
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// The replica.
-    #[error("the replica can't start: {0}")]
+    #[error("cannot start the replica: {0}")]
     Replica(String),
 }
 
@@ -176,7 +176,7 @@ impl PeerTransport for RaftTransport {
         match self.transport.send(target, Some(node), call, deadline).await? {
             Answer::Raft(reply) => Ok(reply),
             Answer::Refused(reason) => Err(TransportError::Unreachable(reason)),
-            _ => Err(TransportError::Lost("unexpected answer".to_owned())),
+            _ => Err(TransportError::Lost("unexpected response".to_owned())),
         }
     }
 }
@@ -238,7 +238,8 @@ impl Cluster {
                 let (log, store) = (log.clone(), store.clone());
                 host::blocking(move || Runs::begin(&options, disk, (&log, &store))).await
             };
-            let unreadable = |why| StartError::Replica(format!("cannot read its runs: {why}"));
+            let unreadable =
+                |why| StartError::Replica(format!("cannot read the record of its runs: {why}"));
             let runs = Arc::new(runs.map_err(unreadable)?);
             let own = own(&options, &log, runs.clone());
             let mut addresses = options.peers.clone();
@@ -351,7 +352,7 @@ async fn form(
     let mut said = BTreeSet::new();
     let mut wait = |reason: String| {
         if !said.contains(&reason) {
-            tracing::info!("waiting to join the others: {reason}");
+            tracing::info!("waiting to join the cluster: {reason}");
             said.insert(reason);
         }
     };
@@ -367,23 +368,26 @@ async fn form(
             match members(&options, &transport, &own).await {
                 Ok(members) => match replica.initialize(members).await {
                     Ok(()) => {
-                        tracing::info!(nodes = options.peers.len().max(1), "formed the cluster");
+                        tracing::info!(
+                            nodes = options.peers.len().max(1),
+                            "bootstrapped the cluster"
+                        );
                     }
-                    Err(reason) => tracing::error!("the cluster can't be formed: {reason}"),
+                    Err(reason) => tracing::error!("cannot bootstrap the cluster: {reason}"),
                 },
                 Err(reason) => wait(reason),
             }
             tokio::time::sleep(FORM_EVERY).await;
         } else {
             wait(if first == options.node_id && is_called {
-                "a member of a cluster calls this node, which has no data, so it founds none. If its data was lost, \
-                 start it with --rejoin true, or replace it".to_owned()
+                "a cluster member contacted this node, which has no data, so it does not bootstrap a \
+                 cluster. If its data was lost, start it with --rejoin true, or replace it".to_owned()
             } else if first == options.node_id {
-                "this node founds no cluster: found_cluster is false, or a file in its key folder (node-N.member, \
-                 invitations.toml) shows an earlier membership".to_owned()
+                "this node does not bootstrap a cluster: found_cluster is false, or a file in its key \
+                 directory (node-N.member, invitations.toml) shows an earlier membership".to_owned()
             } else {
                 format!(
-                    "node {first} forms a new cluster; a standing one takes in a node that is added"
+                    "node {first} bootstraps a new cluster; an existing cluster must add this node"
                 )
             });
             greet_all(&options, &transport).await;
@@ -420,8 +424,8 @@ async fn members(
             .map_err(|error| format!("node {id} at {address}: {error}"))?;
         if hello.initialized {
             return Err(format!(
-                "node {id} belongs to a cluster already. If this node's data was lost, remove it from the cluster and \
-                 start it under a number that no node ever had"
+                "node {id} already belongs to a cluster. If this node's data was lost, remove it from \
+                 the cluster and start it with a node ID that has never been used"
             ));
         }
         let node = MemberNode {

@@ -95,7 +95,7 @@ pub fn members_at<'a>(
 ) -> BoxFuture<'a, Result<BTreeMap<NodeId, MemberNode>, String>> {
     Box::pin(async move {
         let asked = timeout(GREETING * 2, transport::members_at(tls, address)).await;
-        asked.unwrap_or_else(|_| Err(format!("{address} does not answer")))
+        asked.unwrap_or_else(|_| Err(format!("{address} does not respond")))
     })
 }
 
@@ -136,7 +136,7 @@ impl Asking<'_> {
         }
         let peer_addr = options.peer_addr.clone();
         let Granted::Number(node) = self.any(Wish::Number { peer_addr }).await? else {
-            return Err("unexpected answer".to_owned());
+            return Err("unexpected response".to_owned());
         };
         let certified = match own {
             Some(authority) => certify(authority, node, request).await,
@@ -144,7 +144,7 @@ impl Asking<'_> {
         };
         match certified? {
             Granted::Certificate(certificate) => Ok((node, certificate)),
-            _ => Err("unexpected answer".to_owned()),
+            _ => Err("unexpected response".to_owned()),
         }
     }
 
@@ -157,7 +157,7 @@ impl Asking<'_> {
             let why = match self.transport.call(neighbour, None, &call, deadline).await {
                 Ok(Answer::Granted(granted)) => return Ok(granted),
                 Ok(Answer::Refused(why)) => why,
-                Ok(_) => "unexpected answer".to_owned(),
+                Ok(_) => "unexpected response".to_owned(),
                 Err(why) => why.to_string(),
             };
             refusals.push(format!("node {neighbour}: {why}"));
@@ -182,7 +182,7 @@ pub(crate) async fn grant(
         Wish::Certificate { node, request } if successor_of(route, from) == Some(node) => {
             certify(at_hand(authority).await?, node, request).await
         }
-        Wish::Certificate { node, .. } => Err(format!("it knows no successor with number {node}")),
+        Wish::Certificate { node, .. } => Err(format!("it knows no successor with node ID {node}")),
     }
 }
 
@@ -216,7 +216,7 @@ async fn reserve(route: &Route, old: NodeId, peer_addr: String) -> Result<NodeId
     if is_running(route, old, &known).await {
         // The caller runs on a copy of its folder or of its keys.
         return Err(NodeChangeError::Refused(format!(
-            "node {old} still runs at {}",
+            "node {old} is still running at {}",
             known.peer_addr
         )));
     }
@@ -232,7 +232,7 @@ async fn reserve(route: &Route, old: NodeId, peer_addr: String) -> Result<NodeId
     if successor_of(route, old) != Some(node) {
         return Err(NodeChangeError::NotAvailable);
     }
-    tracing::warn!("node {old} has lost its log, and goes on as node {node}");
+    tracing::warn!("node {old} has lost its log, and rejoins as node {node}");
     Ok(node)
 }
 
@@ -252,7 +252,7 @@ impl Cluster {
             loop {
                 match cluster.take_place(&formerly).await {
                     Ok(NodeChanged::Done) => return,
-                    not_yet => tracing::debug!(?not_yet, "this node does not vote yet"),
+                    not_yet => tracing::debug!(?not_yet, "this node is not a voter yet"),
                 }
                 sleep(PAUSE).await;
             }

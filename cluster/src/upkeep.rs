@@ -297,7 +297,7 @@ async fn agree(
     if contradicted && route.upkeep.seen.lock().may_hand_over(status.term) {
         let matched = |id: &&NodeId| status.matched.get(id).copied().flatten();
         if let Some(successor) = clocks.majority.iter().max_by_key(matched) {
-            tracing::warn!(successor, "this node's clock is wrong: another one is to lead");
+            tracing::warn!(successor, "this node's clock is wrong: transferring leadership");
             route.replica.transfer_leader(*successor).await;
         }
         return LOOK_SOON;
@@ -312,7 +312,7 @@ async fn agree(
             Command::Life { id: route.proposer.life() },
         ];
         if all_know && propose(route, taken_up).await {
-            tracing::info!(version = NEWEST_RULES, "newer rules of the log are in force");
+            tracing::info!(version = NEWEST_RULES, "raised the state machine version");
         }
         return LOOK_SOON;
     }
@@ -334,7 +334,7 @@ async fn ask_all(route: &Route) -> (Answers, BTreeMap<NodeId, i64>) {
         let answer = route.transport.call(id, Some(&member), &call, began + ANSWER_TIMEOUT).await;
         let standing = match answer {
             Ok(Answer::Standing(standing)) => standing,
-            Ok(_) => return (id, Err("it gives no answer".to_owned()), None),
+            Ok(_) => return (id, Err("it does not respond".to_owned()), None),
             Err(why) => return (id, Err(why.to_string()), None),
         };
         // Its clock was read in the middle of the exchange, about.
@@ -376,14 +376,15 @@ fn compare_histories(
     // Its log may be another history's too, whose entries only look like those that it knows: no neighbour's state mends that.
     let stop = |difference: String| {
         route.replica.store().fail(&Fault::Foreign(format!(
-            "{difference}: its disk or memory was damaged, or its folder comes from another backup than \
-             theirs. The others go on: remove this node from the cluster and add a new one"
+            "{difference}: its disk or memory is corrupt, or its data directory comes from a different \
+             backup than theirs. The other nodes keep serving: remove this node from the cluster and \
+             add a new one"
         )));
     };
     let alarm = match (compared(Standing::leaders), compared(|peer| peer.digests.clone())) {
         (Histories::Wrong(term), _) => {
             return stop(format!(
-                "in term {term} a majority of the nodes followed another leader than this one"
+                "in term {term} a majority of the nodes followed a different leader than this node"
             ));
         }
         (_, Histories::Wrong(index)) => {
@@ -392,12 +393,12 @@ fn compare_histories(
             return route.replica.store().fail(&fault);
         }
         (Histories::Differ(term, nodes), _) => Some(format!(
-            "in term {term} this node and {nodes:?} followed different leaders, and no majority says who is \
-             right"
+            "in term {term} this node and {nodes:?} followed different leaders, and no majority can \
+             decide which is right"
         )),
         (_, Histories::Differ(index, nodes)) => Some(format!(
-            "after entry {index} the state of this node and of {nodes:?} differ, and no majority says who is \
-             right"
+            "after entry {index} the states of this node and of {nodes:?} differ, and no majority can \
+             decide which is right"
         )),
         (Histories::Equal, Histories::Equal) => None,
     };
@@ -414,13 +415,15 @@ fn note_clocks(route: &Route, clocks: Clocks) {
     if seen.clocks.trust != clocks.trust {
         let ahead_s = clocks.ahead_ms / 1_000;
         match clocks.trust {
-            ClockTrust::Shared => tracing::info!("a majority of the nodes has this node's time"),
+            ClockTrust::Shared => {
+                tracing::info!("this node's clock agrees with a majority of the nodes")
+            }
             ClockTrust::Unknown => tracing::warn!(
-                "too few nodes answer with this node's time: a jump of the clock is believed only once it stays"
+                "too few nodes confirm this node's clock: a clock jump is accepted only if it persists"
             ),
             ClockTrust::Contradicted => tracing::error!(
                 ahead_s,
-                "this node's clock is wrong, say a majority of the nodes: it does not lead"
+                "this node's clock is wrong according to a majority of the nodes: it will not be the leader"
             ),
         }
     }

@@ -35,39 +35,41 @@ macro_rules! error_codes {
 }
 
 error_codes! {
-    /// The request contradicts the protocol, itself or the state.
+    /// A field is missing or invalid, or the request conflicts with the current state.
     BadRequest = "bad_request", retry: false;
-    /// This node knows no such operation.
+    /// This node does not support the operation.
     UnknownOperation = "unknown_operation", retry: false;
-    /// Another request came before `connect`.
+    /// The first request on a connection must be `connect`.
     NotConnected = "not_connected", retry: false;
-    /// No, a bad or an expired token.
+    /// The token is missing, invalid or expired, or its user was deleted, signed out or suspended.
     Unauthorized = "unauthorized", retry: false;
-    /// The user may not do this.
+    /// The user lacks permission for this operation.
     Forbidden = "forbidden", retry: false;
     /// The user is not a member of the conversation.
     NotAMember = "not_a_member", retry: false;
-    /// The other user has blocked this one.
+    /// The other user has blocked this user.
     Blocked = "blocked", retry: false;
-    /// There is no such thing.
+    /// The conversation, message or other object does not exist.
     NotFound = "not_found", retry: false;
-    /// There is one already.
+    /// The object already exists.
     AlreadyExists = "already_exists", retry: false;
-    /// The client id names another request.
+    /// This `client_id` was already used for a different request.
     ClientIdReused = "client_id_reused", retry: false;
-    /// A published limit would be passed.
+    /// The request exceeds a published limit.
     TooLarge = "too_large", retry: false;
-    /// Too many requests of this kind; wait `retry_after_ms`.
+    /// A rate limit was exceeded, or this user's writes with a large fan-out are still in progress.
+    /// Retry after `retry_after_ms`.
     RateLimited = "rate_limited", retry: true;
-    /// The node has too much to do.
+    /// The node is overloaded, or a node's disk is full. The request had no effect.
     Overloaded = "overloaded", retry: true;
-    /// No leader can be reached now; nothing was done.
+    /// There is no leader, or this node is too far behind, is installing a snapshot, or cannot fetch
+    /// the identity provider's keys. The request had no effect.
     NotAvailable = "not_available", retry: true;
-    /// No answer in time: the outcome is unknown.
+    /// The request timed out. The outcome is unknown.
     DeadlineExceeded = "deadline_exceeded", retry: true;
-    /// The node failed at this request: the outcome is unknown.
+    /// The node failed while handling the request. The outcome is unknown.
     Internal = "internal", retry: true;
-    /// A code of a later version. A node never sends it.
+    /// Stands for a code from a later protocol version. A node never sends it.
     Other = "other", retry: false;
 }
 
@@ -133,21 +135,21 @@ macro_rules! close_codes {
 }
 
 close_codes! {
-    /// The node stops; another one will do.
+    /// The node is shutting down. Reconnect to another node immediately.
     ShuttingDown = 4000, "shutting_down", reconnect: true;
-    /// No, a bad or an expired token.
+    /// The token is missing, invalid or expired, or access was revoked. Reconnect only with a new token.
     Unauthorized = 4001, "unauthorized", reconnect: false;
-    /// The same device connected elsewhere.
+    /// The same device opened another connection.
     Replaced = 4002, "replaced", reconnect: false;
-    /// A frame was longer than the limit.
+    /// A frame exceeded the size limit.
     FrameTooLarge = 4003, "frame_too_large", reconnect: false;
-    /// A frame was no envelope.
+    /// A frame was not a valid envelope.
     BadFrame = 4003, "bad_frame", reconnect: false;
-    /// The client did not read what was sent.
+    /// The client did not read fast enough what the node sent.
     TooSlow = 4004, "too_slow", reconnect: true;
-    /// The client was silent, or its first request did not come.
+    /// The connection was idle for too long, or the client did not send `connect` in time.
     Idle = 4004, "idle", reconnect: true;
-    /// The node has too much to do; wait before connecting again.
+    /// The node is overloaded. Reconnect after `retry_after_ms`.
     Overloaded = 4005, "overloaded", reconnect: true;
 }
 

@@ -160,7 +160,7 @@ impl Encoding {
         match self {
             Self::Json => {
                 let text = std::str::from_utf8(bytes)
-                    .map_err(|_| RequestError::BadFrame("a text that is not UTF-8"))?;
+                    .map_err(|_| RequestError::BadFrame("text is not valid UTF-8"))?;
                 json_request(text)
             }
             Self::MessagePack => msgpack_request(bytes),
@@ -212,7 +212,9 @@ fn json_request(text: &str) -> Result<WholeRequest, RequestError> {
     let Mended { text, id } = mend(text).ok_or(NO_OBJECT)?;
     match from_json(EnvelopeSeed::default(), &text) {
         Ok(envelope) => envelope.with_exact_ids().into_request(),
-        Err(why) => Err(RequestError::unreadable(id, &format!("the request is no JSON: {why}"))),
+        Err(why) => {
+            Err(RequestError::unreadable(id, &format!("the request is not valid JSON: {why}")))
+        }
     }
 }
 

@@ -71,7 +71,7 @@ impl<'de> Fields<'de> {
             None => Ok(None),
             Some(Value::Text(text)) if text.len() <= most => Ok(Some(text)),
             Some(Value::Text(_)) => Err(Refusal::too_large(name, most, "bytes")),
-            Some(_) => Err(Refusal::bad(name, "is not a text")),
+            Some(_) => Err(Refusal::bad(name, "is not a string")),
         }
     }
 
@@ -106,13 +106,13 @@ impl<'de> Fields<'de> {
     ) -> Result<Option<BTreeMap<CompactString, CompactString>>, Refusal> {
         let Some(value) = self.take(name) else { return Ok(None) };
         let Value::Object(fields) = value else {
-            return Err(Refusal::bad(name, "is no object, or has too many values"));
+            return Err(Refusal::bad(name, "is not an object, or has too many values"));
         };
         let mut texts = BTreeMap::new();
         let mut bytes = 0;
         for (key, value) in fields {
             let Value::Text(text) = value else {
-                return Err(Refusal::bad(name, "has a value that is not a text"));
+                return Err(Refusal::bad(name, "has a value that is not a string"));
             };
             bytes += key.len() + text.len();
             texts.insert(CompactString::from(key), CompactString::from(text));
@@ -167,10 +167,10 @@ impl<'de> Fields<'de> {
         match self.take(name) {
             None => Ok(None),
             Some(Value::Text(text)) => match from_text(&text) {
-                None => Err(Refusal::bad(name, "is none of its values")),
+                None => Err(Refusal::bad(name, "is not one of the allowed values")),
                 known => Ok(known),
             },
-            Some(_) => Err(Refusal::bad(name, "is not a text")),
+            Some(_) => Err(Refusal::bad(name, "is not a string")),
         }
     }
 
@@ -192,8 +192,10 @@ impl<'de> Fields<'de> {
             (None, Some(Value::Text(text))) => Body::from_base64(text.as_bytes())
                 .ok_or_else(|| Refusal::bad("body_base64", "is not base64")),
             (Some(_), None) => Err(Refusal::bad("body", "is neither text nor binary")),
-            (None, Some(_)) => Err(Refusal::bad("body_base64", "is not a text")),
-            (Some(_), Some(_)) => Err(Refusal::bad("body", "and `body_base64` exclude each other")),
+            (None, Some(_)) => Err(Refusal::bad("body_base64", "is not a string")),
+            (Some(_), Some(_)) => {
+                Err(Refusal::bad("body", "and `body_base64` are mutually exclusive"))
+            }
             (None, None) => Err(Refusal::missing("body")),
         }
     }
@@ -202,7 +204,9 @@ impl<'de> Fields<'de> {
         match (self.optional_id("conversation")?, self.optional_id("to")?) {
             (Some(conversation), None) => Ok(Target::Conversation(conversation)),
             (None, Some(user)) => Ok(Target::User(user)),
-            (Some(_), Some(_)) => Err(Refusal::bad("conversation", "and `to` exclude each other")),
+            (Some(_), Some(_)) => {
+                Err(Refusal::bad("conversation", "and `to` are mutually exclusive"))
+            }
             (None, None) => Err(Refusal::bad("conversation", "or `to` is missing")),
         }
     }
@@ -215,9 +219,10 @@ impl<'de> Fields<'de> {
             id: self::id("device.id", id)?,
             kind: match fields.take("kind") {
                 None => return Err(Refusal::missing("device.kind")),
-                Some(Value::Text(text)) => DeviceKind::from_text(&text)
-                    .ok_or_else(|| Refusal::bad("device.kind", "is none of its values"))?,
-                Some(_) => return Err(Refusal::bad("device.kind", "is not a text")),
+                Some(Value::Text(text)) => DeviceKind::from_text(&text).ok_or_else(|| {
+                    Refusal::bad("device.kind", "is not one of the allowed values")
+                })?,
+                Some(_) => return Err(Refusal::bad("device.kind", "is not a string")),
             },
         })
     }
@@ -233,7 +238,7 @@ impl<'de> Fields<'de> {
     }
 
     pub(crate) fn retention(&mut self) -> Result<Option<Retention>, Refusal> {
-        let unknown = || Refusal::bad("retention", "is none of its values");
+        let unknown = || Refusal::bad("retention", "is not one of the allowed values");
         match self.take("retention") {
             None => Ok(None),
             Some(Value::Text(text)) => Retention::from_text(&text).map(Some).ok_or_else(unknown),
@@ -260,7 +265,9 @@ fn ids(name: &str, value: Value<'_>, most: usize) -> Result<Vec<CompactString>, 
 fn id(name: &str, value: Value<'_>) -> Result<CompactString, Refusal> {
     match value {
         Value::Text(text) if (1..=MAX_ID_BYTES).contains(&text.len()) => Ok(text.into()),
-        Value::Text(_) => Err(Refusal::bad(name, &format!("has not 1 to {MAX_ID_BYTES} bytes"))),
-        _ => Err(Refusal::bad(name, "is not a text")),
+        Value::Text(_) => {
+            Err(Refusal::bad(name, &format!("must be 1 to {MAX_ID_BYTES} bytes long")))
+        }
+        _ => Err(Refusal::bad(name, "is not a string")),
     }
 }

@@ -9,7 +9,7 @@ pub const HEADER_BYTES: usize = 4;
 
 /// A frame over [`MAX_FRAME_BYTES`] was announced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a frame of {len} bytes passes the limit of {MAX_FRAME_BYTES}")]
+#[error("a frame of {len} bytes exceeds the limit of {MAX_FRAME_BYTES}")]
 pub struct FrameTooLarge {
     /// The announced length.
     pub len: usize,

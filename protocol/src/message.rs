@@ -100,7 +100,7 @@ impl TryFrom<WireMessage> for Message {
             (None, Some(text)) => {
                 Body::from_base64(text.as_bytes()).ok_or("`body_base64` is not base64")?
             }
-            _ => return Err("a message has either `body` or `body_base64`"),
+            _ => return Err("a message must have either `body` or `body_base64`"),
         };
         let WireMessage { reply_to, mentions, data, silent, .. } = wire;
         let WireMessage { system, edited_at_ms, reactions, .. } = wire;
@@ -112,7 +112,7 @@ impl TryFrom<WireMessage> for Message {
             at_ms: wire.at_ms,
             body,
             content_type: wire.content_type,
-            client_id: wire.client_id.ok_or("a message has a `client_id`")?,
+            client_id: wire.client_id.ok_or("a message must have a `client_id`")?,
             expires_at_ms: wire.expires_at_ms,
             more: (more.fields() > 0).then(|| Box::new(more)),
         })

@@ -186,7 +186,7 @@ impl FromFields for History {
             applied: f.optional_u64("applied")?,
         };
         if history.before.is_some() && history.after.is_some() {
-            return Err(Refusal::bad("before", "and `after` exclude each other"));
+            return Err(Refusal::bad("before", "and `after` are mutually exclusive"));
         }
         Ok(history)
     }

@@ -158,5 +158,5 @@ pub(crate) fn skip_value<'de, A: MapAccess<'de>>(map: &mut A) -> Result<(), A::E
 
 /// Says that the top level is no object.
 pub(crate) fn no_object<E: de::Error>() -> E {
-    E::custom("an envelope is an object")
+    E::custom("an envelope must be an object")
 }

@@ -92,10 +92,10 @@ pub enum Incoming {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum WebSocketError {
     /// A message passes [`MAX_FRAME_BYTES`].
-    #[error("a message passes the limit of {MAX_FRAME_BYTES} bytes")]
+    #[error("a message exceeds the limit of {MAX_FRAME_BYTES} bytes")]
     TooLarge,
     /// The client breaks the protocol.
-    #[error("no frame of a client: {0}")]
+    #[error("invalid client frame: {0}")]
     Violation(&'static str),
 }
 
@@ -149,13 +149,15 @@ impl WebSocketDecoder {
         if header.opcode.is_control() {
             return match header.fin && header.payload <= MAX_CONTROL_BYTES {
                 true => Ok(()),
-                false => violation("a control frame that is long or in fragments"),
+                false => violation("a control frame is too long or fragmented"),
             };
         }
         let before = match (&self.fragments, header.opcode) {
-            (None, Opcode::Continuation) => return violation("nothing to continue"),
+            (None, Opcode::Continuation) => {
+                return violation("a continuation frame without a message");
+            }
             (Some((_, bytes)), Opcode::Continuation) => bytes.len(),
-            (Some(_), _) => return violation("a message within another one"),
+            (Some(_), _) => return violation("a new message inside a fragmented one"),
             (None, _) => 0,
         };
         if header.payload > MAX_FRAME_BYTES - before {
@@ -194,7 +196,7 @@ fn header(buffer: &[u8]) -> Result<Option<Header>, WebSocketError> {
     let violation = |what| Err(WebSocketError::Violation(what));
     let [first, second, rest @ ..] = buffer else { return Ok(None) };
     if first & RESERVED != 0 {
-        return violation("a reserved bit");
+        return violation("a reserved bit is set");
     }
     let Some(opcode) = Opcode::of(*first) else { return violation("an unknown opcode") };
     if second & MASKED == 0 {

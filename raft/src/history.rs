@@ -20,9 +20,9 @@ use crate::types::{NodeId, Vote};
 use crate::wire;
 
 /// What to do about all of them.
-const ADVICE: &str = "Files of this node, or of its neighbours, were put back from a backup. \
-                      Remove this node from the cluster and add a new one, with a new number and an \
-                      empty data folder";
+const ADVICE: &str = "Files of this node, or of its peers, were restored from a backup. Remove this \
+                      node from the cluster and add a new one, with a new node ID and an empty data \
+                      directory";
 
 /// A leader that a majority voted for: its term, which no other one has, and its number.
 pub type Elected = (u64, NodeId);
@@ -32,7 +32,7 @@ pub type Elected = (u64, NodeId);
 pub enum Contradiction {
     /// The leader's log is another one.
     #[error(
-        "the leader has other entries from {first} on, but this node has applied its own up to \
+        "the leader has different entries from {first} on, but this node has applied its own up to \
          {applied}. {ADVICE}"
     )]
     Leader {
@@ -43,7 +43,7 @@ pub enum Contradiction {
     },
     /// The log has another entry where the state ends.
     #[error(
-        "the state ends with entry {} of term {}, which the log has of term {term}. {ADVICE}",
+        "the state ends with entry {} of term {}, but in the log that entry has term {term}. {ADVICE}",
         applied.index, applied.term
     )]
     Term {
@@ -53,15 +53,15 @@ pub enum Contradiction {
         term: u64,
     },
     /// Entries between state and log are missing.
-    #[error("the log begins after entry {purged}, where the state does not reach. {ADVICE}")]
+    #[error("the log begins after entry {purged}, but the state ends before that entry. {ADVICE}")]
     Hole {
         /// The newest purged entry.
         purged: u64,
     },
     /// The log ends before the state, and was written before it.
     #[error(
-        "the state has entry {} of term {}, but the log ends before and knows no vote of that \
-         term. {ADVICE}",
+        "the state has entry {} of term {}, but the log ends earlier and has no vote of that term. \
+         {ADVICE}",
         applied.index, applied.term
     )]
     OldLog {
@@ -70,7 +70,7 @@ pub enum Contradiction {
     },
     /// A leader shows up whose term was another one's.
     #[error(
-        "node {other} leads in term {term}, but this node followed node {known} in it. {ADVICE}"
+        "node {other} is the leader of term {term}, but this node followed node {known} in that term. {ADVICE}"
     )]
     Leaders {
         /// The term.

@@ -62,7 +62,7 @@ impl LogStore {
         }))?;
         match receiver.await {
             Ok(result) => Ok(result?),
-            Err(_) => Err(io::Error::other("the log's writer is gone")),
+            Err(_) => Err(io::Error::other("the log writer has stopped")),
         }
     }
 }

@@ -46,7 +46,7 @@ const COMMIT_PATIENCE: Duration = Duration::from_millis(1);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
     /// No reply by the deadline; the peer may have acted.
-    #[error("no reply in time")]
+    #[error("timed out waiting for a reply")]
     Timeout,
     /// The peer can't be reached; it did not act.
     #[error("unreachable: {0}")]
@@ -153,7 +153,7 @@ fn unexpected(reply: &Reply) -> RPCError<TypeConfig> {
         Reply::SnapshotChunk => "snapshot chunk",
         Reply::SnapshotInstall(_) => "snapshot install",
         Reply::Failed(_) => "failure",
-        Reply::NoRoom => "lack of room",
+        Reply::NoRoom => "out-of-disk-space",
     };
     RPCError::Network(NetworkError::new(&TransportError::Lost(format!("unexpected {name} reply"))))
 }
@@ -261,7 +261,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             closed = cancel => Err(StreamingError::Closed(closed)),
             // openraft tries again and says nothing.
             sent = source.send(self, vote) => sent.inspect_err(|error| {
-                tracing::warn!(target = self.target, %error, "a snapshot was not sent");
+                tracing::warn!(target = self.target, %error, "failed to send a snapshot");
             }),
         }
     }

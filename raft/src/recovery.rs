@@ -76,7 +76,7 @@ pub fn restored(
     first: Vec<Command>,
 ) -> io::Result<()> {
     let last = store.applied_state().applied;
-    let last = last.ok_or_else(|| io::Error::other("the backup holds nothing"))?;
+    let last = last.ok_or_else(|| io::Error::other("the backup is empty"))?;
     let (others, stamp_ms) = (BTreeMap::new(), store.now_ms());
     let term = last.term;
     let survey =
@@ -198,7 +198,7 @@ pub fn take_over(
         Ok::<_, Fault>(read.or(logged.purged.filter(|purged| purged.index == index)))
     };
     if logged.purged.is_some_and(|purged| purged > state) {
-        return Err(io::Error::other("the neighbour's state ends before this node's log begins"));
+        return Err(io::Error::other("the peer's state ends before this node's log begins"));
     }
     let reaches = logged.last.is_some_and(|last| last.index >= state.index);
     let disagrees = reaches && position_at(state.index)? != Some(state);
@@ -225,7 +225,7 @@ pub fn take_over(
         && newest == term
         && vote.leader_id.voted_for != leader
     {
-        let why = format!("in term {term} the neighbour followed another leader than this node");
+        let why = format!("in term {term} the peer followed a different leader than this node");
         return Err(io::Error::other(why));
     }
     if disagrees {

@@ -439,7 +439,7 @@ impl Replica {
             }
             let store = self.store.clone();
             if let Err(error) = host::blocking(move || store.checkpoint().map(drop)).await {
-                tracing::warn!(%error, "no checkpoint at the end");
+                tracing::warn!(%error, "the final checkpoint failed");
             }
             self.store.stop();
         })

@@ -151,7 +151,7 @@ impl SnapshotSource {
             }
             Err(error) => {
                 if self.store.fault().is_none() {
-                    tracing::warn!(%error, "this node can't give a snapshot now");
+                    tracing::warn!(%error, "this node cannot provide a snapshot now");
                     tokio::time::sleep(REFUSED_PAUSE).await;
                 }
                 Err(error)
@@ -222,7 +222,7 @@ impl SnapshotSource {
                     return Err(not_sent(&error));
                 }
                 Err(error) => {
-                    tracing::debug!(target = peer.target(), %error, "is the snapshot installed?");
+                    tracing::debug!(target = peer.target(), %error, "no reply to a snapshot install");
                     tokio::time::sleep(ASK_AGAIN_PAUSE).await;
                 }
             }
@@ -267,7 +267,7 @@ async fn refused_for_now(reply: Reply) -> StreamingError<TypeConfig> {
 fn refused(reply: Reply) -> StreamingError<TypeConfig> {
     let reason = match reply {
         Reply::Failed(reason) => reason,
-        Reply::NoRoom => "its disk has no room for the snapshot".to_owned(),
+        Reply::NoRoom => "it has too little disk space for the snapshot".to_owned(),
         _ => "unexpected reply to a snapshot".to_owned(),
     };
     StreamingError::Unreachable(Unreachable::new(&TransportError::Unreachable(reason)))

@@ -77,7 +77,7 @@ impl Drop for Worker {
         let Some(thread) = self.thread.take() else { return };
         let name = thread.thread().name().unwrap_or_default().to_owned();
         if thread.join().is_err() {
-            tracing::error!(thread = name, "a thread in the background panicked");
+            tracing::error!(thread = name, "a background thread panicked");
         }
     }
 }
@@ -136,7 +136,7 @@ fn lower_priority() {
     IN_BACKGROUND.set(true);
     #[cfg(target_os = "linux")]
     if let Err(error) = setpriority_process(Some(gettid()), NICE) {
-        tracing::debug!(%error, "background work keeps its priority");
+        tracing::debug!(%error, "cannot lower the priority of background work");
     }
 }
 

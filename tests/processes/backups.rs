@@ -51,7 +51,10 @@ fn a_node_from_a_later_backup_refuses_its_neighbours_and_keeps_its_messages() {
     // Both sides have acknowledged messages that the other lacks. Neither may replace the other: an operator decides.
     for node in 0..2 {
         eventually("the older copies are refused", || {
-            cluster.printed(node).contains("runs on an older copy of its data folder").then_some(())
+            cluster
+                .printed(node)
+                .contains("runs on an older copy of its data directory")
+                .then_some(())
         });
     }
     let kept = eventually("the third node has replayed its log", || {

@@ -35,7 +35,7 @@ fn an_older_copy_elects_nobody_and_rejoins_under_a_new_number() {
 
     cluster.restart(1);
     cluster.restart(2);
-    await_words(&cluster, 1, "node 3 runs on an older copy of its data folder");
+    await_words(&cluster, 1, "node 3 runs on an older copy of its data directory");
     await_words(&cluster, 2, "This node asks for a new number");
     assert_ne!(cluster.status(1).unwrap()["role"], "leader");
     let status = cluster.command("status").output().unwrap();
@@ -79,7 +79,7 @@ fn a_node_that_lost_its_volume_founds_nothing_and_rejoins_each_time() {
 fn a_setting_forbids_founding() {
     let mut cluster = Cluster::stopped(1, &["--found-cluster", "false"]);
     cluster.restart(0);
-    await_words(&cluster, 0, "this node founds no cluster");
+    await_words(&cluster, 0, "this node does not bootstrap a cluster");
     let ready = eventually("an answer", || cluster.ask(0, "GET", "/readyz", &Value::Null));
     assert_eq!(ready.0, 503);
 }

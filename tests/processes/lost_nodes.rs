@@ -82,7 +82,7 @@ fn the_one_node_that_is_left_goes_on_with_all_it_has() {
     cluster.restart(2);
     await_removed(&cluster, 1);
     await_removed(&cluster, 2);
-    assert!(cluster.printed(0).contains("refused a node that is back: node 2"));
+    assert!(cluster.printed(0).contains("refused a removed node: node 2"));
 
     let mut alice = Sender::new(&cluster, "alicia");
     alice.send(&cluster, "bob", "after");

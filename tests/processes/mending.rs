@@ -299,7 +299,7 @@ fn without_the_authority_or_a_majority_of_the_others_nothing_is_given_up() {
 
     cluster.kill(1);
     fs::rename(&in_the_safe, &authority).unwrap();
-    await_words(&cluster, 2, "node 1: no leader now");
+    await_words(&cluster, 2, "node 1: no leader is available");
     assert!(!cluster.data(2).join("successor.toml").exists());
 
     cluster.restart(1);

@@ -64,7 +64,11 @@ fn assert_whole(cluster: &Cluster, sent: &[(&str, u64)]) {
                 assert_eq!(message["data"], json!({ "card": format!("{seq:x>2044}") }));
             }
         }
-        assert!(!cluster.printed(node).contains("the store stops"), "{}", cluster.printed(node));
+        assert!(
+            !cluster.printed(node).contains("the store is stopping"),
+            "{}",
+            cluster.printed(node)
+        );
         assert!(!cluster.data(node).join("quarantine").exists(), "it has replaced its store");
     }
     succeeds(&mut cluster.command("check"));

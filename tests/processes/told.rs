@@ -22,12 +22,12 @@ fn the_log_tells_what_changed_in_the_cluster_once() {
     await_line(&cluster, stays, &format!("the leader is node {}", leader + 1));
 
     cluster.kill(wiped);
-    await_line(&cluster, stays, &format!("node {} is lost", wiped + 1));
+    await_line(&cluster, stays, &format!("node {} is unreachable", wiped + 1));
     cluster.kill(leader);
-    await_line(&cluster, stays, "the majority is lost: this node reaches 1 of 3 nodes");
+    await_line(&cluster, stays, "quorum lost: this node reaches 1 of 3 nodes");
     cluster.restart(leader);
-    await_line(&cluster, stays, "the majority is back");
-    await_line(&cluster, stays, &format!("node {} answers again", leader + 1));
+    await_line(&cluster, stays, "quorum restored");
+    await_line(&cluster, stays, &format!("node {} is reachable again", leader + 1));
 
     fs::remove_dir_all(cluster.data(wiped)).unwrap();
     cluster.restart(wiped);

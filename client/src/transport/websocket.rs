@@ -52,7 +52,7 @@ pub(super) async fn open(
             .map_err(|error| connect_error(options, &error))?;
     let chosen = response.headers().get(SEC_WEBSOCKET_PROTOCOL);
     if chosen.is_none_or(|chosen| chosen != subprotocol) {
-        return Err(connect_error(options, &"the server does not speak this protocol"));
+        return Err(connect_error(options, &"the server does not support this protocol"));
     }
     let (sink, source) = socket.split();
     Ok((WebSocketSink { sink, text }, WebSocketSource(source)))

@@ -227,7 +227,7 @@ impl Transport {
         };
         let live = timeout_at(deadline, self.connection(target, node, &call))
             .await
-            .map_err(|_| unreachable("no connection in time".to_owned()))?
+            .map_err(|_| unreachable("timed out while connecting".to_owned()))?
             .map_err(unreachable)?;
         let result = match timeout_at(deadline, live.connection.exchange(call)).await {
             Ok(result) => result,
@@ -241,7 +241,7 @@ impl Transport {
                 live.connection.close();
             }
         }
-        let answer = wire::decode("peer answer", &result?)
+        let answer = wire::decode("peer response", &result?)
             .map_err(|error| TransportError::Lost(error.to_string()))?;
         match answer {
             Answer::Removed(reason) => {
@@ -275,7 +275,7 @@ impl Transport {
         match self.greet(target, None, deadline).await? {
             Answer::Hello(hello) => Ok(hello),
             Answer::Refused(reason) => Err(TransportError::Unreachable(reason)),
-            _ => Err(TransportError::Lost("unexpected answer".to_owned())),
+            _ => Err(TransportError::Lost("unexpected response".to_owned())),
         }
     }
 
@@ -291,7 +291,7 @@ impl Transport {
         let deadline = deadline.min(Instant::now() + CONNECT_TIMEOUT);
         let live = timeout_at(deadline, self.connect(target, None, address, false))
             .await
-            .map_err(|_| "it does not answer".to_owned())??;
+            .map_err(|_| "it does not respond".to_owned())??;
         *peer.short.live.lock() = Some(live.clone());
         Ok(live.hello.clone())
     }
@@ -329,7 +329,7 @@ impl Transport {
         let connecting = self.connect(target, node, &address, true);
         let live = timeout_at(Instant::now() + CONNECT_TIMEOUT, connecting)
             .await
-            .unwrap_or_else(|_| Err(format!("{address} does not answer")))
+            .unwrap_or_else(|_| Err(format!("{address} does not respond")))
             .inspect_err(|_| {
                 // Once for both lines: two steps may lead back to the same address.
                 let relaxed = Ordering::Relaxed;
@@ -360,7 +360,7 @@ impl Transport {
                 Err(reason)
             }
             Ok(Answer::Removed(_)) if !is_known => {
-                Err("it belongs to a cluster already, in which this node is no member".to_owned())
+                Err("it already belongs to a cluster of which this node is not a member".to_owned())
             }
             Ok(Answer::Removed(reason)) => {
                 self.inner.removal.told(target, &reason);
@@ -371,7 +371,7 @@ impl Transport {
                 Err(reason)
             }
             Err(reason) => Err(reason),
-            Ok(_) => Err("unexpected answer to the greeting".to_owned()),
+            Ok(_) => Err("unexpected response to the handshake".to_owned()),
         };
         let hello = greeted.inspect_err(|_| connection.close())?;
         if let Err(reason) = check_store(node, &hello) {

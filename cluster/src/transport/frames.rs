@@ -22,7 +22,7 @@ pub(super) struct Head {
 
 fn check_len(len: usize) -> io::Result<u32> {
     let known = u32::try_from(len).ok().filter(|_| len <= MAX_FRAME_BYTES);
-    let reason = || format!("a frame of {len} bytes, where {MAX_FRAME_BYTES} are allowed");
+    let reason = || format!("a frame of {len} bytes exceeds the limit of {MAX_FRAME_BYTES}");
     known.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, reason()))
 }
 

@@ -11,7 +11,7 @@ use crate::wire::{self, Answer, Call};
 /// One call over a connection that is not in use yet.
 pub(super) async fn ask(connection: &dyn LinkConnection, call: &Call) -> Result<Answer, String> {
     let answer = connection.exchange(vec![codec::encode(call).into()]).await;
-    wire::decode("peer answer", &answer.map_err(|error| error.to_string())?)
+    wire::decode("peer response", &answer.map_err(|error| error.to_string())?)
         .map_err(|error| error.to_string())
 }
 

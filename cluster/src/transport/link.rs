@@ -94,12 +94,12 @@ impl PeerServer {
             Call::Hello(hello) | Call::Greeting(Greeting { hello, .. })
                 if hello.node_id != from =>
             {
-                return Err(format!("node {from} greeted as node {}", hello.node_id));
+                return Err(format!("node {from} identified itself as node {}", hello.node_id));
             }
             Call::Hello(hello) => self.0.greeted(&hello).map(Answer::Hello),
             Call::Greeting(greeting) => self.0.greeted_with_runs(&greeting).map(Answer::Greeting),
             Call::Members => Err(self.0.call(from, Call::Members).await),
-            _ => return Err("no greeting".to_owned()),
+            _ => return Err("no handshake".to_owned()),
         };
         let welcome = answer.is_ok();
         Ok((codec::encode(&answer.unwrap_or_else(|last| last)), welcome))

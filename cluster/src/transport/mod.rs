@@ -75,7 +75,7 @@ pub(crate) async fn members_at(
     }
     match greeting::ask(&*connection, &Call::Members).await? {
         Answer::Members(members) => Ok(members),
-        _ => Err("unexpected answer".to_owned()),
+        _ => Err("unexpected response".to_owned()),
     }
 }
 
@@ -86,9 +86,9 @@ pub(crate) fn check_store(member: Option<&MemberNode>, hello: &Hello) -> Result<
     match member {
         Some(_) if planted::is(Bug::WipedTakenBack) => Ok(()),
         Some(member) if member.store_id != hello.store_id => Err(format!(
-            "node {0} runs on another data folder than the one that joined. If its data was lost, start it with \
-             --rejoin true; or remove node {0} from the cluster, and start it on an empty folder under a number that no \
-             node ever had",
+            "node {0} is not using the data directory it joined with. If its data was lost, start it \
+             with --rejoin true; or remove node {0} from the cluster, and start it on an empty \
+             directory with a node ID that has never been used",
             hello.node_id
         )),
         _ => Ok(()),

@@ -140,7 +140,7 @@ impl TcpLink {
     async fn accept(&self, listener: TcpListener, server: PeerServer) {
         let listener = match tokio::net::TcpListener::from_std(listener) {
             Ok(listener) => listener,
-            Err(error) => return tracing::error!(%error, "peers can't connect"),
+            Err(error) => return tracing::error!(%error, "cannot accept peer connections"),
         };
         let places = Arc::new(Semaphore::new(MAX_GREETED));
         let mut arrivals = Arrivals::default();
@@ -151,7 +151,7 @@ impl TcpLink {
                 Err(error) => {
                     // Once, not ten times a second.
                     if !std::mem::replace(&mut refused, true) {
-                        tracing::warn!(%error, "peers can't connect now");
+                        tracing::warn!(%error, "temporarily cannot accept peer connections");
                     }
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                     continue;
@@ -165,13 +165,13 @@ impl TcpLink {
                 let greeting = async {
                     tokio::select! {
                         greeted = greeted(stream, acceptor, &server) => greeted,
-                        Ok(()) = displaced => Err("others want to greet".to_owned()),
+                        Ok(()) = displaced => Err("too many pending handshakes".to_owned()),
                     }
                 };
                 let greeted = tokio::time::timeout(GREETING_TIMEOUT, greeting).await;
                 let ended = async {
                     let (from, stream) =
-                        greeted.unwrap_or_else(|_| Err("no greeting in time".to_owned()))?;
+                        greeted.unwrap_or_else(|_| Err("the handshake timed out".to_owned()))?;
                     let _place = places.try_acquire().map_err(|_| "too many peers".to_owned())?;
                     answer_all(from, stream, server).await.map_err(|error| error.to_string())
                 };
@@ -361,7 +361,7 @@ async fn greeted(
     let text = |error: io::Error| error.to_string();
     let mut stream = acceptor.accept(prepared(stream).map_err(text)?).await.map_err(text)?;
     let from =
-        peer_of(stream.get_ref().1.peer_certificates()).ok_or("the certificate names no node")?;
+        peer_of(stream.get_ref().1.peer_certificates()).ok_or("the certificate has no node ID")?;
     let head = read_head(&mut stream).await.map_err(text)?;
     let greeting = read_body(&mut stream, head).await.map_err(text)?;
     let (answer, welcome) = server.greet(from, &greeting).await?;

@@ -17,10 +17,10 @@ const ALPN: [&[u8]; 2] = [b"roost-peer/2", b"roost-peer/1"];
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// Key, certificate and authority do not fit each other.
-    #[error("TLS set-up: {0}")]
+    #[error("TLS setup: {0}")]
     Setup(String),
     /// The peer port can't be bound.
-    #[error("the peer address {0} can't be bound: {1}")]
+    #[error("cannot bind the peer address {0}: {1}")]
     Bind(SocketAddr, std::io::Error),
 }
 

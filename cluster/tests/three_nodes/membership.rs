@@ -147,7 +147,7 @@ async fn a_node_of_another_cluster_is_not_added_and_stops_nobody() {
     alone.submit(send("carol", "dave", "m"), soon()).await.unwrap();
     let add = NodeChange::Add { node: 4, peer_addr: other.peers[&4].clone() };
     let refused = change(&nodes[0], add).await.unwrap_err();
-    assert!(refused.contains("belongs to a cluster already"), "{refused}");
+    assert!(refused.contains("already belongs to a cluster"), "{refused}");
     // It takes every node with a lower number for one that has left.
     for (node, name) in nodes.iter().zip(["a", "b", "c"]) {
         node.submit(send("alice", "bob", name), soon()).await.unwrap();

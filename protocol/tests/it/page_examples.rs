@@ -220,7 +220,7 @@ fn what_a_parser_dislikes_inside_an_envelope_costs_its_request_at_most() {
     };
     assert_eq!(body(&send("bob", r"so nice \ud83d")), "so nice \u{fffd}");
     assert_eq!(body(&send("bob", "two\nlines")), "two\nlines");
-    assert_eq!(refused(&send(r"bob\ud83d", "x")).2, "`to` is not a text");
+    assert_eq!(refused(&send(r"bob\ud83d", "x")).2, "`to` is not a string");
     for inside in [
         r#""ping":{"x":NaN}"#,
         r#""ping":{"x":1e999}"#,

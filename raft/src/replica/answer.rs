@@ -130,10 +130,10 @@ impl Replica {
         match &error {
             ReceiveError::OutOfStep(_) => {}
             ReceiveError::Refused(fault) => {
-                tracing::warn!(%fault, "a snapshot is refused, and this node goes on");
+                tracing::warn!(%fault, "refused a snapshot; this node keeps running");
             }
             ReceiveError::NoRoom => {
-                tracing::warn!("the disk is full: this node can't catch up by snapshot");
+                tracing::warn!("the disk is full: this node cannot catch up from a snapshot");
                 return Reply::NoRoom;
             }
             ReceiveError::Fault(_) if planted::is(Bug::SnapshotFaultIgnored) => {}
@@ -148,7 +148,7 @@ async fn received<T: Send + 'static>(
     take: impl FnOnce() -> Result<T, ReceiveError> + Send + 'static,
 ) -> Result<T, ReceiveError> {
     let taken = host::blocking(move || Ok::<_, io::Error>(take())).await;
-    taken.unwrap_or_else(|_| Err(ReceiveError::OutOfStep("this node is going down")))
+    taken.unwrap_or_else(|_| Err(ReceiveError::OutOfStep("this node is shutting down")))
 }
 
 fn failed(error: impl fmt::Display) -> Reply {

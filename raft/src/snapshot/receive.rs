@@ -48,7 +48,7 @@ pub(crate) enum ReceiveError {
     #[error("{0}")]
     OutOfStep(&'static str),
     /// The disk is full. What had arrived is removed.
-    #[error("no room for a snapshot")]
+    #[error("not enough disk space for a snapshot")]
     NoRoom,
     /// The file is not right. It is removed.
     #[error("the snapshot is refused: {0}")]
@@ -125,13 +125,15 @@ impl SnapshotReceiver {
             self.look_for_room()?;
             let path = self.store.incoming_snapshot_path();
             let opened = self.disk.open(&path, OpenMode::Truncate);
-            let file = opened.map_err(|error| failed("make a file for a snapshot", error))?;
+            let file = opened.map_err(|error| failed("create a file for a snapshot", error))?;
             *slot = Some(Incoming { transfer, next: 0, synced: 0, path, file });
         }
         let incoming = slot
             .as_mut()
             .filter(|incoming| incoming.transfer == transfer && incoming.next == offset)
-            .ok_or(ReceiveError::OutOfStep("this part continues no transfer"))?;
+            .ok_or(ReceiveError::OutOfStep(
+                "this chunk does not belong to a transfer in progress",
+            ))?;
         match incoming.write(bytes) {
             Err(ReceiveError::NoRoom) => {
                 self.wanted_room.store(offset + bytes.len() as u64, Ordering::Relaxed);

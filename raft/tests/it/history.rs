@@ -86,7 +86,7 @@ impl Folder {
     async fn assert_refused(&self, reason: &str) {
         let before = self.log.state();
         let refused = self.start().await.expect("it does not start");
-        assert!(refused.contains(reason) && refused.contains("a new number"), "{refused}");
+        assert!(refused.contains(reason) && refused.contains("a new node ID"), "{refused}");
         assert_eq!(self.log.state(), before);
     }
 }
@@ -102,8 +102,8 @@ async fn what_the_state_has_is_not_cut_off_the_log() {
     let after = |index| Some(log_id(LogPosition { term: 1, index }));
 
     let refused = logs.truncate_after(after(2)).await.unwrap_err().to_string();
-    assert!(refused.contains("other entries from 3 on"), "{refused}");
-    assert!(refused.contains("a new number"), "{refused}");
+    assert!(refused.contains("different entries from 3 on"), "{refused}");
+    assert!(refused.contains("a new node ID"), "{refused}");
     assert!(logs.truncate_after(None).await.is_err());
     assert_eq!(folder.log.state().last, Some(LogPosition { term: 1, index: 5 }));
 
@@ -130,7 +130,7 @@ async fn what_was_committed_is_known_to_whoever_opens_the_log_again() {
 
 #[tokio::test]
 async fn a_log_with_another_entry_where_the_state_ends_is_refused() {
-    Folder::with(&[1, 1, 2, 2], &[1, 1, 1]).voted(2).assert_refused("of term 2").await;
+    Folder::with(&[1, 1, 2, 2], &[1, 1, 1]).voted(2).assert_refused("has term 2").await;
 }
 
 #[tokio::test]

@@ -94,7 +94,7 @@ impl<'a> Reader<'a> {
         let len: u64 = self.take()?;
         let found = usize::try_from(len).ok().and_then(|len| self.rest.split_at_checked(len));
         let (field, rest) =
-            found.ok_or_else(|| Fault::corrupt(format!("{} is cut short", self.what)))?;
+            found.ok_or_else(|| Fault::corrupt(format!("{} is truncated", self.what)))?;
         self.rest = rest;
         Ok(self.whole.slice_ref(field))
     }

@@ -122,7 +122,7 @@ impl Reader {
                 Ok(reader)
             }
             Frame::Head(_) => Err(reader.corrupt("belongs to another shard")),
-            _ => Err(reader.corrupt("does not start with its head")),
+            _ => Err(reader.corrupt("does not start with its header")),
         }
     }
 
@@ -143,7 +143,7 @@ impl Reader {
         self.read_frame()?;
         let buffer = std::mem::take(&mut self.buffer);
         let more = match codec::decode_bare(&self.name, &buffer, MAX_FRAME_BYTES)? {
-            Frame::Head(_) => Err(self.corrupt("has a second head")),
+            Frame::Head(_) => Err(self.corrupt("has a second header")),
             Frame::Changes(changes) => {
                 self.check_changes(&changes)?;
                 self.changes += changes.len() as u64;
@@ -151,12 +151,12 @@ impl Reader {
                 Ok(true)
             }
             Frame::Trailer { .. } if self.at != self.file_len => {
-                Err(self.corrupt("goes on after its trailer"))
+                Err(self.corrupt("has data after its trailer"))
             }
             Frame::Trailer { frames: f, changes: c, hash: h }
                 if (f, c, h) != (frames, self.changes, hash) =>
             {
-                Err(self.corrupt("is not what its trailer says"))
+                Err(self.corrupt("does not match its trailer"))
             }
             Frame::Trailer { .. } => Ok(false),
         };
@@ -168,7 +168,7 @@ impl Reader {
         self.read(FILE_HEAD_BYTES)?;
         let (magic, version) = self.buffer.split_at(MAGIC_BYTES);
         if magic != self.kind.magic() {
-            return Err(self.corrupt("does not start as it should"));
+            return Err(self.corrupt("has an invalid file signature"));
         }
         if version != [VERSION] {
             let (what, found) = (self.name.clone(), version[0]);
@@ -188,7 +188,7 @@ impl Reader {
         let (len, checksum) = (word(0), u32::from_le_bytes(word(4)));
         let size = u32::from_le_bytes(len) as usize;
         if size > MAX_FRAME_BYTES {
-            return Err(self.corrupt("has a frame past the largest size"));
+            return Err(self.corrupt("has a frame that exceeds the size limit"));
         }
         self.read(size)?;
         if frame_checksum(len, &self.buffer) != checksum {

@@ -89,7 +89,7 @@ impl Cold {
         shard: ShardId,
     ) -> Result<(Self, Option<Vec<u8>>), Fault> {
         disk.create_dir_all(dir)
-            .map_err(|error| Fault::io("make the cold tier's folder", error))?;
+            .map_err(|error| Fault::io("create the cold tier's directory", error))?;
         let meta = engine.get(&key::stored(shard, key::META))?;
         let cold = Self {
             disk,
@@ -381,7 +381,7 @@ impl Cold {
     fn sync_dir(&self) -> Result<(), Fault> {
         self.disk
             .sync_dir(&self.dir)
-            .map_err(|error| Fault::io(format!("sync the folder {}", self.dir.display()), error))
+            .map_err(|error| Fault::io(format!("sync the directory {}", self.dir.display()), error))
     }
 
     /// A name for a file that is being received; each call gives another one.

@@ -187,7 +187,7 @@ impl Cold {
             self.disk
                 .open(&path, OpenMode::CreateNew)
                 .and_then(|file| file.allocate(bytes))
-                .map_err(|error| Fault::io(format!("find room for {bytes} bytes"), error))?;
+                .map_err(|error| Fault::io(format!("find disk space for {bytes} bytes"), error))?;
             self.remove(&path)
         })
     }

@@ -305,7 +305,7 @@ fn a_frame_past_the_largest_size_is_refused_before_it_is_read() {
     let cold = node.open().unwrap();
     let path = receive(&node.disk, &cold, &snapshot).unwrap();
     let fault = cold.import(&path).unwrap_err();
-    assert!(fault.to_string().contains("largest size"), "{fault}");
+    assert!(fault.to_string().contains("size limit"), "{fault}");
 }
 
 /// A node that died right after its second checkpoint's journal got its name.

@@ -135,7 +135,7 @@ impl Writer {
         let name = path.display().to_string();
         let file = disk
             .open(path, OpenMode::Truncate)
-            .map_err(|error| Fault::io(format!("make {name}"), error))?;
+            .map_err(|error| Fault::io(format!("create {name}"), error))?;
         let mut writer = Self { file, name, len: 0, encoder: Encoder::begin(kind, head)? };
         writer.write_ready()?;
         Ok(writer)

@@ -103,7 +103,7 @@ impl FjallEngine {
             return Self::open_with(path, workers, cache_bytes);
         }
         keyspaces::count_on(&db, path)
-            .map_err(|error| Fault::io("look for the versions of fjall's list", error))?;
+            .map_err(|error| Fault::io("list fjall's version files", error))?;
         let keyspace = RwLock::new(keyspaces::newest(&db)?);
         let taking_in = Mutex::default();
         Ok(Self { db, keyspace, writeback: Writeback::start(), merges, taking_in })
@@ -212,7 +212,7 @@ impl Engine for FjallEngine {
             Ok(())
         })?;
         sync_blobs(keyspace.path())
-            .map_err(|error| Fault::io("sync the names of a checkpoint's files", error))?;
+            .map_err(|error| Fault::io("sync the directories of a checkpoint's files", error))?;
         Ok(ingestion.finish()?)
     }
 

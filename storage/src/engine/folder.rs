@@ -45,7 +45,7 @@ pub fn open_with_cache(
     let files = path.join(kind.as_str());
     // The engines make their folder without syncing the one above: a power cut would take it all.
     make_folders(&files).and_then(|()| sync_folder(path)).map_err(|error| {
-        Fault::io(format!("make the engine's folder {}", files.display()), error)
+        Fault::io(format!("create the engine's directory {}", files.display()), error)
     })?;
     Ok(match kind {
         EngineKind::Sled => Arc::new(SledEngine::with_cache(&files, cache_bytes)?),
@@ -70,21 +70,21 @@ pub fn owner(path: &Path) -> Result<Option<EngineKind>, Fault> {
 /// Marks a new folder, and refuses one that is not this engine's.
 fn claim(kind: EngineKind, path: &Path) -> Result<(), Fault> {
     let shown = path.display();
-    let failed = |error| Fault::io(format!("prepare the engine's folder {shown}"), error);
+    let failed = |error| Fault::io(format!("prepare the engine's directory {shown}"), error);
     // The data folder above exists, but the folders between may be new: each must be durable.
     make_folders(path).map_err(failed)?;
     match owner(path)? {
         Some(owner) if owner == kind => Ok(()),
         Some(other) => Err(Fault::Engine(format!(
-            "{shown} was made with the engine \"{other}\", but {kind} is configured: configure {other} \
-             again, or start with another data folder"
+            "{shown} was created with the engine \"{other}\", but {kind} is configured: configure \
+             {other} again, or start with another data directory"
         ))),
         None if is_new(path).map_err(failed)? => mark(kind, path).map_err(failed),
         None if whose_files(path).is_some() => {
             Err(Fault::corrupt(format!("{shown} has lost its {MARKER} marker")))
         }
         None => Err(Fault::Engine(format!(
-            "{shown} has files but no {MARKER} marker: it is not a folder of Roost"
+            "{shown} has files but no {MARKER} marker: it is not a Roost directory"
         ))),
     }
 }

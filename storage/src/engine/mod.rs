@@ -62,7 +62,7 @@ impl fmt::Display for EngineKind {
 
 /// A name that is no engine's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("an engine is `sled` or `fjall`")]
+#[error("the engine must be `sled` or `fjall`")]
 pub struct UnknownEngine;
 
 impl FromStr for EngineKind {
@@ -320,9 +320,9 @@ pub(crate) fn group(
 fn cannot_open(path: &Path, why: Fault) -> Fault {
     let path = path.display();
     match why {
-        Fault::Corrupt(what) => Fault::Corrupt(format!("{path} does not open any more: {what}")),
+        Fault::Corrupt(what) => Fault::Corrupt(format!("{path} can no longer be opened: {what}")),
         other => Fault::Engine(format!(
-            "can't open {path}: {other}. If another process has it open, stop that one"
+            "cannot open {path}: {other}. If another process has it open, stop that process"
         )),
     }
 }

@@ -50,7 +50,7 @@ impl Writeback {
                         Ok(true) => in_vain = 0,
                         Ok(false) => {}
                         // Removed meanwhile, or with the whole folder.
-                        Err(error) => tracing::debug!(%error, "no early writing"),
+                        Err(error) => tracing::debug!(%error, "early writeback failed"),
                     }
                     match woken.recv_timeout(LOOK_EVERY) {
                         Ok(_) => in_vain = 0,
@@ -61,7 +61,7 @@ impl Writeback {
             }
         };
         let worker = Worker::start("roost-writeback", work)
-            .inspect_err(|error| tracing::warn!(%error, "the engine's files are not written early"))
+            .inspect_err(|error| tracing::warn!(%error, "cannot start early writeback of the engine's files"))
             .ok();
         Self { wake, _worker: worker }
     }
@@ -176,7 +176,7 @@ fn write_out(path: &Path, offset: u64, len: u64) {
     let Ok(file) = File::open(path) else { return };
     let len = std::num::NonZeroU64::new(len);
     if let Err(error) = rustix::fs::fadvise(&file, offset, len, rustix::fs::Advice::DontNeed) {
-        tracing::debug!(%error, "no early writing");
+        tracing::debug!(%error, "early writeback failed");
     }
 }
 

@@ -184,7 +184,7 @@ pub(super) fn check_relative(path: &Path) -> io::Result<()> {
     if path.components().all(|part| matches!(part, Component::Normal(_))) {
         return Ok(());
     }
-    let what = format!("{} is not a plain path inside the data folder", path.display());
+    let what = format!("{} is not a plain path inside the data directory", path.display());
     Err(io::Error::new(ErrorKind::InvalidInput, what))
 }
 

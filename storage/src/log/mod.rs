@@ -265,13 +265,13 @@ impl Log {
         };
         let Location { segment, offset, len } = location;
         let corrupt = |what: &str| self.segments.corrupt(segment, offset.into(), what);
-        let file = file.ok_or_else(|| corrupt("the segment is gone"))?;
+        let file = file.ok_or_else(|| corrupt("the segment is missing"))?;
         let mut bytes = vec![0; len as usize];
         file.read_at(offset.into(), &mut bytes)
             .map_err(|source| self.segments.io("read", segment, source))?;
         match Record::decode(&bytes) {
             Ok((Record::Entry(entry), _)) if entry.position == position => Ok(entry),
-            Ok(_) => Err(corrupt("another record than was written")),
+            Ok(_) => Err(corrupt("the record is not the one that was written")),
             Err(_) => Err(corrupt("the entry's checksum does not match")),
         }
     }

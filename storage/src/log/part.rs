@@ -105,7 +105,7 @@ pub fn read_part(
 ) -> Result<PartEnds, Fault> {
     read_part_history(&mut from)?;
     let Record::Committed(Some(after)) = record(&mut from)? else {
-        return Err(Fault::corrupt("it does not say what it follows"));
+        return Err(Fault::corrupt("it does not name the entry that it follows"));
     };
     let mut last = after;
     loop {
@@ -117,7 +117,12 @@ pub fn read_part(
                 }
             }
             Record::Committed(Some(end)) if end == last => return Ok(PartEnds { after, last }),
-            _ => return Err(Fault::corrupt(format!("behind entry {} is another one", last.index))),
+            _ => {
+                return Err(Fault::corrupt(format!(
+                    "unexpected record after entry {}",
+                    last.index
+                )));
+            }
         }
     }
 }
@@ -136,19 +141,19 @@ pub fn read_part_history(from: &mut impl Read) -> Result<Option<Vec<u8>>, Fault>
             let what = format!("it has version {version}, and this build reads {VERSION}");
             return Err(Fault::corrupt(what));
         }
-        _ => return Err(Fault::corrupt("it is no part of a log")),
+        _ => return Err(Fault::corrupt("it is not a log part")),
     }
     let (mut length, mut checksum) = ([0; 4], [0; 4]);
     read(from, &mut length)?;
     read(from, &mut checksum)?;
     let length = u32::from_be_bytes(length) as usize;
     if length > MAX_DECODE_BYTES {
-        return Err(Fault::corrupt("it was changed: its history is too long"));
+        return Err(Fault::corrupt("it was modified: its history is too long"));
     }
     let mut history = vec![0; length];
     read(from, &mut history)?;
     if crc32c::crc32c(&history) != u32::from_be_bytes(checksum) {
-        return Err(Fault::corrupt("it was changed"));
+        return Err(Fault::corrupt("it was modified"));
     }
     Ok(Some(history))
 }
@@ -159,17 +164,17 @@ fn record(from: &mut impl Read) -> Result<Record, Fault> {
     let body = u32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]) as usize;
     let length = RECORD_HEADER_BYTES + body;
     if length > MAX_RECORD_BYTES {
-        return Err(Fault::corrupt("it was changed: a record is too long"));
+        return Err(Fault::corrupt("it was modified: a record is too long"));
     }
     bytes.resize(length, 0);
     read(from, &mut bytes[RECORD_HEADER_BYTES..])?;
-    let record = Record::decode(&bytes).map_err(|_| Fault::corrupt("it was changed"))?;
+    let record = Record::decode(&bytes).map_err(|_| Fault::corrupt("it was modified"))?;
     Ok(record.0)
 }
 
 fn read(from: &mut impl Read, bytes: &mut [u8]) -> Result<(), Fault> {
     from.read_exact(bytes).map_err(|error| match error.kind() {
-        ErrorKind::UnexpectedEof => Fault::corrupt("it was cut"),
+        ErrorKind::UnexpectedEof => Fault::corrupt("it is truncated"),
         _ => Fault::io("read a part of the log", error),
     })
 }

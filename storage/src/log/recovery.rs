@@ -188,7 +188,7 @@ fn settle(
     let anything_behind = reader.has_bytes_from(offset)?;
     reader.rewrite(offset)?;
     if torn {
-        tracing::warn!(segment = number, offset, "cutting off a write that a crash interrupted");
+        tracing::warn!(segment = number, offset, "truncating a write that a crash interrupted");
     }
     if anything_behind {
         active.file.set_len(offset).map_err(failed)?;
@@ -321,7 +321,7 @@ impl<'a> Replay<'a> {
     /// Everything above the newest purged entry must be here.
     fn check_no_hole(&self, oldest: u32) -> Result<(), Fault> {
         let Some(missing) = self.ledger.missing() else { return Ok(()) };
-        let what = format!("entries up to index {missing} are neither here nor purged");
+        let what = format!("entries up to index {missing} are missing and were not purged");
         Err(self.segments.corrupt(oldest, 0, what))
     }
 

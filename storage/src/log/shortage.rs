@@ -40,13 +40,13 @@ impl Patience {
             match attempt() {
                 Err(error) if short(&error) && self.0.load(Ordering::Relaxed) => {
                     if !std::mem::replace(&mut waiting, true) {
-                        tracing::warn!(%error, "the log can't make a file, and waits until it can");
+                        tracing::warn!(%error, "cannot create a log file; waiting and retrying");
                     }
                     sleep(TRY_AGAIN);
                 }
                 done => {
                     if waiting && done.is_ok() {
-                        tracing::warn!("the log goes on");
+                        tracing::warn!("log writes have resumed");
                     }
                     return done;
                 }

@@ -39,7 +39,7 @@ impl Spares {
         let work = move || {
             while let Ok(time) = wishes.recv() {
                 let spare = prepare(&segments, time, &wishes).inspect_err(|error| {
-                    tracing::debug!(%error, "no file for a later segment of the log");
+                    tracing::debug!(%error, "cannot prepare a spare log segment");
                     // A part of one would only take room.
                     drop(segments.remove_spare());
                 });
@@ -48,11 +48,11 @@ impl Spares {
                 }
             }
             if let Err(error) = segments.remove_spare() {
-                tracing::debug!(%error, "the file for a later segment of the log stays");
+                tracing::debug!(%error, "cannot remove a spare log segment");
             }
         };
         let worker = Worker::start("roost-log-ahead", work)
-            .inspect_err(|error| tracing::warn!(%error, "the log goes on without files ahead"))
+            .inspect_err(|error| tracing::warn!(%error, "the log continues without spare segments"))
             .ok()?;
         Some(Self { wanted, ready, asked: false, laps: Laps::begin(), _worker: worker })
     }

@@ -72,7 +72,7 @@ impl Health {
 
     fn note(&self, what: String, blame: Blame) {
         if self.fault.set((what, blame)).is_ok() {
-            tracing::error!(fault = self.fault(), "the store stops");
+            tracing::error!(fault = self.fault(), "the store is stopping");
         }
     }
 

@@ -68,8 +68,8 @@ pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, Sto
 pub(super) fn verify(cold: &dyn Pairs, state: &State) -> Result<(), Fault> {
     let lost = |what: &str| {
         Fault::corrupt(format!(
-            "the store does not hold what its newest checkpoint says ({what}): its engine lost some of what it \
-             had reported durable"
+            "the store does not hold what its newest checkpoint says ({what}): its engine lost data \
+             that it had reported as durable"
         ))
     };
     let (sum, counts) = recount(cold, state).map_err(|fault| match fault {
@@ -78,8 +78,8 @@ pub(super) fn verify(cold: &dyn Pairs, state: &State) -> Result<(), Fault> {
     })?;
     match (sum == state.digest, counts == state.counts) {
         (true, true) => Ok(()),
-        (_, false) => Err(lost("other counts")),
-        (false, true) => Err(lost("other content")),
+        (_, false) => Err(lost("the counts differ")),
+        (false, true) => Err(lost("the content differs")),
     }
 }
 

@@ -66,7 +66,7 @@ async fn a_connection_that_stands_does_not_reach_a_member_on_another_data_folder
         store_id,
     };
     let refusal = transport.greet(2, Some(&on(7)), deadline).await.unwrap_err();
-    assert!(matches!(&refusal, TransportError::Unreachable(why) if why.contains("another data")));
+    assert!(matches!(&refusal, TransportError::Unreachable(why) if why.contains("joined with")));
     assert!(transport.greet(2, Some(&on(1)), deadline).await.is_ok());
 }
 

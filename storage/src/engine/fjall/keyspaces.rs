@@ -61,7 +61,7 @@ fn keyspace(db: &Database, number: u64) -> Result<Keyspace, Fault> {
     let keyspace = db.keyspace(&name(number), options)?;
     let folders = keyspace.path().parent().unwrap_or(keyspace.path());
     sync_folder(folders)
-        .map_err(|error| Fault::io("sync the names of fjall's keyspaces", error))?;
+        .map_err(|error| Fault::io("sync the directory of fjall's keyspaces", error))?;
     Ok(keyspace)
 }
 
@@ -115,7 +115,7 @@ pub(super) fn count_on(db: &Database, database: &Path) -> io::Result<()> {
 /// could leave two, of which fjall opens one by chance.
 pub(super) fn older_namesakes(db: &Database, database: &Path) -> Result<Vec<PathBuf>, Fault> {
     let folders = folders(database)
-        .map_err(|error| Fault::io("look for the folders of fjall's keyspaces", error))?;
+        .map_err(|error| Fault::io("list the directories of fjall's keyspaces", error))?;
     // Their names are numbers, in the order in which they were made; 0 is the list's.
     let number = |path: &Path| path.file_name()?.to_str()?.parse::<u64>().ok();
     let numbered = folders.into_iter().filter_map(|path| Some((number(&path)?, path)));

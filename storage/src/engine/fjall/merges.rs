@@ -38,7 +38,8 @@ impl Merges {
     /// same: until the first checkpoint after the next start has synced their names, a power cut may take them,
     /// and the store with them.
     pub(super) fn check(&self) -> Result<(), Fault> {
-        let failed = |why| Err(Fault::Engine(format!("can't sync what a merge has made: {why}")));
+        let failed =
+            |why| Err(Fault::Engine(format!("cannot sync the output of a compaction: {why}")));
         self.0.failed.get().map_or(Ok(()), failed)
     }
 }

@@ -74,7 +74,7 @@ fn check_contents(path: &Path) -> io::Result<()> {
     file.read_exact_at(&mut head, place)?;
     match head.strip_prefix(b"TOC!").map(|mut count| u64::from(count.get_u32_le())) {
         Some(count) if count > before_end - place => {
-            Err(damaged(path, "counts more sections than it has room for"))
+            Err(damaged(path, "declares more sections than fit in the file"))
         }
         _ => Ok(()),
     }
