@@ -180,7 +180,8 @@ impl ClusterKeys {
                 // The others know a node by its number. Only a client that checks for a host is concerned.
                 if !names_all {
                     tracing::warn!(
-                        "the certificate of node {node_id} does not name all of {hosts:?}, and there is no ca.key to make another"
+                        "the certificate of node {node_id} does not cover all of {hosts:?}, and there is no \
+                         ca.key to issue a new one"
                     );
                 }
                 return Ok(keys);

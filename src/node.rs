@@ -106,7 +106,7 @@ impl Identity {
     fn check(&self, node_id: u64) -> anyhow::Result<()> {
         if self.node_id != node_id {
             bail!(
-                "the data folder belongs to node {}, not to node {node_id}; a node keeps its number for ever",
+                "the data directory belongs to node {}, not to node {node_id}; a node ID cannot be changed",
                 self.node_id
             );
         }
@@ -272,18 +272,21 @@ pub(crate) fn keys(config: &NodeConfig) -> anyhow::Result<NodeKeys> {
 /// The data folder as the store sees it; made if it is not there.
 fn open_disk(data: &Path) -> anyhow::Result<Arc<dyn Disk>> {
     let disk = RealDisk::open(data.to_path_buf())
-        .with_context(|| format!("the data folder {} can't be used", data.display()))?;
+        .with_context(|| format!("cannot use the data directory {}", data.display()))?;
     Ok(Arc::new(disk))
 }
 
 /// Keeps a second node off the folder for as long as the file lives.
 fn lock(data: &Path) -> anyhow::Result<File> {
     let path = data.join(LOCK_FILE);
-    let file = File::create(&path).with_context(|| format!("{} can't be made", path.display()))?;
+    let file = File::create(&path).with_context(|| format!("cannot create {}", path.display()))?;
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => {
-            bail!("another node runs on {}; stop it first, or use another --data", data.display())
+            bail!(
+                "another node runs on {}; stop it first, or use a different --data",
+                data.display()
+            )
         }
         Err(TryLockError::Error(error)) => {
             Err(error).with_context(|| format!("{} can't be locked", path.display()))
@@ -297,7 +300,7 @@ fn identity(disk: &dyn Disk, data: &Path, node_id: u64) -> anyhow::Result<u64> {
     if !disk.exists(Path::new(IDENTITY_FILE))? {
         if disk.exists(&shard_folder().join("engine/ENGINE"))? {
             bail!(
-                "{} is missing, but the folder has data: it was not copied whole",
+                "{} is missing, but the directory has data: the copy is incomplete",
                 path.display()
             );
         }
@@ -321,10 +324,10 @@ fn read_identity(path: &Path) -> anyhow::Result<Identity> {
     let text = std::fs::read_to_string(path)
         .with_context(|| format!("{} can't be read", path.display()))?;
     let identity: Identity =
-        toml::from_str(&text).with_context(|| format!("{} does not parse", path.display()))?;
+        toml::from_str(&text).with_context(|| format!("cannot parse {}", path.display()))?;
     if identity.version != LAYOUT_VERSION {
         bail!(
-            "the data folder has layout version {}, this build reads {LAYOUT_VERSION}",
+            "the data directory has layout version {}, but this build reads version {LAYOUT_VERSION}",
             identity.version
         );
     }

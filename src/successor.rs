@@ -64,9 +64,12 @@ impl Successor {
             read => read.with_context(|| format!("{} can't be read", path.display()))?,
         };
         let path = path.display();
-        let read: Self = toml::from_str(&text).with_context(|| format!("{path} does not parse"))?;
+        let read: Self = toml::from_str(&text).with_context(|| format!("cannot parse {path}"))?;
         let found = read.version;
-        ensure!(found == VERSION, "{path} has version {found}, this build reads {VERSION}");
+        ensure!(
+            found == VERSION,
+            "{path} has version {found}, but this build reads version {VERSION}"
+        );
         Ok(Some(read))
     }
 

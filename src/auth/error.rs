@@ -19,7 +19,7 @@ pub enum KeyError {
     #[error("{0}: not an Ed25519 key in PEM")]
     NotEd25519(String),
     /// A shared secret that can be guessed.
-    #[error("{0}: a shared secret has at least {MIN_SECRET_BYTES} bytes")]
+    #[error("{0}: a shared secret must have at least {MIN_SECRET_BYTES} bytes")]
     ShortSecret(String),
     /// More keys than [`MAX_KEYS`].
     #[error("more than {MAX_KEYS} token keys")]
@@ -48,10 +48,10 @@ pub enum AuthError {
     #[error("the token's claim `{0}` is missing or invalid")]
     Claim(&'static str),
     /// A time after the year 9999: most likely in milliseconds.
-    #[error("the token's claim `{0}` is no time in seconds since 1970")]
+    #[error("the token's claim `{0}` is not a time in seconds since the Unix epoch")]
     NotInSeconds(&'static str),
     /// The header names extensions that must be understood; none is.
-    #[error("the token's header has `crit`, and nothing that it may name is known here")]
+    #[error("the token's header has `crit`, and no critical extensions are supported")]
     Critical,
     /// An identity provider's token whose `iss` is not configured.
     #[error(

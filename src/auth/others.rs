@@ -71,7 +71,7 @@ pub(super) fn of_nodes<'a>(
 /// There is none, in words that follow the set's name.
 pub(super) fn of_set(text: &str) -> Result<Vec<VerifyingKey>, String> {
     let set: JwkSet =
-        serde_json::from_str(text).map_err(|_| "is no JSON Web Key Set".to_owned())?;
+        serde_json::from_str(text).map_err(|_| "is not a JSON Web Key Set".to_owned())?;
     let keys: Vec<_> = set.keys.iter().filter_map(of_set_member).take(MAX_KEYS).collect();
     if keys.is_empty() {
         return Err("has no public key for RS256, PS256, ES256, ES384 or EdDSA".to_owned());
@@ -130,7 +130,7 @@ mod tests {
         let names: Vec<_> = found.iter().map(|key| (key.kids[0].as_str(), key.algorithm)).collect();
         assert_eq!(names, [("a", Algorithm::EdDSA), ("b", Algorithm::RS256)]);
         assert!(found.iter().all(|key| !key.own));
-        assert!(of_set("<html>").is_err_and(|why| why.contains("no JSON Web Key Set")));
+        assert!(of_set("<html>").is_err_and(|why| why.contains("not a JSON Web Key Set")));
         assert!(of_set(r#"{"keys": []}"#).is_err_and(|why| why.contains("no public key")));
     }
 }

@@ -163,7 +163,7 @@ pub(crate) fn seal_keys(folder: &Path, key: &Key, to: &Path) -> anyhow::Result<(
 /// Reads saved keys, if the key folder has room for them: it holds nothing, or only the key that seals.
 pub(crate) fn open_keys(from: &Source, folder: &Path) -> anyhow::Result<BTreeMap<String, String>> {
     if fs::read_dir(folder).into_iter().flatten().flatten().any(|it| it.file_name() != KEY_FILE) {
-        bail!("{} has keys already", folder.display());
+        bail!("{} already contains keys", folder.display());
     }
     Ok(toml::from_str(&io::read_to_string(from.reader()?)?)?)
 }

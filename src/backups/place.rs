@@ -35,7 +35,7 @@ impl Place {
                 || text.contains("://")
                 || text.to_lowercase().starts_with("s3:") =>
             {
-                bail!("{text:?} is neither a folder nor s3://BUCKET/PREFIX")
+                bail!("{text:?} is neither a directory nor s3://BUCKET/PREFIX")
             }
             _ => None,
         };

@@ -56,7 +56,7 @@ impl Key {
                 u8::from_str_radix(pair, 16).map(|read| *byte = read).is_ok()
             });
         if !read {
-            bail!("{} is no key for backups: that has 64 hexadecimal digits", file.display());
+            bail!("{} is not a backup key: expected 64 hexadecimal digits", file.display());
         }
         Ok(Self(key))
     }
@@ -177,13 +177,15 @@ impl Opener {
     /// Checks the key, and that the file's end is there.
     pub(super) fn new(key: &Key, file: File) -> io::Result<Self> {
         const SEALED_PART: u64 = (PART_BYTES + TAG_BYTES) as u64;
-        let cut = || io::Error::other("its end is missing");
+        let cut = || io::Error::other("the encrypted file is truncated");
         let body = file.metadata()?.len().checked_sub(HEAD_BYTES as u64).ok_or_else(cut)?;
         let mut head = [0; HEAD_BYTES];
         file.read_exact_at(&mut head, 0)?;
         let (version, nonce) = (head[MAGIC.len()], &head[MAGIC.len() + 1..]);
         if version != VERSION {
-            let why = format!("it was sealed in version {version}, and this build knows {VERSION}");
+            let why = format!(
+                "it uses encryption format version {version}, but this build supports version {VERSION}"
+            );
             return Err(io::Error::other(why));
         }
         let last = (body % SEALED_PART).checked_sub(TAG_BYTES as u64).ok_or_else(cut)?;
@@ -200,8 +202,8 @@ impl Opener {
         let offset = HEAD_BYTES as u64 + number * (PART_BYTES + TAG_BYTES) as u64;
         self.file.read_exact_at(&mut part, offset)?;
         let why = match number {
-            0 => "the key is another one than it was sealed with, or it was changed",
-            _ => "it was changed, or its end is missing",
+            0 => "cannot decrypt backup: wrong key or corrupt file",
+            _ => "cannot decrypt backup: the file is corrupt or truncated",
         };
         let number = u32::try_from(number).map_err(io::Error::other)?;
         let opened = self.stream.decrypt_in_place(number, len < PART_BYTES, &[], &mut part);
@@ -278,7 +280,7 @@ mod tests {
         }
         let other = Key(Zeroizing::new([7; 32]));
         let why = open(&other, &file("sealed")).unwrap_err().to_string();
-        assert!(why.contains("the key is another one"), "{why}");
+        assert!(why.contains("wrong key"), "{why}");
     }
 
     #[test]

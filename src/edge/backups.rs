@@ -144,11 +144,10 @@ impl Scheduler {
         let error = error.map(|why| format!("{why:#}").chars().take(MAX_ERROR_CHARS).collect());
         match (&name, &error) {
             (Some(_), None) if is_part => {}
-            (Some(name), None) => tracing::info!("made the backup {name}"),
-            (Some(name), Some(why)) => tracing::error!("made the backup {name}, but {why}"),
+            (Some(name), None) => tracing::info!("created the backup {name}"),
+            (Some(name), Some(why)) => tracing::error!("created the backup {name}, but {why}"),
             (None, why) => {
-                let what =
-                    if is_part { "a part of the log is not saved" } else { "the backup failed" };
+                let what = if is_part { "the log backup failed" } else { "the backup failed" };
                 tracing::error!("{what}: {}", why.as_ref().map_or("", String::as_str));
             }
         }

@@ -62,7 +62,7 @@ pub(crate) fn work(
 ) -> Result<Work, ErrorBody> {
     let user = user.clone();
     let command = match asked {
-        Operation::Connect(_) => Err(bad_request("this connection is connected already")),
+        Operation::Connect(_) => Err(bad_request("`connect` was already sent on this connection")),
         Operation::Ack(ack) => return Ok(Work::Acknowledge { seq: ack.seq }),
         Operation::Ping(_) => return Ok(Work::TellTime),
 
@@ -224,7 +224,7 @@ fn check_ttl(ttl_ms: u64) -> Result<(), ErrorBody> {
     if (1..=MAX_TTL_MS).contains(&ttl_ms) {
         Ok(())
     } else {
-        Err(bad_request(format!("`ttl_ms` is 1 to {MAX_TTL_MS}")))
+        Err(bad_request(format!("`ttl_ms` must be between 1 and {MAX_TTL_MS}")))
     }
 }
 
@@ -363,11 +363,11 @@ pub(crate) fn note<T: Serialize>(about: About, value: Option<&T>) -> Result<Comm
 
 /// Why a back end can't do something in a user's name.
 pub(crate) fn devices_own() -> ErrorBody {
-    bad_request("this is for connected devices alone")
+    bad_request("this operation is only available to connected devices")
 }
 
 fn too_large(name: &str, most: usize) -> ErrorBody {
-    error(ErrorCode::TooLarge, format!("`{name}` has more than {most} bytes"))
+    error(ErrorCode::TooLarge, format!("`{name}` is longer than {most} bytes"))
 }
 
 /// The answer to a request whose command is done.

@@ -32,7 +32,7 @@ const _: () = {
 /// A user's id out of a request. The decoder has checked its length already.
 pub(crate) fn user_id(text: &str) -> Result<model::UserId, ErrorBody> {
     let user = model::UserId::new(text).map_err(|why| bad_request(why.to_string()))?;
-    if user.is_feed() { Err(bad_request("this id is nobody's")) } else { Ok(user) }
+    if user.is_feed() { Err(bad_request("this user ID is reserved")) } else { Ok(user) }
 }
 
 /// A device's id out of a request.
@@ -61,7 +61,7 @@ pub(crate) fn message_body(
             .decode(base64)
             .map(Body::from)
             .map_err(|_| bad_request("`body_base64` is not base64")),
-        (Some(_), Some(_)) => Err(bad_request("`body` and `body_base64` exclude each other")),
+        (Some(_), Some(_)) => Err(bad_request("`body` and `body_base64` are mutually exclusive")),
         (None, None) => Err(bad_request("`body` or `body_base64` is missing")),
     }
 }

@@ -164,9 +164,9 @@ impl Filter {
         kind: Kind,
         question: &Value,
     ) -> Result<Verdict, String> {
-        let caller = self.caller.get().ok_or("this node makes no calls")?;
+        let caller = self.caller.get().ok_or("outgoing requests are disabled on this node")?;
         let Ok(_place) = self.calls.try_acquire() else {
-            return Err("too many questions wait for it".to_owned());
+            return Err("too many requests are waiting for the filter".to_owned());
         };
         self.standing.lock().admit()?;
         let found = call(settings, caller, question).await;
@@ -210,7 +210,7 @@ pub(crate) async fn ask(
         (Ok(Verdict::Refuse(why)), _) => ("refused", Err(why)),
         (Err(_), Otherwise::Pass) => ("silent", Ok(command)),
         (Err(_), Otherwise::Refuse) => {
-            let message = "what looks at messages before they are stored gives no answer";
+            let message = "the message filter is unavailable";
             ("silent", Err(error(ErrorCode::NotAvailable, message)))
         }
     };
@@ -237,9 +237,9 @@ async fn call(settings: &Settings, caller: &Caller, question: &Value) -> Result<
     let call = Call { url, secrets, id: &id, body: question.to_string(), is_asked: true };
     match timeout(Duration::from_millis(*timeout_ms), caller.call(call)).await {
         Ok(Outcome::Taken { answer }) => Ok(answer),
-        Ok(Outcome::Gone) => Err("it answered 410 Gone".to_owned()),
+        Ok(Outcome::Gone) => Err("the endpoint returned 410 Gone".to_owned()),
         Ok(Outcome::Failed(why)) => Err(why),
-        Err(_) => Err(format!("no answer within {timeout_ms} ms")),
+        Err(_) => Err(format!("no response within {timeout_ms} ms")),
     }
 }
 
@@ -266,7 +266,7 @@ fn read(kind: Kind, question: &Value, answer: &[u8]) -> Result<Verdict, String> 
     if empty.iter().any(|word| answer.eq_ignore_ascii_case(word.as_bytes())) {
         return Ok(Verdict::Pass);
     }
-    let wrong = |why: &str| format!("its answer: {why}");
+    let wrong = |why: &str| format!("invalid response: {why}");
     let Ok(answer @ Value::Object(_)) = serde_json::from_slice(answer) else {
         return Err(wrong("it is neither empty nor a JSON object"));
     };
@@ -287,13 +287,13 @@ fn read(kind: Kind, question: &Value, answer: &[u8]) -> Result<Verdict, String> 
         };
         let code = code.map_or(ErrorCode::Forbidden, |code| ErrorCode::from_text(&code));
         if code == ErrorCode::Other {
-            return Err(wrong("its `code` is none of the protocol's"));
+            return Err(wrong("its `code` is not a protocol error code"));
         }
         return Ok(Verdict::Refuse(error(code, message)));
     }
     if wants_change {
         // It cannot be changed, and the filter did not want it as it is.
-        return Ok(Verdict::Refuse(error(ErrorCode::Forbidden, "the filter does not accept this")));
+        return Ok(Verdict::Refuse(error(ErrorCode::Forbidden, "rejected by the filter")));
     }
     if body.is_none() && body_base64.is_none() {
         return failure.map_or(Ok(Verdict::Pass), Err);
@@ -301,7 +301,7 @@ fn read(kind: Kind, question: &Value, answer: &[u8]) -> Result<Verdict, String> 
     let body = message_body(body, body_base64).map_err(|why| wrong(&why.message))?.into_bytes();
     let type_bytes = content_type.as_ref().map_or(0, |text| text.len());
     if body.len() > MAX_BODY_BYTES || type_bytes > MAX_CONTENT_TYPE_BYTES {
-        return Err(wrong("the message that it makes is too long"));
+        return Err(wrong("the rewritten message is too long"));
     }
     Ok(Verdict::Change(Change { body, content_type }))
 }

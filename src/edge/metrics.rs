@@ -169,88 +169,126 @@ impl Metrics {
         let r = &mut self.registry;
         r.register(
             "requests",
-            "Answered requests of clients, by operation and error code",
+            "Client requests completed, by operation and result code (ok or an error code)",
             self.requests.clone(),
         );
-        r.register("sessions", "Open connections of clients", self.sessions.clone());
-        r.register("connections", "Connections of clients so far", self.opened.clone());
-        r.register("http_requests", "Answered HTTP requests", self.http.clone());
+        r.register("sessions", "Open client connections, by transport", self.sessions.clone());
+        r.register("connections", "Client connections opened, by transport", self.opened.clone());
+        r.register(
+            "http_requests",
+            "HTTP requests completed, by method, route and status",
+            self.http.clone(),
+        );
         r.register(
             "webhook_lag_events",
-            "Events that a webhook was not called with yet",
+            "Events not yet delivered to a webhook, by webhook",
             self.webhook_lag.clone(),
         );
-        r.register("webhook_calls", "Calls of webhooks by this node", self.webhook_calls.clone());
+        r.register(
+            "webhook_calls",
+            "Webhook requests sent by this node, by webhook and outcome",
+            self.webhook_calls.clone(),
+        );
         r.register(
             "filtered",
-            "Messages and edits that the filter was asked about, by what came of it",
+            "Messages and edits submitted to the filter, by outcome",
             self.filtered.clone(),
         );
-        r.register("filter_seconds", "How long they waited for it", self.filter_seconds.clone());
-        r.register("pushed_items", "Queue items pushed", self.pushed_items.clone());
-        r.register("slow_clients", "Connections closed as too slow", self.slow_clients.clone());
-        r.register("refused_connections", "Connections refused as too many", self.refused.clone());
+        r.register(
+            "filter_seconds",
+            "Time that messages and edits waited for the filter, in seconds",
+            self.filter_seconds.clone(),
+        );
+        r.register("pushed_items", "Queue items pushed to clients", self.pushed_items.clone());
+        r.register(
+            "slow_clients",
+            "Connections closed because the client read too slowly",
+            self.slow_clients.clone(),
+        );
+        r.register(
+            "refused_connections",
+            "Connections refused because a connection limit was reached",
+            self.refused.clone(),
+        );
         r.register("devices", "Devices connected to this node", self.devices.clone());
-        r.register("stored", "What the store holds", self.stored.clone());
-        r.register("log_position", "Indexes in the replicated log", self.position.clone());
-        r.register("store_bytes", "Bytes of the store's tiers", self.bytes.clone());
-        r.register("term", "The current term", self.term.clone());
-        r.register("is_leader", "1 on the leader", self.is_leader.clone());
+        r.register("stored", "Records in the store, by kind", self.stored.clone());
+        r.register(
+            "log_position",
+            "Raft log indexes of this node, such as committed and applied, by kind",
+            self.position.clone(),
+        );
+        r.register(
+            "store_bytes",
+            "Size of the store in bytes, by tier: dirty and warm in memory, cold on disk",
+            self.bytes.clone(),
+        );
+        r.register("term", "Current Raft term", self.term.clone());
+        r.register(
+            "is_leader",
+            "1 if this node is the Raft leader, otherwise 0",
+            self.is_leader.clone(),
+        );
         r.register(
             "clock_wrong",
-            "1 while a majority of the nodes has another time than this one",
+            "1 while this node's clock disagrees with a majority of the nodes",
             self.clock_wrong.clone(),
         );
         r.register(
             "settled_time_ms",
-            "The time by which expired messages leave the disks, in milliseconds since the Unix epoch",
+            "Cluster time up to which expired messages may be deleted from disk, in milliseconds since the Unix epoch",
             self.settled_ms.clone(),
         );
         r.register(
             "states_differ",
-            "1 once states of nodes differ and no majority says who is right",
+            "1 once the nodes' state digests differ and no majority can decide which is correct",
             self.alarm.clone(),
         );
         r.register(
             "data_limit_bytes",
-            "Space that the data folder may take before sends are refused",
+            "Size in bytes that the data directory may reach before sends are refused",
             self.data_limit.clone(),
         );
         r.register(
             "eviction_blocked",
-            "1 while this node is short of disk space and eviction, though enabled, cannot help",
+            "1 while this node is low on disk space and eviction is enabled but cannot help",
             self.eviction_blocked.clone(),
         );
-        r.register("peer_reached", "1 while another node answers this one", self.reached.clone());
+        r.register(
+            "peer_reached",
+            "1 while the peer responds to this node, otherwise 0",
+            self.reached.clone(),
+        );
         r.register(
             "peer_clock_ahead_ms",
-            "By how many milliseconds another node's clock was ahead of this one's",
+            "Last measured offset of the peer's clock from this node's, in milliseconds; positive if the peer is \
+             ahead",
             self.clock_ahead_ms.clone(),
         );
         r.register(
             "peer_lag_entries",
-            "On the leader: log entries that another node does not have yet",
+            "Raft log entries not yet replicated to the peer; reported only by the leader",
             self.peer_lag.clone(),
         );
         r.register(
             "apply_lag_entries",
-            "Committed log entries that this node has not applied yet",
+            "Committed Raft log entries that this node has not applied yet",
             self.apply_lag.clone(),
         );
         self.certificate.register(r);
         r.register(
             "acknowledge_seconds",
-            "From taking a client's change in to knowing that it is stored",
+            "Time from submitting a write on this node until its outcome is known, in seconds",
             self.acknowledged.clone(),
         );
         r.register(
             "fsync_seconds",
-            "How long the disk took to make entries of the log durable",
+            "Time to fsync Raft log entries to disk, in seconds",
             self.synced.clone(),
         );
         r.register(
             "last_backup_time_ms",
-            "When the cluster made its last backup, in milliseconds since the Unix epoch",
+            "Time of the cluster's last successful scheduled full backup, in milliseconds since the Unix epoch; 0 \
+             if there is none",
             self.backed_up_ms.clone(),
         );
         r.register(
@@ -258,9 +296,17 @@ impl Metrics {
             "1 while a backup schedule is active",
             self.backup_scheduled.clone(),
         );
-        r.register("backup_failing", "1 while scheduled backups fail", self.backup_failing.clone());
+        r.register(
+            "backup_failing",
+            "1 while scheduled backups are failing",
+            self.backup_failing.clone(),
+        );
         let build = [("version", env!("CARGO_PKG_VERSION")), ("build", env!("BUILD_VERSION"))];
-        r.register("build", "What this node runs", Info::new(build.to_vec()));
+        r.register(
+            "build",
+            "Version and build of Roost that this node runs, as labels",
+            Info::new(build.to_vec()),
+        );
     }
 
     /// Counts an answer.

@@ -217,10 +217,10 @@ pub enum EdgeError {
         source: io::Error,
     },
     /// The certificate or its key can't be used.
-    #[error("the certificate for clients: {0}")]
+    #[error("cannot load the certificate for client connections: {0}")]
     Certificate(String),
     /// What `webhook_authorities` names is no certificate.
-    #[error("an authority for webhooks: {0}")]
+    #[error("cannot load a CA certificate for webhooks: {0}")]
     Authority(String),
     /// Traces can't be sent as the `OTEL_` variables say.
     #[error("otlp-endpoint: {0}")]

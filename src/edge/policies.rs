@@ -122,11 +122,11 @@ impl Policies {
     pub(crate) fn check(&self) -> Result<(), String> {
         for (name, whom) in [("groups", self.groups), ("profiles", self.profiles)] {
             if matches!(whom, Whom::Shared | Whom::Contacts) {
-                return Err(format!("`{name}` is `anyone` or `back_end`"));
+                return Err(format!("`{name}` must be `anyone` or `back_end`"));
             }
         }
         if [self.user_rate, self.connection_rate].contains(&Some(0)) {
-            return Err("a rate is at least 1".to_owned());
+            return Err("a rate limit must be at least 1".to_owned());
         }
         Ok(())
     }
@@ -203,7 +203,7 @@ impl Paces {
     ) -> Result<(), ErrorBody> {
         let is_read = matches!(command, Command::Read { .. });
         let wait = |left: Duration| {
-            let message = "more requests than this cluster takes of one user";
+            let message = "per-user rate limit exceeded";
             error(ErrorCode::RateLimited, message).after_ms(left.as_millis() as u64 + 1)
         };
         if let Some(rate) = rates.connection {
@@ -297,9 +297,11 @@ async fn judge_new(
     let (user, others) = (user.clone(), others.to_vec());
     let (whom, what) = match kind {
         DeedKind::MakeGroup if set.groups != Whom::Anyone => {
-            return Err(refused("this cluster's back end alone makes groups"));
+            return Err(refused("only the backend may create groups in this cluster"));
         }
-        DeedKind::ShowItself => return Err(refused("this cluster's back end alone sets profiles")),
+        DeedKind::ShowItself => {
+            return Err(refused("only the backend may set profiles in this cluster"));
+        }
         DeedKind::EditIn(conversation) => {
             let (id, now_ms) = (conversation.clone(), context.cluster.unix_ms());
             let why = context.reads.view(move |view| view.why_not_write(&user, &id, now_ms));

@@ -36,7 +36,7 @@ impl Collector for ProcessCosts {
         let cpu = ConstCounter::new(cpu_seconds());
         let entry = encoder.encode_descriptor(
             "process_cpu_seconds",
-            "Processor time of this process",
+            "CPU time used by this process, in seconds",
             None,
             cpu.metric_type(),
         )?;
@@ -51,16 +51,28 @@ impl Collector for ProcessCosts {
         if let Some(written) = written {
             // A counter by another name than this format has for them: it allows no other kind.
             let (name, kind) = ("process_written_bytes", MetricType::Unknown);
-            let entry =
-                encoder.encode_descriptor(name, "Bytes sent to disks so far", None, kind)?;
+            let entry = encoder.encode_descriptor(
+                name,
+                "Bytes written to disk by this process",
+                None,
+                kind,
+            )?;
             written.encode(entry)?;
         }
         for (name, help, value) in [
-            ("process_resident_memory_bytes", "Memory in use", kib("VmRSS:")),
-            ("process_resident_memory_peak_bytes", "The most memory ever in use", kib("VmHWM:")),
-            ("process_open_fds", "Open files and sockets", open_files),
-            ("process_max_fds", "How many may be open", Some(most_files)),
-            ("roost_data_bytes", "Space that the data folder takes", data),
+            (
+                "process_resident_memory_bytes",
+                "Resident memory of this process, in bytes",
+                kib("VmRSS:"),
+            ),
+            (
+                "process_resident_memory_peak_bytes",
+                "Peak resident memory of this process, in bytes",
+                kib("VmHWM:"),
+            ),
+            ("process_open_fds", "Open file descriptors, including sockets", open_files),
+            ("process_max_fds", "Limit on open file descriptors", Some(most_files)),
+            ("roost_data_bytes", "Disk space used by the data directory, in bytes", data),
         ] {
             let Some(value) = value else { continue };
             let gauge = ConstGauge::new(value);
@@ -68,7 +80,10 @@ impl Collector for ProcessCosts {
         }
         let disk = self.data.as_deref().and_then(|data| statvfs(data).ok());
         if let Some(disk) = disk {
-            let (name, help) = ("roost_disk_bytes", "The disk that the data folder lies on");
+            let (name, help) = (
+                "roost_disk_bytes",
+                "Size and free space of the data directory's file system, in bytes",
+            );
             let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
             // What only the administrator may fill is not free for a node.
             for (kind, blocks) in [("free", disk.f_bavail), ("size", disk.f_blocks)] {

@@ -168,7 +168,9 @@ pub(super) async fn follow(context: Arc<Context>) {
     }
     let http = match outbound::client(&context.options, PATIENCE) {
         Ok(http) => http,
-        Err(why) => return tracing::error!(%why, "identity providers can't be asked"),
+        Err(why) => {
+            return tracing::error!(%why, "cannot create the HTTP client for identity providers");
+        }
     };
     let all = join_all(sources.iter().map(|source| source.follow(&context.auth.verifier, &http)));
     tokio::select! {
@@ -182,10 +184,10 @@ async fn look(http: &Client, source: &str) -> Result<String, String> {
         return read(Path::new(source));
     }
     let unreached =
-        |why: reqwest::Error| format!("does not answer: {}", with_cause(&why.without_url()));
+        |why: reqwest::Error| format!("does not respond: {}", with_cause(&why.without_url()));
     let mut answer = http.get(source).send().await.map_err(unreached)?;
     if !answer.status().is_success() {
-        return Err(format!("answers {}", answer.status()));
+        return Err(format!("returned {}", answer.status()));
     }
     let mut set = Vec::new();
     while let Some(part) = answer.chunk().await.map_err(unreached)? {
@@ -194,7 +196,7 @@ async fn look(http: &Client, source: &str) -> Result<String, String> {
             return Err(format!("is longer than {MAX_SET_BYTES} bytes"));
         }
     }
-    String::from_utf8(set).map_err(|_| "is no text".to_owned())
+    String::from_utf8(set).map_err(|_| "is not text".to_owned())
 }
 
 /// Takes up the sets that are files.

@@ -184,7 +184,7 @@ impl Reads {
             (Some(before), None) => HistoryRange::Before(before),
             (None, Some(after)) => HistoryRange::After(after),
             (Some(_), Some(_)) => {
-                return Err(bad_request("`before` and `after` exclude each other"));
+                return Err(bad_request("`before` and `after` are mutually exclusive"));
             }
         };
         let applied = self.cluster.applied();
@@ -329,7 +329,7 @@ fn ended_early(why: &io::Error) -> ErrorBody {
 fn outcome<T>(found: Option<Result<T, Fault>>) -> Result<T, ErrorBody> {
     match found {
         Some(found) => found.map_err(|why| fault(&why)),
-        None => Err(error(ErrorCode::NotAvailable, "this node takes in a snapshot")),
+        None => Err(error(ErrorCode::NotAvailable, "this node is installing a snapshot")),
     }
 }
 
@@ -338,7 +338,7 @@ pub(crate) fn page_limit(limit: Option<u32>) -> Result<usize, ErrorBody> {
     match limit.map(|limit| limit as usize) {
         None => Ok(DEFAULT_PAGE),
         Some(limit) if (1..=MAX_PAGE).contains(&limit) => Ok(limit),
-        Some(_) => Err(bad_request(format!("`limit` is 1 to {MAX_PAGE}"))),
+        Some(_) => Err(bad_request(format!("`limit` must be between 1 and {MAX_PAGE}"))),
     }
 }
 

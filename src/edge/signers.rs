@@ -182,7 +182,7 @@ async fn note_retired(context: &Context, known: &Signers) {
         if keys::is_retired(&data, &kid) { Ok(()) } else { keys::note_retired(&data, &kid) }
     });
     if let Ok(Err(why)) = noted.await {
-        tracing::warn!(%why, "`roost token` can't be told on this machine that its key is retired");
+        tracing::warn!(%why, "cannot tell `roost token` on this machine that its key is retired");
     }
 }
 

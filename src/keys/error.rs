@@ -18,8 +18,8 @@ pub enum KeyError {
     },
     /// The folder has some of the cluster's files, but not all.
     #[error(
-        "the key folder {folder} lacks {missing}; restore it from another node's copy, or remove the \
-         folder if no node has used it"
+        "the key directory {folder} lacks {missing}; restore it from another node's copy, or remove the directory \
+         if no node has used it"
     )]
     Incomplete {
         /// The folder.
@@ -29,7 +29,7 @@ pub enum KeyError {
     },
     /// There is no key folder where one is needed.
     #[error(
-        "there are no keys in {folder}; they are made by the first `roost serve`, `roost dev` or `roost keys init`"
+        "there are no keys in {folder}; the first `roost serve`, `roost dev` or `roost keys init` creates them"
     )]
     Missing {
         /// Where keys were expected.
@@ -37,9 +37,9 @@ pub enum KeyError {
     },
     /// A node has no certificate, and the key that would make it is kept elsewhere.
     #[error(
-        "{folder} has no certificate of node {node_id}, and no ca.key to make it; where ca.key is, run \
-         `roost keys init --out KEYS --nodes {node_id}=HOST:PORT`, then copy node-{node_id}.crt and node-{node_id}.key \
-         from there"
+        "{folder} has no certificate of node {node_id}, and no ca.key to issue one; on a machine with ca.key, run \
+         `roost keys init --out KEYS --nodes {node_id}=HOST:PORT`, then copy node-{node_id}.crt and \
+         node-{node_id}.key from there"
     )]
     NoAuthority {
         /// The key folder.
@@ -49,8 +49,8 @@ pub enum KeyError {
     },
     /// New nodes are to be invited, and the key that signs their certificates is kept elsewhere.
     #[error(
-        "{folder} has no ca.key. Put it into the key folder of any running node, and the others get it from there; \
-         if it is lost, make a new one with `roost keys rotate-ca`"
+        "{folder} has no ca.key. Copy it to the key directory of any running node, and its peers will fetch it; \
+         if it is lost, create a new CA with `roost keys rotate-ca`"
     )]
     NoInvitations {
         /// The key folder.
@@ -58,14 +58,14 @@ pub enum KeyError {
     },
     /// A node is to join with new keys, and there are some.
     #[error(
-        "{folder} has a cluster's keys already; a node joins with an empty data folder and key folder"
+        "{folder} already contains a cluster's keys; a joining node needs an empty data directory and key directory"
     )]
     Taken {
         /// The key folder.
         folder: PathBuf,
     },
     /// A file does not hold what its name says.
-    #[error("{path} does not hold {expected}")]
+    #[error("{path} does not contain {expected}")]
     Malformed {
         /// The file.
         path: PathBuf,
@@ -79,6 +79,6 @@ pub enum KeyError {
     #[error("{0:?} is neither an IP address nor a DNS name")]
     Host(String),
     /// A key or certificate could not be made.
-    #[error("cannot make a key or certificate: {0}")]
+    #[error("cannot create a key or certificate: {0}")]
     Generate(#[from] rcgen::Error),
 }

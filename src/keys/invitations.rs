@@ -32,17 +32,17 @@ const MAX_INVITATIONS: usize = 100;
 pub enum InvitationError {
     /// The secret is none, or was exchanged, or is too old.
     #[error(
-        "this invitation is not valid, or not any more; make a new one with `roost node invite`"
+        "this invitation is not valid or has expired; create a new one with `roost node invite`"
     )]
     Unknown,
     /// Another node has it.
-    #[error("another node has used this invitation; make a new one with `roost node invite`")]
+    #[error("another node has used this invitation; create a new one with `roost node invite`")]
     Used,
     /// Another node is joining.
-    #[error("node {0} is joining; one node joins at a time")]
+    #[error("node {0} is joining; only one node can join at a time")]
     Busy(u64),
     /// What is to be signed is no public key.
-    #[error("this is no public key in PEM")]
+    #[error("not a public key in PEM format")]
     NoKey,
     /// The key folder.
     #[error(transparent)]
@@ -229,8 +229,9 @@ impl ClusterKeys {
         let _lock = lock(&self.writable)?;
         let path: PathBuf = self.writable.join(FILE);
         let mut found: Invitations = match path.exists() {
-            true => toml::from_str(&read_text(&path)?)
-                .map_err(|_| malformed(&path, "invitations; remove it, and make new ones"))?,
+            true => toml::from_str(&read_text(&path)?).map_err(|_| {
+                malformed(&path, "valid invitations; remove it and create new ones")
+            })?,
             false => Invitations::default(),
         };
         let (before, now_ms) = (found.clone(), unix_ms());
@@ -238,8 +239,8 @@ impl ClusterKeys {
         let changed = change(&mut found.invitation);
         // A node that joins asks every second.
         if found != before {
-            let text = toml::to_string(&found)
-                .map_err(|_| malformed(&path, "anything that can be written"))?;
+            let text =
+                toml::to_string(&found).map_err(|_| malformed(&path, "serializable data"))?;
             replace(&path, text.as_bytes())?;
         }
         Ok(changed)

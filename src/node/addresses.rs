@@ -27,7 +27,7 @@ pub(super) fn read(data: &Path, name: &str) -> anyhow::Result<BTreeMap<u64, Stri
             return Err(error).with_context(|| format!("{} can't be read", path.display()));
         }
     };
-    let unreadable = || format!("{} does not parse", path.display());
+    let unreadable = || format!("cannot parse {}", path.display());
     let addresses: Addresses = toml::from_str(&text).with_context(unreadable)?;
     let numbered = addresses.nodes.into_iter().map(|(id, address)| Ok((id.parse()?, address)));
     numbered.collect::<anyhow::Result<_>>().with_context(unreadable)

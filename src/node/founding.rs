@@ -35,7 +35,7 @@ pub(super) fn record(folder: &Path, node_id: u64, neighbours: BTreeMap<u64, Stri
         return;
     }
     if let Err(why) = keys::replace(&path, text.as_bytes()) {
-        tracing::debug!(%why, "the key folder cannot show this node's membership");
+        tracing::debug!(%why, "cannot record this node's membership in the key directory");
     }
 }
 
@@ -95,9 +95,10 @@ pub(crate) fn check(config: &NodeConfig) -> anyhow::Result<()> {
     let files: Vec<_> = evidence(config).iter().map(|path| path.display().to_string()).collect();
     if !files.is_empty() {
         bail!(
-            "the data folder {} is empty, but the keys show that this node belonged to a cluster, so it does not found \
-             a second one. If its volume is not mounted, mount it. If its data is lost, start it with --rejoin true, or \
-             replace it (roost node replace). To found a new cluster with these keys, delete {}",
+            "the data directory {} is empty, but the keys show that this node belonged to a cluster, so it will \
+             not bootstrap a second one. If its volume is not mounted, mount it. If its data is lost, start it \
+             with --rejoin true, or replace it (roost node replace). To bootstrap a new cluster with these keys, \
+             delete {}",
             config.data.display(),
             files.join(", ")
         );

@@ -51,7 +51,7 @@ const ASK_AGAIN: Duration = Duration::from_secs(1);
 
 /// The node did not start since it met damage while it applied its log again. Its next start mends that.
 #[derive(Debug, thiserror::Error)]
-#[error("this node met damage while it replayed its log")]
+#[error("this node found corruption while replaying its log")]
 pub(crate) struct MetDamage;
 
 /// Notes it if a node stopped since it is outdated, or since its store is damaged and it has neighbours.
@@ -203,7 +203,7 @@ pub(super) async fn open(
         Err(failure) if is_damage(&failure) => {
             let incident = Incident::now(&format!("{failure:#}"));
             repairs.admit(&incident, &config.data)?;
-            tracing::error!("this node's log is damaged, so it asks for a new number: {failure:#}");
+            tracing::error!("this node's log is corrupt; requesting a new node ID: {failure:#}");
             let renumbered = succeeding::renumber(config, options, neighbours).await?;
             repairs.finish(incident);
             repairs.write(disk.as_ref())?;
@@ -218,28 +218,29 @@ pub(super) async fn open(
         repairs.set_verified_apart();
     }
     repairs.admit(&incident, &config.data)?;
-    tracing::error!("this node's store is damaged, so it takes a neighbour's: {}", incident.fault);
+    tracing::error!("this node's store is corrupt; repairing it from a peer: {}", incident.fault);
     let why = match take(config, disk, options, (&neighbours, &log), incident.clone()).await {
         Ok(store) => {
             repairs.finish(incident);
             repairs.write(disk.as_ref())?;
             forget(disk.as_ref())?;
-            tracing::info!("this node has a whole store again");
+            tracing::info!("this node's store has been repaired");
             return Ok((log, store));
         }
         Err(why) => why,
     };
     drop(log);
     if incident.fault.contains(DIVERGED) {
-        let advice = "If it comes from another backup than theirs, replace this node";
-        return Err(why.context(format!("{}, and it got no other. {advice}", incident.fault)));
+        let advice = "If it was restored from a different backup than its peers, replace this node";
+        return Err(why
+            .context(format!("{}, and fetching a peer's state failed. {advice}", incident.fault)));
     }
     // What was damaged may be a part that is seldom needed.
     let opened = open_storage(config, disk).await;
-    let opened = opened.with_context(|| format!("no neighbour has a whole state: {why:#}"))?;
+    let opened = opened.with_context(|| format!("no peer has an intact state: {why:#}"))?;
     forget(disk.as_ref())?;
     tracing::warn!(
-        "this node goes on with its damaged store, since no neighbour has a whole one: {why:#}"
+        "this node continues with its corrupt store, because no peer has an intact one: {why:#}"
     );
     Ok(opened)
 }
@@ -255,10 +256,10 @@ async fn give_up_copy(
     // The copy may be from before there were others.
     neighbours.extend(founding::recorded(config));
     neighbours.remove(&config.node_id);
-    let advice = "Put its newest data folder back, or replace it (roost node replace); if the other nodes are lost \
-                  for good, run roost recover";
+    let advice = "Put its newest data directory back, or replace it (roost node replace); if the other nodes are \
+        permanently lost, run roost recover";
     ensure!(!neighbours.is_empty(), "{why}. {advice}");
-    tracing::error!("{why}. This node asks for a new number");
+    tracing::error!("{why}. Requesting a new node ID");
     let renumbered = succeeding::renumber(config, options, neighbours).await;
     let renumbered = renumbered.with_context(|| format!("{why}. {advice}"))?;
     let mut repairs = Repairs::read(&config.data);
@@ -317,7 +318,7 @@ async fn take(
     let (config, disk, log) = (config.clone(), disk.clone(), log.clone());
     let taken = host::apart(move || {
         let state = background::run(|| check_snapshot_file(disk.as_ref(), &file, SHARD))??;
-        let applied = state.applied.context("the neighbour has no state yet")?;
+        let applied = state.applied.context("the peer has no state yet")?;
         recovery::take_over(config.node_id, &log, applied, elected)?;
         put(&config, &disk, &file, &incident).map(Arc::new)
     });

@@ -41,7 +41,7 @@ pub(super) fn set_aside(data: &Path, parts: &[&str], incident: &Incident) -> any
     }
     let others = copies(data).into_iter().rev().filter(|other| *other != copy);
     for old in others.skip(MAX_COPIES - 1) {
-        delete(&old, "newer copies take its place");
+        delete(&old, "newer copies replace them");
     }
     Ok(())
 }

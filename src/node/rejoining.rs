@@ -89,7 +89,7 @@ async fn attempt(
     let named = name_successor(&options, &neighbours, certificate_request(config)?).await;
     let named = named.map_err(Error::msg)?;
     let (node, store_id) = (named.0, format!("{:016x}", successor_store(store_id)));
-    tracing::warn!("the data folder is empty, so this node replaces node {lost}");
+    tracing::warn!("the data directory is empty, so this node replaces node {lost}");
     let emptied = Emptied { node_id: config.node_id, store_id };
     Successor::appoint(&as_lost, named, neighbours, Some(emptied))?;
     Ok(Some(Renumbered(node)))

@@ -71,8 +71,8 @@ impl Saved {
             let (ends @ PartEnds { after, last }, lineage) = check_part(part)?;
             if after.index > reached {
                 bail!(
-                    "{name} follows entry {}, and what is there ends at {reached}: a file is missing. `roost backup \
-                     list` shows the times that --until can still restore",
+                    "{name} follows entry {}, but the preceding files end at {reached}: a file is missing. `roost \
+                     backup list` shows the times that --until can still restore",
                     after.index
                 );
             }
@@ -100,7 +100,7 @@ pub(crate) struct Restored {
 /// That it does.
 pub(crate) fn check_empty(data: &Path) -> anyhow::Result<()> {
     if data.join(IDENTITY_FILE).exists() || data.join(shard_folder()).exists() {
-        bail!("{} has data already; a backup is restored into an empty folder", data.display());
+        bail!("{} already contains data; restore a backup into an empty directory", data.display());
     }
     Ok(())
 }
@@ -145,9 +145,9 @@ fn build(
         let name = &file.address;
         if !is_one_history(&store.lineage(), file, *ends, lineage.as_ref())? {
             bail!(
-                "{name} belongs to another history than the files before it: two clusters saved to this place, such as \
-                 an original and one restored from it. Name one with --cluster, move the other's files elsewhere, or \
-                 restore a single .backup file"
+                "{name} belongs to another history than the files before it: two clusters saved to this \
+                 destination, such as an original and one restored from it. Name one with --cluster, move the \
+                 other's files elsewhere, or restore a single .backup file"
             );
         }
         let replayed = replay(&store, file.reader()?, saved.until_ms);

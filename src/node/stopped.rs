@@ -39,7 +39,7 @@ impl StoppedNode {
     pub(crate) async fn open(data: &Path) -> anyhow::Result<Self> {
         let identity = data.join(IDENTITY_FILE);
         if !identity.exists() {
-            bail!("{} is no node's data folder: it has no {IDENTITY_FILE}", data.display());
+            bail!("{} is not a node's data directory: it has no {IDENTITY_FILE}", data.display());
         }
         let disk = open_disk(data)?;
         let lock = lock(data)?;

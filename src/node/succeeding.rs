@@ -20,7 +20,7 @@ use crate::successor::Successor;
 
 /// The node did not start since it has another number now: its settings are to be loaded again.
 #[derive(Debug, thiserror::Error)]
-#[error("this node goes on as node {0}, with what the others have")]
+#[error("this node continues as node {0}, with its peers' state")]
 pub(crate) struct Renumbered(pub(super) u64);
 
 /// What a successor has certified.
@@ -39,8 +39,9 @@ pub(super) async fn renumber(
 ) -> anyhow::Result<Renumbered> {
     let request = certificate_request(config)?;
     let named = patiently(|| name_successor(options, &neighbours, request.clone())).await.context(
-        "this node's log is damaged or outdated, and it got no new number. That takes a majority of the other nodes, and ca.key in \
-         one node's key folder; or remove this node, and add a new one",
+        "this node's log is corrupt or outdated, and it could not get a new node ID. That requires a majority of \
+         the other nodes, and ca.key in one node's key directory; alternatively, remove this node and add a new \
+         one",
     )?;
     let node = named.0;
     Successor::appoint(config, named, neighbours, None)?;
@@ -64,7 +65,7 @@ pub(super) fn move_in(disk: &dyn Disk, data: &Path, successor: &Successor) -> an
     let incident = incident.unwrap_or_else(|| Incident::now(fault));
     quarantine::set_aside(data, &["log", "engine", "state"], &incident)?;
     let shard = shard_folder();
-    remove_folder(&data.join(&shard)).context("the damaged log can't be removed")?;
+    remove_folder(&data.join(&shard)).context("cannot remove the corrupt log")?;
     disk.sync_dir(shard.parent().expect("shards have a folder"))?;
     mending::begin_anew(disk)?;
     write_identity(disk, successor.node_id, store_id)

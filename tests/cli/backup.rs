@@ -50,7 +50,7 @@ fn all_that_was_acknowledged_before_a_backup_is_in_the_new_cluster() {
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o077, 0, "others read it");
     assert!(node.lines(&["backup", "verify", path])[0].contains("is whole"));
     let taken = node.failure(&["restore", path]);
-    assert!(taken.contains("empty folder"), "{taken}");
+    assert!(taken.contains("empty directory"), "{taken}");
 
     let new = TempDir::new().unwrap();
     let said = stdout(new.path(), &["restore", path]);
@@ -244,7 +244,7 @@ fn a_sealed_backup_opens_with_its_key_alone_and_brings_the_keys_back() {
     fs::write(&other, "0".repeat(64)).unwrap();
     let wrong = ["restore", path, "--backup-key", other.to_str().unwrap()];
     let wrong = failure(&run(new.path(), &wrong));
-    assert!(wrong.contains("the key is another one"), "{wrong}");
+    assert!(wrong.contains("wrong key"), "{wrong}");
     fs::remove_file(other).unwrap();
     assert_eq!(names(new.path()), [""; 0], "nothing was written");
 

@@ -82,7 +82,7 @@ fn a_cluster_prunes_only_its_own_older_chains() {
     let foreign = names(place.path());
     node.lines(&["backup", folder]);
     node.lines(&["backup", folder, "--since-last"]);
-    assert!(node.failure(&["backup", "schedule", &to, "every=1s"]).contains("a minute"));
+    assert!(node.failure(&["backup", "schedule", &to, "every=1s"]).contains("one minute"));
 
     let full = next_file(&node, "last: ", &[&to, "every=1h", "log=1h", "keep=1"]);
     let mut left = names(place.path());
@@ -197,7 +197,7 @@ fn a_check_writes_nothing() {
     send(&node, "one");
     node.lines(&["backup", folder]);
     assert!(stdout(new.path(), &["restore", folder, "--check"]).contains("would have 1 messages"));
-    assert!(node.failure(&["restore", folder, "--check"]).contains("has data already"));
+    assert!(node.failure(&["restore", folder, "--check"]).contains("already contains data"));
     let invitation = invite(&node);
     let join = ["join", &invitation];
     stdout(new.path(), &[&join[..], &["--check"]].concat());

@@ -124,7 +124,7 @@ async fn a_bot_goes_on_after_a_bad_answer_and_a_replay_sends_only_the_missing_re
     let dropped = status(&node).await["dropped"].take();
     assert_eq!(
         (&dropped["count"], &dropped["last"]),
-        (&json!(5), &json!("its answer is not a JSON object"))
+        (&json!(5), &json!("the response is not a JSON object"))
     );
 
     let repaired = Hook::set(&node, "bot", json!({ "user": "bot" }), echo).await;

@@ -192,7 +192,7 @@ async fn who_comes_too_late_is_told_how_to_start_afresh() {
     let path = format!("/v1/events?after={place}");
     let (status, gone) = node.http("GET", &path, Some(&node.back_end()), None).await;
     assert_eq!((status, code(&gone)), (404, "not_found"));
-    assert!(gone["error"]["message"].as_str().unwrap().contains("without `after`"), "{gone}");
+    assert!(gone["error"]["message"].as_str().unwrap().contains("omit `after`"), "{gone}");
     node.node.shutdown().await;
 }
 

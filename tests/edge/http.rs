@@ -285,7 +285,7 @@ async fn what_a_request_says_and_nobody_knows_is_named_in_the_answer() {
     };
     let wanted = json!({ "kind": "group", "members": ["alice"], "nmae": "Lunch" });
     let created = call("POST", "/v1/conversations", Some(wanted)).await;
-    assert_eq!(created["warnings"], json!(["`nmae` is not known here, and was ignored"]));
+    assert_eq!(created["warnings"], json!(["`nmae` is unknown and was ignored"]));
     let bob =
         format!("/v1/conversations/{}/members/bob", created["conversation"].as_str().unwrap());
     let added = call("PUT", &bob, Some(json!({ "role": "admin" }))).await;

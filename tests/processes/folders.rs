@@ -36,7 +36,7 @@ fn an_older_copy_elects_nobody_and_rejoins_under_a_new_number() {
     cluster.restart(1);
     cluster.restart(2);
     await_words(&cluster, 1, "node 3 runs on an older copy of its data directory");
-    await_words(&cluster, 2, "This node asks for a new number");
+    await_words(&cluster, 2, "Requesting a new node ID");
     assert_ne!(cluster.status(1).unwrap()["role"], "leader");
     let status = cluster.command("status").output().unwrap();
     assert!(said(&status).contains("node 3 runs on an older copy"), "{}", said(&status));
@@ -59,7 +59,7 @@ fn a_node_that_lost_its_volume_founds_nothing_and_rejoins_each_time() {
     let mut serve = roost();
     serve.arg("serve").arg("--data").arg(&empty).arg("--keys").arg(cluster.keys());
     let refused = serve.args(["--listen", &cluster.address(0).to_string()]).output().unwrap();
-    assert!(said(&refused).contains("does not found a second one"), "{}", said(&refused));
+    assert!(said(&refused).contains("will not bootstrap a second one"), "{}", said(&refused));
     assert!(!refused.status.success() && !empty.exists());
 
     for (node, voters) in [(0, ["2", "3", "4"]), (1, ["3", "4", "5"]), (0, ["3", "5", "6"])] {

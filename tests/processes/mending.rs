@@ -52,7 +52,7 @@ fn lose_all(engine: &Path) {
 }
 
 fn mendings(cluster: &Cluster, node: usize) -> usize {
-    cluster.printed(node).matches("this node has a whole store again").count()
+    cluster.printed(node).matches("this node's store has been repaired").count()
 }
 
 /// Has a node read all that it holds, until it finds nothing wrong.
@@ -155,7 +155,7 @@ fn damage_that_is_met_while_the_log_is_replayed_is_mended() {
     (bytes.len() / 4..bytes.len() * 3 / 4).step_by(512).for_each(|place| bytes[place] ^= 1);
     fs::write(table, bytes).unwrap();
     cluster.restart(hurt);
-    await_words(&cluster, hurt, "met damage while it replayed its log");
+    await_words(&cluster, hurt, "found corruption while replaying its log");
     cluster.await_ready(hurt);
     assert_eq!(mendings(&cluster, hurt), 1);
     cluster.await_equal_states();
@@ -219,7 +219,7 @@ fn repairs_that_another_build_began_on_every_node_hold_up_none() {
     (0..3).for_each(|node| cluster.await_ready(node));
     assert_eq!(cluster.await_equal_states()["counts"]["messages"], 1);
     for (node, repairs) in [0, 0, 1].into_iter().enumerate() {
-        assert_eq!(cluster.printed(node).matches("so it takes a neighbour's").count(), repairs);
+        assert_eq!(cluster.printed(node).matches("repairing it from a peer").count(), repairs);
         for left in ["damaged", "shards/0/neighbour.snap"] {
             assert!(!cluster.data(node).join(left).exists(), "{left}");
         }
@@ -260,7 +260,7 @@ fn a_node_without_a_whole_log_goes_on_under_a_new_number() {
     bytes[4096 + 8] ^= 1;
     fs::write(segment, &bytes).unwrap();
     cluster.restart(0);
-    await_words(&cluster, 0, "this node goes on as node 4");
+    await_words(&cluster, 0, "this node continues as node 4");
     cluster.kill(0);
     alice.send(&cluster, "bob", "in the middle");
     cluster.restart(0);

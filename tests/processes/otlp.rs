@@ -121,7 +121,7 @@ fn traces_keep_to_their_rate_and_a_collector_that_refuses_them_is_named() {
     let mut alice = Sender::new(&cluster, "alice");
     eventually("the log says it", || {
         alice.send(&cluster, "bob", "hello");
-        cluster.printed(0).contains("otlp_endpoint takes no traces: it answers 401").then_some(())
+        cluster.printed(0).contains("to otlp_endpoint: the collector returned 401").then_some(())
     });
     assert!((1..=5).contains(&collector.named("send").len()), "those that may come at once");
 }

@@ -106,7 +106,7 @@ fn clients_wait_out_an_outage_and_then_have_user_rights() {
     assert_eq!(administer(&cluster, &theirs).0, 401);
     let status = cluster.command("status").output().unwrap();
     assert!(
-        status.status.code() == Some(7) && said(&status).contains("answers 503"),
+        status.status.code() == Some(7) && said(&status).contains("returned 503"),
         "{}",
         said(&status)
     );

@@ -182,7 +182,7 @@ test('an operator sees why a webhook gets nothing, and has it called again', asy
   await page.getByRole('heading', { name: 'The webhook shop does not take its calls' }).waitFor()
   await page.getByRole('link', { name: 'Webhooks' }).click()
   const shop = page.getByRole('region', { name: 'shop' })
-  await shop.getByText('it answered 500').waitFor()
+  await shop.getByText('the endpoint returned 500').waitFor()
   await press('Pause shop')
   await shop.getByText('an administrator paused it').waitFor()
   status = 204

@@ -27,7 +27,7 @@ pub(in crate::edge) async fn admit(
         if starts && let Ok(Err(why)) = timeout(PATIENCE, place.probe()).await {
             let hint = match why.downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
                 Some(std::io::ErrorKind::ReadOnlyFilesystem) => {
-                    "; under systemd, add the folder to the unit's ReadWritePaths"
+                    "; under systemd, add the directory to the unit's ReadWritePaths"
                 }
                 _ => "",
             };

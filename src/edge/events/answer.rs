@@ -31,7 +31,7 @@ pub(super) struct Answered {
 pub(super) fn read(answer: &[u8], user: &UserId, client_id: impl Fn(usize) -> String) -> Answered {
     let mut answered = Answered::default();
     let replies = list(answer).unwrap_or_else(|why| {
-        answered.unusable.push(format!("its answer {why}"));
+        answered.unusable.push(format!("the response {why}"));
         Vec::new()
     });
     for (place, reply) in replies.iter().enumerate().take(MAX_ANSWERS) {

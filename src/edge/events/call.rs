@@ -86,7 +86,7 @@ impl Resolve for Resolver {
             let allowed: Vec<SocketAddr> =
                 found.filter(|address| networks.include(address.ip())).collect();
             if allowed.is_empty() {
-                let message = "none of its addresses may be called; see `webhook_networks`";
+                let message = "none of the host's addresses is allowed; see `webhook_networks`";
                 return Err(io::Error::other(message).into());
             }
             Ok(Box::new(allowed.into_iter()) as Addrs)
@@ -132,12 +132,12 @@ pub(crate) enum Outcome {
 /// Why a call was not taken, or its answer cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Failure {
-    #[error("it answered 410 Gone")]
+    #[error("the endpoint returned 410 Gone")]
     Gone,
-    #[error("it answered 413 Payload Too Large")]
+    #[error("the endpoint returned 413 Payload Too Large")]
     TooLarge,
     /// The call was taken.
-    #[error("its answer is longer than {MAX_ANSWER} bytes")]
+    #[error("the response is longer than {MAX_ANSWER} bytes")]
     LongAnswer,
     /// It may work later, and not before `retry_after`.
     #[error("{why}")]
@@ -233,7 +233,7 @@ impl Caller {
             status if !status.is_success() => {
                 let header = answer.headers().get(RETRY_AFTER).and_then(|it| it.to_str().ok());
                 let pause = header.and_then(|header| retry_after(header, unix_ms()));
-                let why = format!("it answered {status}");
+                let why = format!("the endpoint returned {status}");
                 Err(Failure::Other { why, retry_after: pause.unwrap_or_default() })
             }
             _ if !call.is_asked => Ok(Vec::new()),
@@ -256,23 +256,23 @@ async fn read(mut answer: Response) -> Result<Vec<u8>, Failure> {
 
 /// Whether an address may be called, as far as it tells: names are looked up when they are called.
 pub(crate) fn check(url: &str, networks: &Networks) -> Result<(), String> {
-    let url = Url::parse(url).map_err(|_| "it is no address".to_owned())?;
+    let url = Url::parse(url).map_err(|_| "not a valid URL".to_owned())?;
     if !matches!(url.scheme(), "http" | "https") {
-        return Err("it begins with neither http:// nor https://".to_owned());
+        return Err("the URL must begin with http:// or https://".to_owned());
     }
     let ip = match url.host() {
         Some(Host::Ipv4(ip)) => IpAddr::V4(ip),
         Some(Host::Ipv6(ip)) => IpAddr::V6(ip),
         _ => return Ok(()),
     };
-    let refused = || "this address may not be called; see `webhook_networks`".to_owned();
+    let refused = || "this address is not allowed; see `webhook_networks`".to_owned();
     networks.include(ip).then_some(()).ok_or_else(refused)
 }
 
 /// The innermost cause: it says most.
 fn in_words(why: &reqwest::Error) -> String {
     if why.is_timeout() {
-        return format!("no answer within {} s", CALL.as_secs());
+        return format!("no response within {} s", CALL.as_secs());
     }
     let mut cause: &dyn std::error::Error = why;
     while let Some(source) = cause.source() {

@@ -62,7 +62,7 @@ async fn serve(context: &Context, stream: Wire, read: Vec<u8>, first: Page, ques
     let goodbye = tokio::select! {
         why = tell(context, &mut to, first, question) => why.ok(),
         () = listen(&mut from, context.options.idle_timeout) => None,
-        () = context.stopping() => Some(close(CloseCode::Away, "this node stops")),
+        () = context.stopping() => Some(close(CloseCode::Away, "this node is shutting down")),
     };
     if let Some(goodbye) = goodbye {
         // Who closes before the other side has read all may take the last words back.

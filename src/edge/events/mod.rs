@@ -53,7 +53,7 @@ impl Place {
 
     pub(crate) fn of(text: &str) -> Result<Self, ErrorBody> {
         let bytes = URL_SAFE_NO_PAD.decode(text).ok().filter(|bytes| bytes.len() == 24);
-        let bytes = bytes.ok_or_else(|| bad_request("`after` is no place in the feed"))?;
+        let bytes = bytes.ok_or_else(|| bad_request("`after` is not a valid feed cursor"))?;
         let mut numbers = bytes
             .chunks_exact(8)
             .map(|part| u64::from_be_bytes(part.try_into().unwrap_or_default()));
@@ -198,19 +198,17 @@ async fn read(
     }
     match found {
         (false, ..) => {
-            Err(gone("the cluster was restored, and this place is of a time that it lost"))
+            Err(gone("the cluster was restored from a backup that predates this cursor"))
         }
-        (_, false, _) => Err(gone("the feed was ended")),
-        (.., page) if page.batch.missed => {
-            Err(gone("the feed no longer reaches back to this place"))
-        }
+        (_, false, _) => Err(gone("the feed was disabled")),
+        (.., page) if page.batch.missed => Err(gone("the feed was trimmed past this cursor")),
         (.., page) => Ok(page),
     }
 }
 
 /// Says how to go on where nothing leads on from a place.
 fn gone(why: &str) -> ErrorBody {
-    let message = format!("{why}: ask without `after` for a new one, then list what there is");
+    let message = format!("{why}: omit `after` to get a new cursor, then list the current state");
     error(ErrorCode::NotFound, message)
 }
 

@@ -93,7 +93,12 @@ impl Receiver<'_> {
         let Self { context, id, .. } = self;
         let count = reasons.len() as u64;
         let Some(last) = reasons.pop() else { return };
-        tracing::warn!(webhook = id.as_str(), count, why = last, "a webhook dropped something");
+        tracing::warn!(
+            webhook = id.as_str(),
+            count,
+            why = last,
+            "a webhook dropped an event or reply"
+        );
         context.webhooks.note(id, |standing| {
             (standing.error, standing.next_try_ms) = (Some(last.clone()), None);
         });

@@ -54,7 +54,7 @@ pub(super) async fn delete(
     let user = user_id(&user)?;
     let keeps_messages = !matches!(messages, Some(Messages::Remove));
     submit(&context, Command::DeleteUser { user: user.clone(), keeps_messages }).await?;
-    tracing::info!(by = by.user.as_str(), user = user.as_str(), keeps_messages, "deletes a user");
+    tracing::info!(by = by.user.as_str(), user = user.as_str(), keeps_messages, "deleting a user");
     // This node may learn of it a moment later.
     context.refreshed(false).await?;
     Ok((StatusCode::ACCEPTED, Json(state(&context, user).await?)))
@@ -98,7 +98,7 @@ pub(super) async fn restore(
 ) -> Result<Json<Value>, ApiError> {
     let user = user_id(&user)?;
     submit(&context, Command::RestoreUser { user: user.clone() }).await?;
-    tracing::info!(by = by.user.as_str(), user = user.as_str(), "made a user anew");
+    tracing::info!(by = by.user.as_str(), user = user.as_str(), "restored a deleted user ID");
     Ok(Json(json!({ "user": user.as_str() })))
 }
 

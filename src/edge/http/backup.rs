@@ -49,7 +49,8 @@ pub(super) async fn show(
         let entry = after.split_once('-').and_then(|(term, index)| {
             Some(LogPosition { term: term.parse().ok()?, index: index.parse().ok()? })
         });
-        let entry = entry.ok_or_else(|| bad_request(format!("no entry is called {after:?}")))?;
+        let entry =
+            entry.ok_or_else(|| bad_request(format!("{after:?} is not a valid log position")))?;
         return part(context, entry, history).await;
     }
     let store = Arc::clone(context.cluster.store());
@@ -76,7 +77,7 @@ async fn part(
     }));
     // Where the log does not reach back that far, nothing is written.
     let Some(first) = parts.recv().await else {
-        let why = "the log begins after that entry: make a backup of all";
+        let why = "the log no longer contains that entry: take a full backup";
         return Err(error(ErrorCode::NotFound, why).into());
     };
     let parts = try_unfold((Some(first), parts, written), |(first, mut parts, written)| async {
@@ -88,7 +89,7 @@ async fn part(
             Some(part) => Ok(Some((part, (None, parts, written)))),
             None => match written.await.map_err(io::Error::other)?? {
                 Some(_) => Ok(None),
-                None => Err(io::Error::other("the log was cut meanwhile")),
+                None => Err(io::Error::other("the log was purged while it was being read")),
             },
         }
     });
@@ -154,10 +155,12 @@ pub(super) async fn set_schedule(
 ) -> Result<Response, ApiError> {
     if wanted.to.is_some() {
         if wanted.every_ms < LEAST_MS || wanted.keep == 0 {
-            return Err(bad_request("every_ms is a minute at least, and keep is 1").into());
+            return Err(
+                bad_request("every_ms must be at least one minute, and keep at least 1").into()
+            );
         }
         if wanted.log_ms.is_some_and(|every| every < LEAST_LOG_MS) {
-            return Err(bad_request("log_ms is ten seconds at least").into());
+            return Err(bad_request("log_ms must be at least ten seconds").into());
         }
     }
     context.refreshed(false).await?;
@@ -169,6 +172,6 @@ pub(super) async fn set_schedule(
         expected.check(&or_default(known.replace(wanted.clone())))
     })
     .await?;
-    tracing::info!(by = by.user.as_str(), schedule = ?wanted, "changed the schedule of backups");
+    tracing::info!(by = by.user.as_str(), schedule = ?wanted, "changed the backup schedule");
     schedule(State(context)).await
 }

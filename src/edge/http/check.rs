@@ -42,7 +42,7 @@ pub(super) async fn show(
     match ended {
         Some(Ok(inspection)) => Ok((StatusCode::OK, Json(shown(&context, &inspection)))),
         Some(Err(why)) => Err(ApiError::new(ErrorCode::Internal, why)),
-        None => Err(ApiError::new(ErrorCode::NotAvailable, "this node stops")),
+        None => Err(ApiError::new(ErrorCode::NotAvailable, "this node is shutting down")),
     }
 }
 

@@ -149,7 +149,7 @@ pub(super) async fn remove(
 }
 
 fn number(id: &str) -> Result<NodeId, ApiError> {
-    id.parse().map_err(|_| ApiError::new(ErrorCode::BadRequest, "a node's id is a number"))
+    id.parse().map_err(|_| ApiError::new(ErrorCode::BadRequest, "a node ID must be a number"))
 }
 
 #[derive(Deserialize)]
@@ -180,16 +180,18 @@ pub(super) async fn change(
     let wish = match &change {
         NodeChange::Add { node, peer_addr } => format!("add node {node} at {peer_addr:?}"),
         NodeChange::Remove { node } => format!("remove node {node}"),
-        NodeChange::Lead { node } => format!("have node {node} lead"),
-        NodeChange::Move { node, peer_addr } => format!("look for node {node} at {peer_addr:?}"),
+        NodeChange::Lead { node } => format!("transfer leadership to node {node}"),
+        NodeChange::Move { node, peer_addr } => {
+            format!("change the address of node {node} to {peer_addr:?}")
+        }
     };
     let changed = context.cluster.change_nodes(change, deadline).await;
     match &changed {
-        Ok(NodeChanged::Done) => tracing::info!(by, "asked to {wish}: done"),
+        Ok(NodeChanged::Done) => tracing::info!(by, "request to {wish}: done"),
         Ok(NodeChanged::CatchingUp) => {
-            tracing::info!(by, "asked to {wish}: it is catching up");
+            tracing::info!(by, "request to {wish}: the node is catching up");
         }
-        Err(why) => tracing::warn!(by, "asked to {wish}: {why}"),
+        Err(why) => tracing::warn!(by, "request to {wish}: {why}"),
     }
     changed.map_err(|why| {
         let code = match why {
@@ -214,7 +216,7 @@ pub(super) async fn move_leader(
     JsonBody(Successor { node }): JsonBody<Successor>,
 ) -> Result<Json<Value>, ApiError> {
     if !context.cluster.status().nodes.get(&node).is_some_and(|info| info.voter) {
-        let message = format!("node {node} is no voting member of this cluster");
+        let message = format!("node {node} is not a voting member of this cluster");
         return Err(ApiError::new(ErrorCode::BadRequest, message));
     }
     change(&context, by.user.as_str(), NodeChange::Lead { node }).await?;

@@ -58,7 +58,10 @@ pub(super) async fn create(
     JsonBody(wanted): JsonBody<NewConversation>,
 ) -> Answer {
     let owner = wanted.owner.as_ref().or(wanted.members.first()).ok_or_else(|| {
-        ApiError::new(ErrorCode::BadRequest, "`owner` or one of `members` is needed")
+        ApiError::new(
+            ErrorCode::BadRequest,
+            "`owner` or at least one entry in `members` is required",
+        )
     })?;
     let owner = field("owner", user_id(owner))?;
     let members = wanted.members.iter().try_for_each(|member| user_id(member).map(drop));
@@ -388,7 +391,7 @@ pub(super) async fn recall(
     });
     let not_found = |what: &str| ApiError::new(ErrorCode::NotFound, what);
     let user = found.await?.ok_or_else(|| not_found("message not found"))?;
-    let user = user.ok_or_else(|| not_found("nobody is left who could take this message back"))?;
+    let user = user.ok_or_else(|| not_found("no user remains who could recall this message"))?;
     let attempt = Attempt(rand::random());
     let client_id = field("client_id", client_id(&format!("http-{:016x}", attempt.0)))?;
     // That member may have cleared the message, or have joined after it.
@@ -396,7 +399,7 @@ pub(super) async fn recall(
     let revision = if is_known { Revision::TakeDown } else { Revision::Recall };
     let command = Command::Revise { user, conversation, seq, client_id, attempt, revision };
     let Committed { index, .. } = context.submit(command, context.deadline()).await?;
-    tracing::info!(by = by.user.as_str(), conversation = id.as_str(), seq, "took a message back");
+    tracing::info!(by = by.user.as_str(), conversation = id.as_str(), seq, "recalled a message");
     Ok(Json(json!({ "deleted": true, "applied": index })))
 }
 

@@ -55,7 +55,7 @@ impl Wanted {
     /// Whether eviction is to be enabled, if that is named.
     fn enabled(self) -> Result<Option<bool>, ApiError> {
         if self.min_age_ms > Some(MAX_TTL_MS) {
-            return Err(bad_request(format!("`min_age_ms` is at most {MAX_TTL_MS}")).into());
+            return Err(bad_request(format!("`min_age_ms` must be at most {MAX_TTL_MS}")).into());
         }
         Ok(self.when_full.map(|when_full| when_full == WhenFull::LetGo))
     }
@@ -92,7 +92,9 @@ pub(super) async fn set(
 ) -> Result<Json<Shown>, ApiError> {
     let (known, _) = read(&context).await?;
     let command = match (wanted.enabled()?, wanted.min_age_ms) {
-        (None, None) => return Err(bad_request("name `when_full`, `min_age_ms`, or both").into()),
+        (None, None) => {
+            return Err(bad_request("specify `when_full`, `min_age_ms`, or both").into());
+        }
         // In the middle of an upgrade, only the older command is understood by all nodes.
         (Some(goes), None | Some(0)) if context.cluster.store().rules() < 6 => {
             Command::Note { about: About::Oldest, value: Some(Oldest { goes, ..known }.note()) }
@@ -100,7 +102,7 @@ pub(super) async fn set(
         (enabled, min_age_ms) => Command::SetEviction { enabled, min_age_ms },
     };
     submit(&context, command).await?;
-    tracing::info!(by = by.user.as_str(), ?wanted, "changed what happens where a disk is full");
+    tracing::info!(by = by.user.as_str(), ?wanted, "changed the full-disk policy");
     show(State(context)).await
 }
 

@@ -54,7 +54,7 @@ pub(super) async fn retention(
     let count = context.reads.view(move |view| {
         if waits && view.member_count(&id)? > MAX_MEMBERS_TOLD_OF_CHANGES {
             let why =
-                format!("`until_delivered` takes up to {MAX_MEMBERS_TOLD_OF_CHANGES} members");
+                format!("`until_delivered` supports at most {MAX_MEMBERS_TOLD_OF_CHANGES} members");
             return Ok(Err(ApiError::new(ErrorCode::TooLarge, why)));
         }
         let missing = || ApiError::new(ErrorCode::NotFound, "conversation not found");

@@ -73,11 +73,11 @@ fn status(code: ErrorCode) -> StatusCode {
 
 /// For a path that there is not.
 pub(crate) async fn no_such_route() -> ApiError {
-    ApiError::new(ErrorCode::NotFound, "there is nothing at this path; see /openapi.json")
+    ApiError::new(ErrorCode::NotFound, "unknown path; see /openapi.json")
 }
 
 /// For a path that there is, but not with this method.
 pub(crate) async fn no_such_method() -> ApiError {
-    ApiError::new(ErrorCode::BadRequest, "this path does not take this method; see /openapi.json")
+    ApiError::new(ErrorCode::BadRequest, "method not allowed for this path; see /openapi.json")
         .with_status(StatusCode::METHOD_NOT_ALLOWED)
 }

@@ -50,7 +50,7 @@ pub(super) async fn list(
 ) -> Result<Response, ApiError> {
     let after = wanted.after.as_deref().map(Place::of).transpose()?;
     let wait = wanted.wait.as_deref().map_or(Ok(Duration::ZERO), crate::config::duration::parse);
-    let wait = wait.map_err(|why| bad_request(format!("`wait` is no time: {why}")))?;
+    let wait = wait.map_err(|why| bad_request(format!("`wait` is not a valid duration: {why}")))?;
     let kinds =
         wanted.kinds.iter().flat_map(|kinds| kinds.split(',')).map(|kind| kind.trim().into());
     let kinds: Vec<CompactString> = kinds.collect();
@@ -69,7 +69,9 @@ pub(super) async fn list(
 fn check_kinds<'a>(mut kinds: impl Iterator<Item = &'a str>) -> Result<(), ApiError> {
     match kinds.find(|kind| !KINDS.contains(kind)) {
         None => Ok(()),
-        Some(_) => Err(bad_request(format!("`kinds` has others than {}", KINDS.join(", "))).into()),
+        Some(_) => {
+            Err(bad_request(format!("`kinds` may only contain {}", KINDS.join(", "))).into())
+        }
     }
 }
 
@@ -84,7 +86,7 @@ fn check_kinds_called_with(kinds: &[String]) -> Result<(), ApiError> {
     {
         return Ok(());
     }
-    Err(bad_request("`kinds`: `push` comes alone, or with `preview` and `context`, which need it")
+    Err(bad_request("`kinds`: `push` can only be combined with `preview` and `context`, and both require `push`")
         .into())
 }
 
@@ -237,8 +239,7 @@ pub(super) async fn replay(
         let after = match (&after, &settings.user) {
             (Some(place), None) => Place::of(place)?.seq,
             (Some(_), Some(_)) => {
-                let message =
-                    "`after` is a place in the feed, and this webhook gets a user's queue";
+                let message = "`after` is a feed cursor, but this webhook delivers a user's queue";
                 return Err(ApiError::from(bad_request(message)));
             }
             (None, _) => events::oldest(&context, &settings.queue())?,

@@ -67,7 +67,9 @@ pub(super) async fn set(
     field("url", check(&url, &networks).map_err(bad_request))?;
     let timeout_ms = timeout_ms.unwrap_or(TIMEOUT_MS.0);
     if !(1..=TIMEOUT_MS.1).contains(&timeout_ms) {
-        return Err(bad_request(format!("`timeout_ms` is 1 to {}", TIMEOUT_MS.1)).into());
+        return Err(
+            bad_request(format!("`timeout_ms` must be between 1 and {}", TIMEOUT_MS.1)).into()
+        );
     }
     let otherwise = otherwise.unwrap_or(Otherwise::Pass);
     let new = change(&context, Settings::about(), |filter: &mut Option<Settings>| {

@@ -45,7 +45,7 @@ pub(super) async fn require(
             let response = traces::http::answer(&context, rights, request, next).await;
             if let Some((method, path, by)) = change {
                 let status = response.status().as_u16();
-                tracing::info!(target: "roost::audit", %by, %method, path, status, "an administrator's change");
+                tracing::info!(target: "roost::audit", %by, %method, path, status, "administrative change");
             }
             response
         }
@@ -59,11 +59,12 @@ async fn check(
     headers: &HeaderMap,
 ) -> Result<Identity, ApiError> {
     let unauthorized = |message: String| ApiError::new(ErrorCode::Unauthorized, message);
-    let token = headers
-        .get(AUTHORIZATION)
-        .and_then(|value| value.to_str().ok())
-        .and_then(bearer)
-        .ok_or_else(|| unauthorized(format!("{} Bearer token is needed", whose(needed))))?;
+    let token =
+        headers
+            .get(AUTHORIZATION)
+            .and_then(|value| value.to_str().ok())
+            .and_then(bearer)
+            .ok_or_else(|| unauthorized(format!("{} Bearer token is required", whose(needed))))?;
     let identity = providers::verify(context, token).await?;
     if identity.rights >= needed {
         // Where the store can't be asked now, what needs it says so.
@@ -81,8 +82,8 @@ async fn check(
         return Ok(identity);
     }
     let message = match identity.rights {
-        Rights::Backend => "the token is a back end's, and this takes an administrator's",
-        _ => "the token is no administrator's",
+        Rights::Backend => "this operation requires an administrator token, not a backend token",
+        _ => "this operation requires an administrator token",
     };
     Err(ApiError::new(ErrorCode::Forbidden, message))
 }
@@ -124,7 +125,7 @@ pub(super) async fn in_time(
     let patience =
         context.options.request_timeout * 3 / 2 + if waits { MAX_WAIT } else { Duration::ZERO };
     timeout(patience, next.run(request)).await.unwrap_or_else(|_| {
-        ApiError::new(ErrorCode::DeadlineExceeded, "no answer in time; the outcome is unknown")
+        ApiError::new(ErrorCode::DeadlineExceeded, "the request timed out; the outcome is unknown")
             .into_response()
     })
 }

@@ -30,7 +30,7 @@ pub(super) async fn healthz(State(context): State<Arc<Context>>) -> Result<Json<
     match &*context.hub.stopped().borrow() {
         Some(reason) if context.cluster.removed().is_none() => Err(ApiError::new(
             ErrorCode::NotAvailable,
-            format!("this node stopped at a fault: {reason}"),
+            format!("this node stopped on a fault: {reason}"),
         )),
         _ => Ok(Json(json!({ "status": "ok" }))),
     }
@@ -40,7 +40,7 @@ pub(super) async fn healthz(State(context): State<Arc<Context>>) -> Result<Json<
 pub(super) async fn readyz(State(context): State<Arc<Context>>) -> Result<Json<Value>, ApiError> {
     let stopping = *context.shutdown.borrow();
     if stopping || !context.cluster.is_ready() {
-        return Err(ApiError::new(ErrorCode::NotAvailable, "this node can't serve now"));
+        return Err(ApiError::new(ErrorCode::NotAvailable, "this node cannot serve requests now"));
     }
     let caught_up = context.cluster.read_barrier(Instant::now() + READY_TIMEOUT).await;
     match caught_up {

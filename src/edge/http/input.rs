@@ -35,7 +35,10 @@ fn parse<T: DeserializeOwned>(bytes: &[u8], unknown: &Unknown) -> Result<T, ApiE
     let read = serde_ignored::deserialize(tracked, noting(unknown));
     let body = read.map_err(|why| unusable(&why, &track.path()))?;
     json.end().map(|()| body).map_err(|_| {
-        ApiError::new(ErrorCode::BadRequest, "something follows the JSON in the request's body")
+        ApiError::new(
+            ErrorCode::BadRequest,
+            "the request body has trailing data after the JSON value",
+        )
     })
 }
 
@@ -46,9 +49,9 @@ fn noting(unknown: &Unknown) -> impl FnMut(serde_ignored::Path<'_>) {
 
 fn unread(why: &BytesRejection) -> ApiError {
     if why.status() == StatusCode::PAYLOAD_TOO_LARGE {
-        ApiError::new(ErrorCode::TooLarge, "the request's body is too long")
+        ApiError::new(ErrorCode::TooLarge, "the request body is too long")
     } else {
-        ApiError::new(ErrorCode::BadRequest, "the request's body ended early")
+        ApiError::new(ErrorCode::BadRequest, "the request body ended early")
     }
 }
 
@@ -58,13 +61,17 @@ fn unusable(why: &serde_json::Error, path: &Path) -> ApiError {
     let text = text.split(" at line ").next().unwrap_or_default();
     let message = match (path.iter().next(), text.rsplit_once(", expected ")) {
         _ if !why.is_data() => {
-            format!("the request's body is no JSON (line {}, column {})", why.line(), why.column())
+            format!(
+                "the request body is not valid JSON (line {}, column {})",
+                why.line(),
+                why.column()
+            )
         }
         _ if text.starts_with("missing field") => text.to_owned(),
-        (None, _) => "the request's body is no JSON object".to_owned(),
+        (None, _) => "the request body is not a JSON object".to_owned(),
         // What comes before may quote the value.
         (_, Some((_, "u16" | "u32" | "u64"))) => {
-            format!("`{path}` is not a whole number from 0 on")
+            format!("`{path}` is not a non-negative integer")
         }
         (_, Some((_, expected))) => format!("`{path}` is not {expected}"),
         (_, None) => format!("`{path}` has a wrong type or value"),
@@ -92,7 +99,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Params<T> {
         let query = serde_path_to_error::Deserializer::new(query, &mut track);
         let read = serde_ignored::deserialize(query, noting(&unknown));
         read.map(Self).map_err(|_| {
-            let message = format!("the parameter `{}` is not usable", track.path());
+            let message = format!("the parameter `{}` is invalid", track.path());
             ApiError::new(ErrorCode::BadRequest, message)
         })
     }
@@ -138,13 +145,13 @@ mod tests {
     fn an_unusable_body_is_never_quoted_and_its_field_is_named() {
         for (json, named) in [
             ("{}", "missing field `secret`"),
-            (r#"{"secret": "hunter2"}"#, "`secret` is not a whole number"),
+            (r#"{"secret": "hunter2"}"#, "`secret` is not a non-negative integer"),
             (r#"{"secret": 1, "kind": "hunter2"}"#, "`kind` is not `group` or `channel`"),
-            (r#"{"secret": -2}"#, "`secret` is not a whole number"),
-            ("[\"hunter2\"]", "`[0]` is not a whole number"),
-            ("\"hunter2\"", "no JSON object"),
-            ("{hunter2}", "no JSON (line 1, column 2)"),
-            (r#"{"secret": 1} hunter2"#, "something follows"),
+            (r#"{"secret": -2}"#, "`secret` is not a non-negative integer"),
+            ("[\"hunter2\"]", "`[0]` is not a non-negative integer"),
+            ("\"hunter2\"", "not a JSON object"),
+            ("{hunter2}", "not valid JSON (line 1, column 2)"),
+            (r#"{"secret": 1} hunter2"#, "trailing data"),
         ] {
             let said = format!("{:?}", parse::<Sample>(json.as_bytes(), &Unknown::default()));
             assert!(said.contains(named) && !said.contains("hunter2"), "{json}: {said}");

@@ -82,8 +82,8 @@ pub(super) async fn join(
         peers.iter().find(|(_, address)| is_local(address) && !is_local(&host))
     {
         let message = format!(
-            "node {id} listens for peers at {address}, where other machines don't reach it; start it with \
-             another --peer-listen"
+            "node {id} listens for peers at {address}, which other machines cannot reach; start it with a \
+             different --peer-listen"
         );
         return Err(ApiError::new(ErrorCode::BadRequest, message));
     }

@@ -34,7 +34,7 @@ impl Bounds {
     pub(super) fn checked(self) -> Result<Kept, ApiError> {
         let Self { items, ms } = self;
         if [items, ms].contains(&Some(0)) {
-            let why = "a queue keeps something: `items` and `ms` are at least 1";
+            let why = "`items` and `ms` must be at least 1";
             return Err(bad_request(why).into());
         }
         Ok(Kept { items, ms })
@@ -115,7 +115,7 @@ async fn keep(
         Ok::<_, ApiError>((Some(kept.note()), ()))
     })
     .await?;
-    tracing::info!(by = by.user.as_str(), ?about, ?kept, "changed how much of queues is kept");
+    tracing::info!(by = by.user.as_str(), ?about, ?kept, "changed the queue retention limits");
     let bounds = Bounds::from(kept);
     Ok(tagged(&bounds, &bounds))
 }

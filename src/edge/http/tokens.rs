@@ -35,7 +35,10 @@ pub(super) async fn create(
 ) -> Result<(StatusCode, Json<Value>), ApiError> {
     let ttl_s = wanted.ttl_s.unwrap_or(DEFAULT_TTL_S);
     if !(1..=MAX_TTL_S).contains(&ttl_s) {
-        return Err(ApiError::new(ErrorCode::BadRequest, format!("`ttl_s` is 1 to {MAX_TTL_S}")));
+        return Err(ApiError::new(
+            ErrorCode::BadRequest,
+            format!("`ttl_s` must be between 1 and {MAX_TTL_S}"),
+        ));
     }
     let user = field("user", user_id(&wanted.user))?;
     let device = field("device", wanted.device.as_deref().map(device_id).transpose())?;

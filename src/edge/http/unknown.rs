@@ -70,7 +70,7 @@ async fn with_warnings(response: Response, names: &[String]) -> Response {
     let Ok(mut answer) = serde_json::from_slice::<Map<String, Value>>(&bytes) else {
         return Response::from_parts(head, bytes.into());
     };
-    let warnings = names.iter().map(|name| format!("`{name}` is not known here, and was ignored"));
+    let warnings = names.iter().map(|name| format!("`{name}` is unknown and was ignored"));
     answer.insert("warnings".to_owned(), warnings.collect());
     head.headers.remove(CONTENT_LENGTH);
     Response::from_parts(head, Body::from(json!(answer).to_string()))

@@ -146,7 +146,9 @@ pub(super) async fn set_push(
     JsonBody(push): JsonBody<PushToken>,
 ) -> Result<Json<Value>, ApiError> {
     if push.token.is_empty() || push.token.len() > MAX_PUSH_TOKEN_BYTES {
-        return Err(bad_request(format!("`token` has 1 to {MAX_PUSH_TOKEN_BYTES} bytes")).into());
+        return Err(
+            bad_request(format!("`token` must have 1 to {MAX_PUSH_TOKEN_BYTES} bytes")).into()
+        );
     }
     note_push(&context, &user, &device, Some(push)).await
 }

@@ -155,7 +155,7 @@ fn in_tls_only<B>(request: &Request<B>) -> Response {
     let response = match place.filter(|_| wants_page && request.method() == Method::GET) {
         Some((host, path)) => Redirect::temporary(&format!("https://{host}{path}")).into_response(),
         None => {
-            let message = "this node takes HTTP and WebSocket in TLS only: use https:// and wss://";
+            let message = "this node requires TLS for HTTP and WebSocket: use https:// and wss://";
             ApiError::new(ErrorCode::Forbidden, message).into_response()
         }
     };

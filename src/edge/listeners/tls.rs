@@ -199,7 +199,7 @@ async fn follow(certificates: Weak<Certificates>, files: TlsFiles) {
         match replaced {
             Ok(true) => tracing::info!(%file, "a new certificate is in use"),
             // Whoever renews it writes two files: a moment later they fit. Each cause is told once.
-            Err(why) if is_news => tracing::warn!("the certificate that is in use stays: {why}"),
+            Err(why) if is_news => tracing::warn!("keeping the current certificate: {why}"),
             _ => {}
         }
     }
@@ -224,15 +224,14 @@ fn read(TlsFiles { certificate, key }: &TlsFiles) -> Result<Own, String> {
         chain.ok_or_else(|| format!("{} holds no certificate in PEM", certificate.display()))?;
     let parsed = PrivateKeyDer::from_pem_slice(key_text.as_bytes()).map_err(|_| {
         let cause = if key_text.contains("ENCRYPTED") {
-            "has a key with a password: store it without one (openssl pkey)"
+            "has a password-protected key: remove the password (openssl pkey)"
         } else {
             "holds no private key in PEM"
         };
         format!("{} {cause}", key.display())
     })?;
-    Own::new(chain, parsed).map_err(|why| {
-        format!("{} does not go with {}: {why}", key.display(), certificate.display())
-    })
+    Own::new(chain, parsed)
+        .map_err(|why| format!("{} does not match {}: {why}", key.display(), certificate.display()))
 }
 
 #[cfg(test)]
@@ -348,8 +347,8 @@ mod tests {
             ("none.crt", "good.key", "none.crt can't be read"),
             ("good.key", "good.key", "good.key holds no certificate"),
             ("good.crt", "good.crt", "good.crt holds no private key"),
-            ("good.crt", "locked.key", "with a password"),
-            ("good.crt", "other.key", "does not go with"),
+            ("good.crt", "locked.key", "password-protected"),
+            ("good.crt", "other.key", "does not match"),
         ] {
             let why = tried(certificate, key).unwrap_err();
             assert!(why.contains(cause), "{why}");

@@ -55,14 +55,13 @@ pub(crate) async fn upgrade(State(context): State<Arc<Context>>, mut request: Re
         let page = request.headers().get(ORIGIN);
         tracing::warn!(
             ?page,
-            "a web page may not connect: name it in allowed_origins, or have the proxy pass on the Host"
+            "rejected a web page's origin: add it to allowed_origins, or have the proxy forward the Host header"
         );
-        let message =
-            "this origin may not connect: it is neither the Host of the request nor allowed";
+        let message = "this origin may not connect: it does not match the Host header and is not an allowed origin";
         return ApiError::new(ErrorCode::Forbidden, message).into_response();
     }
     let Some((encoding, subprotocol)) = choose_subprotocol(request.headers()) else {
-        let message = "none of the offered subprotocols is spoken here";
+        let message = "none of the offered subprotocols is supported";
         return ApiError::new(ErrorCode::BadRequest, message).into_response();
     };
     let (mut response, places) = match shake_hands(&context, &request) {
@@ -103,7 +102,7 @@ pub(crate) async fn taken_over(context: &Context, upgraded: OnUpgrade) -> Option
 
 /// Answers what is no handshake, or one of another version: with what would be.
 fn no_handshake() -> Response {
-    let refusal = ApiError::new(ErrorCode::BadRequest, "this is no WebSocket handshake")
+    let refusal = ApiError::new(ErrorCode::BadRequest, "not a WebSocket handshake")
         .with_status(StatusCode::UPGRADE_REQUIRED);
     let wanted = [(CONNECTION, "upgrade"), (UPGRADE, "websocket"), (SEC_WEBSOCKET_VERSION, "13")];
     (wanted, refusal).into_response()

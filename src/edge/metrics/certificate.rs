@@ -23,12 +23,13 @@ impl CertificateMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
         registry.register(
             "certificate_expiry_timestamp_seconds",
-            "When the HTTPS certificate in use expires, in seconds since the Unix epoch; 0 while ACME has provided none",
+            "Expiry time of the HTTPS certificate in use, in seconds since the Unix epoch; 0 until ACME has \
+             issued one",
             self.expiry.clone(),
         );
         registry.register(
             "certificate_lifetime_seconds",
-            "The length of that certificate's validity period",
+            "Length of the validity period of the HTTPS certificate in use, in seconds",
             self.lifetime.clone(),
         );
     }

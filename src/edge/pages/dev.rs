@@ -26,7 +26,7 @@ pub type Supervisor = mpsc::UnboundedSender<NodeId>;
 
 fn supervisor(context: &Context) -> Result<&Supervisor, ApiError> {
     context.options.supervisor.as_ref().ok_or_else(|| {
-        ApiError::new(ErrorCode::NotFound, "this is for the nodes of `roost dev` alone")
+        ApiError::new(ErrorCode::NotFound, "this is only available on nodes started by `roost dev`")
     })
 }
 

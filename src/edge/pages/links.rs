@@ -112,7 +112,7 @@ pub(crate) async fn create(
         Page::Console => ("/console", Guest::Administrator(by.user)),
     };
     let address = origin::asked_for(&headers)
-        .ok_or_else(|| ApiError::new(ErrorCode::BadRequest, "the request names no host"))?;
+        .ok_or_else(|| ApiError::new(ErrorCode::BadRequest, "the request has no Host header"))?;
     let secret = context.links.add(guest);
     let url = format!("{}://{address}{path}#k={secret}", origin::scheme(&headers));
     Ok((StatusCode::CREATED, Json(json!({ "url": url, "expires_in_s": LINK_TTL.as_secs() }))))
@@ -126,11 +126,11 @@ pub(crate) async fn create_for_phone(
     _: NoBody,
 ) -> Result<(StatusCode, Json<Value>), ApiError> {
     if people::name(&by.user).is_none() {
-        let message = "links for phones are for the demo users of the chat page";
+        let message = "phone links are only available to the chat page's demo users";
         return Err(ApiError::new(ErrorCode::Forbidden, message));
     }
     let address = on_the_network(&context, &headers).ok_or_else(|| {
-        let message = "this node listens on this machine alone; `listen` says where it does";
+        let message = "this node is only reachable from its own machine; see the `listen` setting";
         ApiError::new(ErrorCode::NotFound, message)
     })?;
     let secret = context.links.add(Guest::Person(by.user, by.expires_at_ms - LEEWAY_MS));
@@ -154,7 +154,7 @@ pub(crate) async fn begin(
     JsonBody(Secret { secret }): JsonBody<Secret>,
 ) -> Result<Json<Value>, ApiError> {
     let guest = context.links.take(&secret).ok_or_else(|| {
-        let message = "this link was used already, or is too old; `roost open` makes a new one";
+        let message = "this link was already used or has expired; run `roost open` for a new one";
         ApiError::new(ErrorCode::Unauthorized, message)
     })?;
     let now = unix_ms();
@@ -164,7 +164,7 @@ pub(crate) async fn begin(
         let grant = Grant { user: user.clone(), device: None, rights, ttl_s };
         context.auth.signer().mint(&grant).map_err(|why| {
             tracing::error!(%why, "cannot sign a token");
-            ApiError::new(ErrorCode::Internal, "no token can be signed")
+            ApiError::new(ErrorCode::Internal, "cannot sign a token")
         })
     };
     let nodes = nodes(&context, &headers);

@@ -42,7 +42,7 @@ pub(crate) async fn answer(
     };
     // What waits for the cluster has the same deadline, and says more: it comes first.
     timeout_at(deadline + LITTLE_MORE, answer).await.unwrap_or_else(|_| {
-        let message = "too many clients read at this node";
+        let message = "too many concurrent reads on this node";
         Err(error(ErrorCode::Overloaded, message).after_ms(OVERLOADED_RETRY_MS))
     })
 }

@@ -240,7 +240,8 @@ impl Place {
             ConversationOrder::Activity => Self::ByActivity(match after {
                 None => None,
                 Some(after) => {
-                    let unknown = || bad_request("`after` is not a page's `next`");
+                    let unknown =
+                        || bad_request("`after` must be the `next` value of a previous page");
                     let (at_ms, id) = after.split_once('.').ok_or_else(unknown)?;
                     let at_ms = Reverse(at_ms.parse().map_err(|_| unknown())?);
                     Some(Activity { at_ms, id: conversation_id(id)? })

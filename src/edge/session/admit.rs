@@ -55,7 +55,7 @@ pub(crate) async fn admit(
 ) -> Result<Admitted, ErrorBody> {
     let device = device_id(&connect.device.id)?;
     if connect.after.is_some_and(|after| after >= MAX_AFTER) {
-        return Err(bad_request("`after` is beyond all sequences"));
+        return Err(bad_request("`after` exceeds the largest possible sequence number"));
     }
     let verified_at = context.settings.get().version;
     let identity = authorize(context, &connect, &device).await?;

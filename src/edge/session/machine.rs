@@ -418,18 +418,18 @@ impl Session {
 }
 
 fn not_connected() -> ErrorBody {
-    error(ErrorCode::NotConnected, "the first request is `connect`")
+    error(ErrorCode::NotConnected, "the first request must be `connect`")
 }
 
 fn close_message(code: CloseCode) -> &'static str {
     match code {
-        CloseCode::ShuttingDown => "this node stops; another one will do",
+        CloseCode::ShuttingDown => "this node is shutting down; connect to another node",
         CloseCode::Unauthorized => "no valid token, or this device was removed",
         CloseCode::Replaced => "the same device connected elsewhere",
         CloseCode::FrameTooLarge => "a frame was longer than the limit",
-        CloseCode::BadFrame => "a frame was no envelope",
+        CloseCode::BadFrame => "a frame was not a valid envelope",
         CloseCode::TooSlow => "the client did not keep up; connect again",
-        CloseCode::Idle => "nothing came from the client for too long",
-        CloseCode::Overloaded => "this node has too much to do",
+        CloseCode::Idle => "the connection was idle for too long",
+        CloseCode::Overloaded => "this node is overloaded",
     }
 }

@@ -57,12 +57,12 @@ impl HttpClient for Collector {
         let answer = call.await?.map_err(|why| anyhow::Error::new(why.without_url()));
         let failure = match &answer {
             Ok(answer) if answer.status().is_success() => None,
-            Ok(answer) => Some(format!("it answers {}", answer.status())),
+            Ok(answer) => Some(format!("the collector returned {}", answer.status())),
             Err(why) => Some(why.root_cause().to_string()),
         };
         match (self.fails.swap(failure.is_some(), Ordering::Relaxed), failure) {
-            (false, Some(why)) => tracing::warn!("otlp_endpoint takes no traces: {why}"),
-            (true, None) => tracing::info!("otlp_endpoint takes traces again"),
+            (false, Some(why)) => tracing::warn!("cannot export traces to otlp_endpoint: {why}"),
+            (true, None) => tracing::info!("exporting traces to otlp_endpoint again"),
             _ => {}
         }
         Ok(Response::from(answer?).map(|_| Bytes::new()))

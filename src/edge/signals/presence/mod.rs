@@ -254,7 +254,7 @@ fn watch(
         wanted.iter().map(|user| (user.clone().into(), Vec::new())).gather();
     online.extend(online_out(state.watches.look(users, Instant::now())));
     if presence_bound(&online) > MAX_PAGE_BYTES {
-        let message = "they have more devices online than a frame holds; ask about fewer users";
+        let message = "these users' online devices do not fit in one frame; request fewer users";
         return Err(error(ErrorCode::TooLarge, message));
     }
     if !signal.is_quiet() {
@@ -287,13 +287,13 @@ pub(crate) async fn online(context: &Context, users: &BTreeSet<UserId>) -> Vec<O
 }
 
 fn crowded() -> ErrorBody {
-    error(ErrorCode::Overloaded, "too many users are watched at this node")
+    error(ErrorCode::Overloaded, "too many users are being watched on this node")
         .after_ms(OVERLOADED_RETRY_MS)
 }
 
 fn too_many() -> ErrorBody {
     let message = format!(
-        "a connection watches at most {MAX_WATCHED} users; `presence` of no users ends all watches"
+        "a connection can watch at most {MAX_WATCHED} users; `presence` with no users ends all watches"
     );
     error(ErrorCode::TooLarge, message)
 }
