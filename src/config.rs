@@ -81,122 +81,128 @@ pub enum ConfigError {
 #[derive(Debug, Clone, Default, Args, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Settings {
-    /// The data folder [default: ./roost-data]
+    /// The data directory [default: ./roost-data]
     #[arg(long, env = "ROOST_DATA", value_name = "DIR", value_parser = path_parser())]
     #[serde(deserialize_with = "paths::in_file")]
     pub data: Option<PathBuf>,
-    /// This node's number, unique for ever in its cluster [default: 1]
+    /// This node's ID, which must never be reused in its cluster [default: 1]
     #[arg(long, env = "ROOST_NODE_ID", value_name = "N", value_parser = plainly::<u64>)]
     pub node_id: Option<u64>,
-    /// Where clients connect: HTTP and WebSocket on TCP, QUIC on UDP [default: 127.0.0.1:7070]
+    /// The address to listen on for clients: HTTP and WebSocket on TCP, QUIC on UDP [default: 127.0.0.1:7070]
     #[arg(long, env = "ROOST_LISTEN", value_name = "IP:PORT", value_parser = listen_address)]
     #[serde(deserialize_with = "values::listen_in_file")]
     pub listen: Option<SocketAddr>,
-    /// Where other nodes connect, TCP [default: 127.0.0.1:7071]
+    /// The TCP address to listen on for peers [default: 127.0.0.1:7071]
     #[arg(long, env = "ROOST_PEER_LISTEN", value_name = "IP:PORT", value_parser = listen_address)]
     #[serde(deserialize_with = "values::listen_in_file")]
     pub peer_listen: Option<SocketAddr>,
-    /// The client address that others are told [default: the listen address]
+    /// The client address that this node announces [default: the listen address]
     #[arg(long, env = "ROOST_ADVERTISE", value_name = "HOST:PORT")]
     pub advertise: Option<String>,
-    /// A PEM file with the certificate for HTTPS and its chain; read again when it changes [default: one that the
-    /// cluster's own authority signed]
+    /// A PEM file with the HTTPS certificate and its chain, reloaded when it changes [default: a certificate signed
+    /// by the cluster's CA]
     #[arg(long, env = "ROOST_TLS_CERTIFICATE", value_name = "FILE", value_parser = path_parser())]
     #[serde(deserialize_with = "paths::in_file")]
     pub tls_certificate: Option<PathBuf>,
-    /// The PEM file with that certificate's key [default: the certificate's file]
+    /// A PEM file with the private key of --tls-certificate [default: the certificate's file]
     #[arg(long, env = "ROOST_TLS_KEY", value_name = "FILE", value_parser = path_parser())]
     #[serde(deserialize_with = "paths::in_file")]
     pub tls_key: Option<PathBuf>,
-    /// Names for which the cluster gets and renews a certificate itself, by ACME: port 443 of each must lead to its nodes
+    /// Domain names for which the cluster obtains and renews a certificate with ACME; port 443 of each must reach
+    /// the cluster's nodes
     #[arg(long, env = "ROOST_ACME_DOMAINS", value_name = "NAME,…", value_delimiter = ',')]
     pub acme_domains: Option<Vec<String>>,
-    /// The directory of the authority that gives it, whose terms you agree to [default: Let's Encrypt's]
+    /// The ACME directory URL of the CA for --acme-domains; using it accepts the CA's terms of service
+    /// [default: Let's Encrypt]
     #[arg(long, env = "ROOST_ACME_DIRECTORY", value_name = "URL")]
     pub acme_directory: Option<String>,
-    /// From where HTTP and WebSocket may come without TLS: anywhere, or loopback for this machine alone
-    /// [default: anywhere]
+    /// Where HTTP and WebSocket connections without TLS are accepted from: anywhere, or loopback for this machine
+    /// only [default: anywhere]
     #[arg(long, env = "ROOST_PLAIN_HTTP", value_name = "FROM")]
     pub plain_http: Option<PlainHttp>,
     /// All nodes of a new cluster with their peer addresses: 1=host:port,2=host:port [default: this node alone]
     #[arg(long, env = "ROOST_PEERS", value_name = "ID=HOST:PORT,…")]
     pub peers: Option<Peers>,
-    /// Whether a node without data may found a new cluster; with false it waits to be added to one [default: true]
+    /// Whether a node without data may bootstrap a new cluster; with false, it waits to be added to one
+    /// [default: true]
     #[arg(long, env = "ROOST_FOUND_CLUSTER", value_name = "BOOL", value_parser = BoolishValueParser::new())]
     pub found_cluster: Option<bool>,
-    /// Whether a node that lost its data replaces the member at its peer address, under a new number [default: false]
+    /// Whether a node that lost its data replaces the member at its peer address, with a new node ID
+    /// [default: false]
     #[arg(long, env = "ROOST_REJOIN", value_name = "BOOL", value_parser = BoolishValueParser::new())]
     pub rejoin: Option<bool>,
-    /// The folder with the cluster's shared keys [default: DATA/keys]
+    /// The key directory, with the cluster's shared keys [default: DATA/keys]
     #[arg(long, env = "ROOST_KEYS", value_name = "DIR", value_parser = path_parser())]
     #[serde(deserialize_with = "paths::in_file")]
     pub keys: Option<PathBuf>,
-    /// The cold tier's engine, fjall or sled, of a new folder; an existing one keeps its own
+    /// The storage engine for a new data directory, fjall or sled; an existing one keeps its engine
     /// [default: fjall]
     #[arg(long, env = "ROOST_ENGINE", value_name = "NAME")]
     pub engine: Option<Engine>,
-    /// Whether to read the whole store at the start and refuse it if something is missing [default: on
-    /// sled, at the first start after the machine's]
+    /// Whether to verify the whole store at startup, and reject it if data is missing [default: only on sled, at
+    /// the first start after boot]
     #[arg(long, env = "ROOST_VERIFY_STORE", value_name = "BOOL", value_parser = BoolishValueParser::new())]
     pub verify_store: Option<bool>,
-    /// The memory that the node should stay within, such as 256MiB; sizes its caches and buffers, and limits its
-    /// connections [default: no budget]
+    /// The node's memory budget, such as 256MiB; it sizes caches and buffers, and limits connections [default: no
+    /// budget]
     #[arg(long, env = "ROOST_MEMORY", value_name = "SIZE")]
     pub memory: Option<ByteSize>,
-    /// State that may wait in memory to be written, such as 64MiB [default: 256MiB, or a sixteenth of --memory]
+    /// The limit for in-memory state not yet written to the storage engine, such as 64MiB [default: 256MiB, or 1/16
+    /// of --memory]
     #[arg(long, env = "ROOST_DIRTY_BYTES", value_name = "SIZE")]
     pub dirty_bytes: Option<ByteSize>,
-    /// Log entries kept for nodes that were away [default: 20000]
+    /// The number of Raft log entries retained so that offline nodes can catch up without a snapshot
+    /// [default: 20000]
     #[arg(long, env = "ROOST_LOG_KEEP_ENTRIES", value_name = "N", value_parser = plainly::<u64>)]
     pub log_keep_entries: Option<u64>,
-    /// What the data folder may take, log and store together, such as 20GiB; near it, sends are refused
-    /// [default: what the disk has]
+    /// The maximum size of the data directory, log and store together, such as 20GiB; near it, sends are refused
+    /// unless eviction is enabled [default: the available disk space]
     #[arg(long, env = "ROOST_MAX_DISK", value_name = "SIZE")]
     pub max_disk: Option<ByteSize>,
-    /// What stays free on the data folder's disk; near it, sends are refused [default: 512MiB, or a
-    /// twentieth of a small disk]
+    /// The disk space to leave free on the data directory's disk; near it, sends are refused [default: 512MiB, or 5
+    /// % of a small disk]
     #[arg(long, env = "ROOST_MIN_FREE", value_name = "SIZE")]
     pub min_free: Option<ByteSize>,
-    /// PEM files with Ed25519 public keys of the application, whose tokens are accepted
+    /// PEM files with your application's Ed25519 public keys; tokens signed with these keys are accepted
     #[arg(
         long, env = "ROOST_TOKEN_PUBLIC_KEYS", value_name = "FILE,…", value_delimiter = ',',
         value_parser = path_parser()
     )]
     #[serde(deserialize_with = "paths::all_in_file")]
     pub token_public_keys: Option<Vec<PathBuf>>,
-    /// Files with secrets shared with the application, whose HS256 tokens are accepted
+    /// Files with secrets shared with your application; HS256 tokens signed with them are accepted
     #[arg(
         long, env = "ROOST_TOKEN_SECRETS", value_name = "FILE,…", value_delimiter = ',',
         value_parser = path_parser()
     )]
     #[serde(deserialize_with = "paths::all_in_file")]
     pub token_secrets: Option<Vec<PathBuf>>,
-    /// Sets of keys (JWKS) whose tokens are accepted, such as an identity provider's: addresses or files, read again
-    /// when they change
+    /// URLs or files of key sets (JWKS), such as an identity provider's, reloaded when they change; tokens signed
+    /// with these keys are accepted
     #[arg(long, env = "ROOST_TOKEN_JWKS", value_name = "URL|FILE,…", value_delimiter = ',')]
     pub token_jwks: Option<Vec<String>>,
-    /// The `iss` values that tokens signed by those key sets may have, compared exactly; set it whenever you set
-    /// --token-jwks [default: not checked]
+    /// The accepted `iss` values of tokens signed with --token-jwks keys, compared exactly; set this whenever you
+    /// set --token-jwks [default: not checked]
     #[arg(long, env = "ROOST_TOKEN_ISSUERS", value_name = "ISSUER,…", value_delimiter = ',')]
     pub token_issuers: Option<Vec<String>>,
-    /// The most that tokens signed by those key sets may do: user, backend or admin [default: user if issuers are
-    /// set, otherwise the same as --token-rights]
+    /// The maximum rights of tokens signed with --token-jwks keys: user, backend or admin [default: user if
+    /// --token-issuers is set, otherwise the same as --token-rights]
     #[arg(long, env = "ROOST_TOKEN_PROVIDER_RIGHTS", value_name = "RIGHTS", ignore_case = true)]
     pub token_provider_rights: Option<Rights>,
-    /// What the `aud` of tokens may name besides roost, as an identity provider sets it
+    /// The accepted `aud` values of tokens besides roost, for identity providers that set one
     #[arg(long, env = "ROOST_TOKEN_AUDIENCES", value_name = "NAME,…", value_delimiter = ',')]
     pub token_audiences: Option<Vec<String>>,
-    /// The most that tokens of the application's own keys may do: user, backend (the HTTP API without the
-    /// cluster's calls) or admin [default: admin]
+    /// The maximum rights of tokens signed with your application's keys: user, backend (the HTTP API except cluster
+    /// administration) or admin [default: admin]
     #[arg(long, env = "ROOST_TOKEN_RIGHTS", value_name = "RIGHTS", ignore_case = true)]
     pub token_rights: Option<Rights>,
-    /// Origins that browsers may connect from besides the node's own: `https://chat.example.org`
+    /// Web origins that browsers may connect from, besides the node's own, such as `https://chat.example.org`
     #[arg(long, env = "ROOST_ALLOWED_ORIGINS", value_name = "ORIGIN,…", value_delimiter = ',')]
     pub allowed_origins: Option<Vec<String>>,
-    /// Networks that webhooks may be called in, such as 10.0.0.0/8 [default: all but link-local ones]
+    /// The networks that webhooks may call, such as 10.0.0.0/8 [default: all except link-local ones]
     #[arg(long, env = "ROOST_WEBHOOK_NETWORKS", value_name = "NETWORK,…", value_delimiter = ',')]
     pub webhook_networks: Option<Vec<String>>,
-    /// PEM files with authorities for the certificates of webhooks' receivers, besides the system's
+    /// PEM files with CA certificates to trust for webhook receivers, besides the system's
     #[arg(
         long, env = "ROOST_WEBHOOK_AUTHORITIES", value_name = "FILE,…", value_delimiter = ',',
         value_parser = path_parser()
@@ -206,17 +212,18 @@ pub struct Settings {
     /// An HTTP proxy for requests to the ACME directory and to identity providers: `http://proxy:3128` [default: none]
     #[arg(long, env = "ROOST_OUTBOUND_PROXY", value_name = "URL", hide_env_values = true)]
     pub outbound_proxy: Option<String>,
-    /// Which log lines are written, such as warn or info,roost=debug [default:
-    /// info,openraft=error,fjall=warn,lsm_tree=warn]
+    /// The log filter, such as warn or info,roost=debug [default: info,openraft=error,fjall=warn,lsm_tree=warn]
     #[arg(long, env = "ROOST_LOG", value_name = "FILTER")]
     pub log: Option<String>,
-    /// How log lines are written: text, or json with one object a line [default: text]
+    /// The log format: text, or json for one object per line [default: text]
     #[arg(long, env = "ROOST_LOG_FORMAT", value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,
-    /// An OpenTelemetry collector that gets traces, by OTLP over HTTP: `http://localhost:4318` [default: no traces]
+    /// The OpenTelemetry collector to send traces to, with OTLP over HTTP, such as `http://localhost:4318`
+    /// [default: no traces]
     #[arg(long, env = "ROOST_OTLP_ENDPOINT", value_name = "URL")]
     pub otlp_endpoint: Option<String>,
-    /// Requests that this node traces in a minute at most, besides those of back ends' own traces [default: 1200]
+    /// The maximum number of requests that this node traces per minute, not counting those in a backend's own
+    /// traces [default: 1200]
     #[arg(long, env = "ROOST_OTLP_RATE", value_name = "N", value_parser = plainly::<u32>)]
     pub otlp_rate: Option<u32>,
 }

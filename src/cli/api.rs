@@ -56,7 +56,7 @@ pub(crate) enum ApiError {
     #[error("no node answers: {0}")]
     NoAnswer(String),
     /// A node answered something else than the API says.
-    #[error("unexpected answer from {address}: {reason}")]
+    #[error("unexpected response from {address}: {reason}")]
     Unexpected {
         /// Which node.
         address: String,

@@ -29,10 +29,10 @@ use crate::node::{check_backup, check_part};
 /// Words that are never taken for a folder, wherever they stand.
 const COMMANDS: [&str; 4] = ["list", "verify", "schedule", "help"];
 
-/// Save all that the cluster holds into a file, while it runs
+/// Back up the cluster to a file, without downtime
 ///
-/// From any node, with all that was acknowledged before. The file is read back before it gets its name. Keys are not in
-/// it: keep a copy of the key folder as well, or ask for them.
+/// Any node can provide the backup, which includes every write acknowledged before it began. The file is read back
+/// before it gets its final name. Keys are not included: keep a copy of the key directory, or use --with-keys.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 #[command(after_help = "\
@@ -47,16 +47,17 @@ Examples:
 For a bucket of any S3-compatible store, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT; for \
 an http:// endpoint also AWS_ALLOW_HTTP=true.")]
 pub(crate) struct Backup {
-    /// The folder that gets the file, or s3://BUCKET/PREFIX
+    /// The destination directory, or s3://BUCKET/PREFIX
     #[arg(value_name = "TO", required = true)]
     to: Option<String>,
-    /// Save only what came since this cluster's newest file there; everything if there is none, its chain has a gap, or the log does not reach back to it
+    /// Make an incremental backup: only the log since this cluster's newest file at the destination. Falls back to
+    /// a full backup if there is no such file, its chain has a gap, or the log does not reach back to it
     #[arg(long)]
     since_last: bool,
-    /// Seal it with the key in the key folder (backup.key), which is made if there is none
+    /// Encrypt the backup with backup.key in the key directory, which is created if missing
     #[arg(long)]
     encrypt: bool,
-    /// Save the cluster's keys beside it, sealed too
+    /// Also save the cluster's keys next to the backup, encrypted
     #[arg(long, requires = "encrypt")]
     with_keys: bool,
     #[command(flatten)]
@@ -72,21 +73,22 @@ enum BackupCommand {
     Schedule(Schedule),
 }
 
-/// Check that a backup can be restored, by restoring it into a temporary folder
+/// Verify a backup by restoring it into a temporary directory
 ///
-/// That folder (TMPDIR) needs about twice the backup's size. Of a folder, the newest full backup is checked with all log
-/// parts after it; a log part is checked with the backup and the parts before it.
+/// The temporary directory (TMPDIR) needs about twice the backup's size. Given a directory, this verifies the
+/// newest full backup and all log parts after it. Given a log part, it also verifies the full backup and the parts
+/// before it.
 #[derive(Debug, Args)]
 struct Verify {
-    /// What `roost backup` wrote: a file, s3://BUCKET/PREFIX/NAME, or a folder as `roost restore` takes it
+    /// The backup to verify: a file, s3://BUCKET/PREFIX/NAME, or a directory of backups
     file: String,
-    /// Check every chain in the folder, not only the newest
+    /// Verify every backup chain in the directory, not only the newest
     #[arg(long)]
     all: bool,
-    /// Whose backups to check where several clusters share the folder, as `roost backup list` shows it
+    /// The ID of the cluster whose backups to verify, if several share the directory; see `roost backup list`
     #[arg(long, value_name = "ID", value_parser = chosen::cluster)]
     cluster: Option<String>,
-    /// What it was sealed with [default: backup.key in the key folder]
+    /// The key that the backup was encrypted with [default: backup.key in the key directory]
     #[arg(long, value_name = "FILE", value_parser = path_parser())]
     backup_key: Option<PathBuf>,
     #[command(flatten)]
@@ -124,7 +126,8 @@ impl Verify {
             chosen.reaches_ms().map_or_else(String::new, |ms| format!(", until {}", time(ms)));
         let parts = chosen.log.len();
         say!(
-            "{what} is whole, and goes up to entry {last} (a full backup and {parts} log parts{reach})"
+            "{what} is intact, and goes up to entry {last} (a full backup and {parts} log \
+             parts{reach})"
         );
         Ok(())
     }
@@ -142,7 +145,7 @@ async fn ask_schedule(target: &Target) -> anyhow::Result<Scheduled> {
     // Each node is asked once, as for the backup itself.
     let mut answer = Vec::new();
     target.api()?.each_part("/v1/backups", |part| Ok(answer.write_all(part)?)).await?;
-    serde_json::from_slice(&answer).context("the node's answer")
+    serde_json::from_slice(&answer).context("invalid response from the node")
 }
 
 /// Resolves at SIGINT or SIGTERM, so that temporary files and unfinished uploads can be removed.
@@ -182,10 +185,10 @@ impl Backup {
     }
 
     async fn save(&self) -> anyhow::Result<()> {
-        let to = self.to.as_deref().context("a folder is missing")?.trim();
+        let to = self.to.as_deref().context("no destination directory was given")?.trim();
         if let Some(command) = COMMANDS.iter().find(|word| word.eq_ignore_ascii_case(to)) {
             let why = format!(
-                "write `roost backup {command}` before any flag, or ./{to} for a folder of that name"
+                "write `roost backup {command}` before any flag, or ./{to} for a directory of that name"
             );
             return Err(Failure::new(Cause::Usage, why).into());
         }

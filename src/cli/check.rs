@@ -19,18 +19,18 @@ use crate::node::StoppedNode;
 /// Between two questions whether the node is done.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Read all that a node holds, and say where its space goes
+/// Verify a node's data, and show what uses its disk space
 ///
-/// Holds counts, queues and references against what is there. The node goes on meanwhile. Ends with 7 if something
-/// is wrong.
+/// Reads all the node's data, and verifies counts, queues and references against it. The node keeps serving
+/// meanwhile. Exits with status 7 if verification fails.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   roost check
   roost check --addr 10.0.0.2:7070
-  roost check --stopped --data /var/lib/roost    a node that does not run")]
+  roost check --stopped --data /var/lib/roost    a stopped node")]
 pub(crate) struct Check {
-    /// Open the data folder of a node that does not run
+    /// Open the data directory of a stopped node
     #[arg(long)]
     stopped: bool,
     /// Print JSON
@@ -70,7 +70,8 @@ impl Check {
                 let answer = ask(&api, Method::GET, "/v1/check", None).await?;
                 let answer: serde_json::Value = serde_json::from_slice(&answer)?;
                 if answer["done"] == true {
-                    break serde_json::from_value(answer).context("the node's answer")?;
+                    break serde_json::from_value(answer)
+                        .context("invalid response from the node")?;
                 }
                 sleep(PAUSE).await;
             }
@@ -113,11 +114,11 @@ fn rows<T>(shares: &[(T, Share)], name: impl Fn(&T) -> &str) -> Vec<Row> {
 impl Report {
     fn print(&self) {
         let applied = self.applied.map_or_else(|| "-".to_owned(), number);
-        let state = if self.wrong.is_none() { "is whole" } else { "IS NOT WHOLE" };
+        let state = if self.wrong.is_none() { "is intact" } else { "IS CORRUPT" };
         say!("node {} {state}, up to entry {applied}", self.node);
         let tables = [
-            ("what it holds", &self.kinds),
-            ("conversations with most in them", &self.conversations),
+            ("contents", &self.kinds),
+            ("largest conversations", &self.conversations),
             ("users with the longest queues", &self.users),
         ];
         for (title, rows) in tables {

@@ -11,10 +11,10 @@ use super::output::say;
 #[command(after_help = "\
 Examples:
   roost completion bash     into ~/.local/share/bash-completion/completions/roost
-  roost completion zsh      into a file _roost in a folder of $fpath
+  roost completion zsh      into a file _roost in a directory of $fpath
   roost completion fish     into ~/.config/fish/completions/roost.fish")]
 pub(crate) struct Completion {
-    /// Which shell
+    /// The shell to generate the script for
     shell: Shell,
 }
 

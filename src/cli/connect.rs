@@ -55,7 +55,7 @@ pub(crate) async fn connect(options: ClientOptions) -> anyhow::Result<(Client, I
         }
         if !told && started.elapsed() >= QUIET {
             let why = prospects.down().or(last.as_ref().map(ToString::to_string));
-            let why = why.unwrap_or_else(|| "no answer yet".to_owned());
+            let why = why.unwrap_or_else(|| "no response yet".to_owned());
             note!("still trying to connect: {}", one_line(&why));
             told = true;
         }
@@ -163,13 +163,14 @@ impl Prospects {
         }
         if let Some((endpoint, reason)) = self.strangers.iter().next() {
             let message = format!(
-                "{endpoint} is no node of the cluster whose keys are used here ({reason}); name its own with \
-                 --data, --keys or --ca"
+                "{endpoint} is not a node of the cluster whose keys are in use ({reason}); \
+                 specify its keys with --data, --keys or --ca"
             );
             return Some(Failure::new(Cause::Unauthorized, message));
         }
         let message = format!(
-            "no node answers ({}); is one running? (`roost serve` or `roost dev`; name it with --addr or --data)",
+            "no node answers ({}); is one running? (start one with `roost serve` or `roost dev`, \
+             or specify it with --addr or --data)",
             self.down().unwrap_or_default()
         );
         Some(Failure::new(Cause::Unreachable, message))

@@ -43,34 +43,33 @@ const DEFAULT_NODES: u16 = 3;
 /// Between one node's client port and the next one's.
 const PORT_STEP: u16 = 10;
 
-/// Run a whole cluster on this machine, to try things out
+/// Run a local cluster for development
 ///
-/// One process a node, on loopback: clients on --port, --port + 10, … with the peer
-/// port after each. Ctrl-C stops all nodes; the next start goes on with the same data.
-/// Other settings of `roost serve` are variables and keys of roost.toml, as there; what tells
-/// nodes apart (numbers, addresses, keys) is chosen here.
+/// Runs one process per node, on loopback. The client ports are --port, --port + 10, …, and each peer port is one
+/// above its client port. Ctrl-C stops all nodes; the next start reuses the data. Other `roost serve` settings come
+/// from environment variables and roost.toml, except node IDs, addresses and keys, which this command chooses.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   roost dev --nodes 3
   roost dev --nodes 5 --port 8000 --data /tmp/five")]
 pub(crate) struct Dev {
-    /// How many nodes [default: as many as the folder has, else 3]
+    /// The number of nodes [default: as many as the data directory has, else 3]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: Option<u16>,
-    /// The first node's client port [default: the folder's, else 7070]
+    /// The first node's client port [default: the one recorded in the data directory, else 7070]
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
-    /// The folder for keys and data [default: the file's, else ./roost-data]
+    /// The directory for keys and data [default: from the configuration file, else ./roost-data]
     #[arg(long, env = "ROOST_DATA", value_name = "DIR", value_parser = path_parser())]
     data: Option<PathBuf>,
-    /// The file with settings for all nodes [default: ./roost.toml, if it is there]
+    /// The configuration file for all nodes [default: ./roost.toml, if it exists]
     #[arg(long, env = "ROOST_CONFIG", value_name = "FILE", value_parser = path_parser())]
     config: Option<PathBuf>,
-    /// The cold tier's engine of new nodes; existing ones keep theirs [default: fjall]
+    /// The storage engine for new nodes, fjall or sled; existing nodes keep theirs [default: fjall]
     #[arg(long, env = "ROOST_ENGINE", value_name = "NAME", value_parser = ["fjall", "sled"])]
     engine: Option<String>,
-    /// Which log lines the nodes write [default: the file's, else warn,openraft=off]
+    /// The nodes' log filter [default: from the configuration file, else warn,openraft=off]
     #[arg(long, env = "ROOST_LOG", value_name = "FILTER")]
     log: Option<String>,
 }
@@ -108,7 +107,8 @@ impl Dev {
         let own: Vec<_> = own.iter().filter(|(_, is_set)| *is_set).map(|(name, _)| *name).collect();
         if !own.is_empty() {
             note!(
-                "`roost dev` chooses {} for its nodes itself; what the file says is for `roost serve`",
+                "`roost dev` chooses {} for its nodes itself; the values in the file apply only \
+                 to `roost serve`",
                 own.join(", ")
             );
         }
@@ -165,7 +165,7 @@ impl Cluster {
                         }
                     }
                     Some(Event::Failed(node, end)) => {
-                        failure.get_or_insert(format!("node {node} {end}; its last lines say why"));
+                        failure.get_or_insert(format!("node {node} {end}; see its last log lines for the cause"));
                         stop.send_replace(true);
                     }
                     Some(Event::Ended) => keepers -= 1,
@@ -184,7 +184,7 @@ impl Cluster {
         let path = self.data.join(CLUSTER_FILE);
         if self.data.join(NODE_FILE).exists() {
             bail!(
-                "{} holds a node of `roost serve`; name another folder with --data",
+                "{} holds a node of `roost serve`; specify another directory with --data",
                 self.data.display()
             );
         }
@@ -204,7 +204,7 @@ impl Cluster {
     /// addresses are in its log.
     fn check(&self, found: Description) -> anyhow::Result<Description> {
         let (count, folder) = (found.nodes.len(), self.data.display());
-        let hint = "or name another folder with --data";
+        let hint = "or specify another directory with --data";
         if self.nodes.is_some_and(|nodes| usize::from(nodes) != count) {
             bail!(
                 "{folder} holds a cluster of {count} nodes; start it with --nodes {count}, {hint}"
@@ -222,12 +222,12 @@ impl Cluster {
     fn lock(&self) -> anyhow::Result<File> {
         let path = self.data.join(LOCK_FILE);
         let file =
-            File::create(&path).with_context(|| format!("cannot make {}", path.display()))?;
+            File::create(&path).with_context(|| format!("cannot create {}", path.display()))?;
         match file.try_lock() {
             Ok(()) => Ok(file),
             Err(TryLockError::WouldBlock) => {
                 bail!(
-                    "a cluster runs on {} already; stop it first, or use another --data",
+                    "a cluster is already running on {}; stop it first, or use another --data",
                     self.data.display()
                 )
             }
@@ -245,7 +245,7 @@ impl Cluster {
         let mut command =
             Command::new(std::env::current_exe().context("cannot find the roost binary")?);
         std::fs::create_dir_all(&folder)
-            .with_context(|| format!("cannot make {}", folder.display()))?;
+            .with_context(|| format!("cannot create {}", folder.display()))?;
         command
             .arg("serve")
             .arg("--stop-on-stdin-eof")
@@ -291,7 +291,7 @@ impl Cluster {
         if let Some(node) = description.nodes.first() {
             announce!("  curl http://{}/healthz", node.client);
         }
-        announce!("Ctrl-C stops all nodes; the next `roost dev` goes on with the same data.");
+        announce!("Ctrl-C stops all nodes; the next `roost dev` reuses the data.");
     }
 }
 
@@ -301,7 +301,8 @@ fn describe(nodes: u16, port: u16) -> anyhow::Result<Description> {
     let nodes = (0..nodes).map(|index| {
         let client =
             port.checked_add(index * PORT_STEP).filter(|port| *port > 0 && *port < u16::MAX);
-        let client = client.with_context(|| format!("--port {port}: no room for {nodes} nodes"))?;
+        let client = client
+            .with_context(|| format!("--port {port}: too high for the ports of {nodes} nodes"))?;
         Ok(NodeEntry {
             id: u64::from(index) + 1,
             client: address(client),

@@ -29,7 +29,8 @@ Examples:
   roost disk when-full=evict --dry-run      count what that would delete now
   roost disk when-full=refuse               refuse sends")]
 pub(crate) struct Disk {
-    /// `when-full=evict` (or `let-go`), `when-full=refuse`, `min-age=DURATION`, or `min-age=none`
+    /// The settings to change: `when-full=evict` (or `let-go`), `when-full=refuse`, `min-age=DURATION` (never evict
+    /// anything newer), or `min-age=none`
     #[arg(value_name = "CHANGE")]
     changes: Vec<String>,
     /// Count what these settings would delete now, and change nothing
@@ -82,13 +83,13 @@ impl Disk {
             false => ask(&api, Method::PUT, PATH, Some(json!(wanted))).await?,
         };
         let Shown { when_full, kept_from_ms, min_age_ms } =
-            serde_json::from_slice(&answer).context("the node's answer")?;
+            serde_json::from_slice(&answer).context("invalid response from the node")?;
         say!("when-full={}", when_full.replace('_', "-"));
         if let Some(min_age_ms) = min_age_ms {
             say!("min-age={}", queue::time(min_age_ms));
         }
         if let Some(kept_from_ms) = kept_from_ms {
-            say!("what was sent before {} is gone", time(kept_from_ms));
+            say!("data sent before {} was evicted", time(kept_from_ms));
         }
         Ok(())
     }
@@ -108,12 +109,12 @@ impl Disk {
                 }
             };
             let Forecast { node, messages, bytes, before_ms, blocked } =
-                serde_json::from_slice(&answer).context("the node's answer")?;
+                serde_json::from_slice(&answer).context("invalid response from the node")?;
             if let Some(before_ms) = before_ms {
                 let (size, before) = (bytes.div_ceil(1 << 20), time(before_ms));
-                say!("node {node} would evict about {size} MiB: what was sent before {before}");
+                say!("node {node} would evict about {size} MiB: data sent before {before}");
             } else if let Some(why) = blocked {
-                say!("node {node} is short of space, but would evict nothing: {why}");
+                say!("node {node} is low on disk space, but would evict nothing: {why}");
             }
             most = most.max(Some(messages));
         }
@@ -138,7 +139,8 @@ impl Wanted {
                     Some(duration::millis(value).with_context(|| format!("`{change}`"))?);
             }
             _ => bail!(
-                "`{change}` is no change: say when-full=evict, when-full=refuse or min-age=DURATION"
+                "invalid change `{change}`: use when-full=evict, when-full=refuse or \
+                 min-age=DURATION"
             ),
         }
         Ok(())

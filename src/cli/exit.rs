@@ -13,11 +13,16 @@ use crate::config::ConfigError;
 /// What `roost --help` says of exit codes.
 pub(super) const CODES: &str = "\
 Exit codes:
-  0  done                              5  refused: no such thing, not allowed by its state
-  1  failed for another cause          6  no answer in time: it may have been done
-  2  the command line is wrong         7  nodes are down, or hold what they should not
-  3  no node answers, or none can now  8  the settings can't be used
-  4  token or keys not good for this   130, 143  stopped by Ctrl-C or SIGTERM before the end";
+  0  success
+  1  other failure
+  2  invalid command line
+  3  no node answers, or none can serve now
+  4  the token or keys are invalid or lack the rights
+  5  refused: not found, or not allowed in the current state
+  6  timeout: the request may have taken effect
+  7  nodes are down, or their data is inconsistent
+  8  invalid configuration
+  130, 143  interrupted by Ctrl-C or SIGTERM";
 
 /// Why a command failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -13,10 +13,10 @@ use super::webhook::{ask, tell};
 
 const PATH: &str = "/v1/filter";
 
-/// Have your back end look at messages before they are stored
+/// Have your backend moderate messages before they are stored
 ///
-/// It lets each message or edit pass, changes it, or refuses it with a text for the sender. Questions are signed like the
-/// calls of webhooks. Any node takes the wish.
+/// The filter passes each message or edit, changes it, or refuses it with a text for the sender. Requests to it are
+/// signed like webhook requests. Any node accepts these commands.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -31,39 +31,39 @@ pub(crate) struct Filter {
 
 #[derive(Debug, Subcommand)]
 enum Wish {
-    /// Set the filter, or change it; a new one's secret is printed once
+    /// Set or change the filter; a new filter's secret is printed once
     Set {
-        /// The address that is asked
+        /// The filter's URL
         url: String,
-        /// How long it may take, up to 5000
+        /// The timeout for the filter's response in milliseconds, at most 5000
         #[arg(long, value_name = "MS", default_value_t = 1_000)]
         timeout_ms: u64,
-        /// What becomes of a message where it gives no answer
+        /// What happens to a message if the filter does not respond
         #[arg(long, value_enum, default_value_t = Otherwise::Pass)]
         otherwise: Otherwise,
-        /// Ask it about what back ends send, too
+        /// Also filter what backends send
         #[arg(long)]
         back_ends: bool,
-        /// What else to ask it about; messages and edits are always included
+        /// What else to filter; messages and edits are always included
         #[arg(long, value_enum, value_delimiter = ',', ignore_case = true)]
         kinds: Vec<Kind>,
         #[command(flatten)]
         target: Target,
     },
-    /// Show the filter, and what is wrong with it
+    /// Show the filter and its errors
     Status {
-        /// As JSON
+        /// Print JSON
         #[arg(long)]
         json: bool,
         #[command(flatten)]
         target: Target,
     },
-    /// Give the filter another secret; questions are signed with the last one too
+    /// Rotate the filter's secret; requests are also signed with the previous one
     Secret {
         #[command(flatten)]
         target: Target,
     },
-    /// Store messages without a question again
+    /// Remove the filter, so that messages are stored unchecked
     Remove {
         #[command(flatten)]
         target: Target,
@@ -72,9 +72,9 @@ enum Wish {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Otherwise {
-    /// It is stored as it is
+    /// Store it unchanged
     Pass,
-    /// It is refused, and may be sent again
+    /// Refuse it; the sender may retry
     Refuse,
 }
 
@@ -120,14 +120,14 @@ impl Filter {
 }
 
 fn show(answer: &Bytes, as_json: bool) -> anyhow::Result<()> {
-    let filter: Value = serde_json::from_slice(answer).context("the node's answer")?;
+    let filter: Value = serde_json::from_slice(answer).context("invalid response from the node")?;
     if as_json {
         return pretty_json(&filter);
     }
     let text = |field: &str| filter[field].as_str().map(|text| name(text).into_owned());
     let state = match (text("last_error"), filter["resting"].as_bool()) {
-        (Some(why), Some(true)) => format!("failing, and asked only now and then: {why}"),
-        (Some(why), _) => format!("the last question had no answer: {why}"),
+        (Some(why), Some(true)) => format!("failing, circuit breaker open: {why}"),
+        (Some(why), _) => format!("the last request failed: {why}"),
         (None, _) => "answers".to_owned(),
     };
     say!("{}  {state}", text("url").unwrap_or_default());

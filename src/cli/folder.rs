@@ -77,7 +77,7 @@ impl Description {
 pub(crate) fn refuse_cluster_folder(folder: &Path) -> anyhow::Result<()> {
     if folder.join(CLUSTER_FILE).exists() {
         bail!(
-            "{} holds a cluster of `roost dev`; start it with `roost dev`, or name another folder with --data",
+            "{} holds a cluster of `roost dev`; start it with `roost dev`, or specify another directory with --data",
             folder.display()
         );
     }

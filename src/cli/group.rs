@@ -21,7 +21,7 @@ use super::output::{aligned, json_line, name, say, time};
 use super::target::{Actor, Target};
 use super::webhook::ask;
 
-/// List, make and change groups and channels
+/// List, create and change groups and channels
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -48,7 +48,7 @@ enum GroupCommand {
 
 /// List a user's conversations
 ///
-/// Their ids, kinds, the user's role, how many messages are unread, and names.
+/// Prints each conversation's ID and kind, the user's role, the unread count, and the name.
 #[derive(Debug, Args)]
 struct List {
     /// Print each conversation as one line of JSON
@@ -58,24 +58,24 @@ struct List {
     actor: Actor,
 }
 
-/// Make a group or a channel
+/// Create a group or a channel
 ///
-/// Prints its id.
+/// Prints its ID.
 #[derive(Debug, Args)]
 struct Create {
     /// The other members
     #[arg(value_name = "USER")]
     members: Vec<UserId>,
-    /// Its name
+    /// The name of the group or channel
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     name: Option<String>,
-    /// Who writes: every member of a group; the owner and admins of a channel
+    /// The kind of conversation: all members write in a group, only the owner and admins in a channel
     #[arg(long, value_enum, default_value = "group")]
     kind: Kind,
-    /// How long it keeps each message, such as 30days [default: for ever]
+    /// How long each message is retained, such as 30days [default: forever]
     #[arg(long, value_name = "TIME", value_parser = crate::config::duration::parse)]
     ttl: Option<Duration>,
-    /// Print the answer as one line of JSON
+    /// Print the response as one line of JSON
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -90,10 +90,10 @@ enum Kind {
 
 /// List a conversation's members
 ///
-/// With their roles and since when they are in it.
+/// Prints each member's role, and when they joined.
 #[derive(Debug, Args)]
 struct ShowMembers {
-    /// The conversation
+    /// The conversation ID
     conversation: ConversationId,
     /// Print the conversation with its members as one line of JSON
     #[arg(long)]
@@ -116,14 +116,15 @@ struct Remove {
     change: Change,
 }
 
-/// Change how long a conversation keeps its messages
+/// Change how long a conversation retains its messages
 ///
-/// Those that are there too. What is gone does not come back.
+/// Also applies to existing messages. Deleted messages cannot be recovered.
 #[derive(Debug, Args)]
 struct Keep {
-    /// The conversation
+    /// The conversation ID
     conversation: ConversationId,
-    /// A time such as 30d, `forever`, or `until-delivered`: until all devices of all members have them, 30 days at most
+    /// A duration such as 30d, `forever`, or `until-delivered` (until all devices of all members have a message, at
+    /// most 30 days)
     #[arg(value_parser = how_long)]
     time: Retention,
     /// Count the messages that this would delete now, and change nothing
@@ -139,16 +140,16 @@ fn how_long(text: &str) -> Result<Retention, String> {
         "until-delivered" => Ok(Retention::UntilDelivered),
         _ => match crate::config::duration::millis(text) {
             Ok(ttl_ms) => Ok(Retention::Ttl { ttl_ms }),
-            Err(why) => Err(format!("{why}; or say forever, or until-delivered")),
+            Err(why) => Err(format!("{why}; or use forever or until-delivered")),
         },
     }
 }
 
 #[derive(Debug, Args)]
 struct Change {
-    /// The conversation
+    /// The conversation ID
     conversation: ConversationId,
-    /// Whom
+    /// The members' user IDs
     #[arg(value_name = "USER", required = true)]
     members: Vec<UserId>,
     #[command(flatten)]
@@ -285,7 +286,7 @@ impl Keep {
             return Ok(());
         }
         ask(&self.target.api()?, Method::PUT, &path, Some(wanted)).await?;
-        say!("{} is changed", name(id));
+        say!("{} was changed", name(id));
         Ok(())
     }
 }

@@ -18,27 +18,28 @@ use crate::config::path_parser;
 /// How long a host may take to refuse a connection.
 const REFUSAL: Duration = Duration::from_secs(1);
 
-/// Ask whether this machine's node lives
+/// Check the health of this machine's node
 ///
-/// Only the node of the data folder is asked, and only for itself: it is healthy while others are
-/// down, and no new start would mend that. For a container's health check. No token is needed.
+/// Intended for a container's health check. Checks only the node of the data directory, which counts as healthy
+/// even while other nodes are down, because restarting it would not help. No token is needed.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   roost health --data /var/lib/roost
-  roost health --ready                   also whether it can serve, as a balancer asks
-  roost health --live                    fails only for a node that hangs, as a liveness probe asks")]
+  roost health --ready                   readiness probe: also whether it can serve
+  roost health --live                    liveness probe: fails only if the node hangs")]
 pub(crate) struct Health {
-    /// Whether it can serve, too: it knows a leader and has caught up with it
+    /// Also check that the node can serve: it knows a leader and has caught up with it
     #[arg(long)]
     ready: bool,
-    /// A closed port passes too: a node does not listen while it starts, repairs itself or waits for disk space
+    /// Also pass if the port is closed: a node does not listen while it starts, repairs itself or waits for disk
+    /// space
     #[arg(long, conflicts_with = "ready")]
     live: bool,
-    /// The data folder [default: ./roost-data]
+    /// The data directory [default: ./roost-data]
     #[arg(long, env = "ROOST_DATA", value_name = "DIR", value_parser = path_parser())]
     data: Option<PathBuf>,
-    /// The node [default: the data folder's, else 127.0.0.1:7070]
+    /// The node's client address [default: from the data directory, else 127.0.0.1:7070]
     #[arg(long, value_name = "HOST:PORT")]
     addr: Option<String>,
 }

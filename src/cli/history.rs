@@ -14,8 +14,8 @@ use super::target::Actor;
 
 /// Show a conversation's messages
 ///
-/// The newest ones, in order: sequence, time, sender and text. Nothing counts as read. `roost group
-/// list` names a user's conversations.
+/// Prints the newest messages in order, with sequence number, time, sender and text. Nothing is marked as read.
+/// `roost group list` lists a user's conversations.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -23,15 +23,15 @@ Examples:
   roost history g-0-1 --as bob --before 41 --limit 20     the twenty before that
   roost history g-0-1 --as bob --after 0 --limit 100000 --json")]
 pub(crate) struct History {
-    /// The conversation
+    /// The conversation ID
     conversation: ConversationId,
-    /// Most messages
+    /// The maximum number of messages
     #[arg(long, value_name = "N", default_value_t = 50)]
     limit: usize,
-    /// The newest ones below this sequence
+    /// Show the newest messages below this sequence number
     #[arg(long, value_name = "SEQUENCE", conflicts_with = "after")]
     before: Option<u64>,
-    /// The oldest ones above this sequence
+    /// Show the oldest messages above this sequence number
     #[arg(long, value_name = "SEQUENCE")]
     after: Option<u64>,
     /// Print each message as one line of JSON

@@ -40,8 +40,9 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// Join a cluster as a new node, and run it
 ///
-/// The data folder must be empty. The node gets its keys, its number and the others' addresses, takes over what they have,
-/// and votes. From then on `roost serve` starts it, with the same data folder. Every setting of `roost serve` may be given.
+/// The data directory must be empty. The node receives its keys, its node ID and its peers' addresses, catches up,
+/// and becomes a voter. Afterwards, start it with `roost serve` and the same data directory. All settings of
+/// `roost serve` are accepted.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -49,9 +50,9 @@ Examples:
   roost join 10.0.0.1:7070/4k1u2kkSXTMzC2m5Ww2fyQ/a2wXuqJVJSoIqTPN5hZPzVUuMIQaF1PjGKVbyGwrzQ8 \
 --data /var/lib/roost --listen 10.0.0.2:7070 --peer-listen 10.0.0.2:7071")]
 pub(crate) struct Join {
-    /// What `roost node invite` printed on a machine of the cluster
+    /// The invitation that `roost node invite` or `roost node replace` printed
     invitation: Invitation,
-    /// Only fetch the keys and the number: a service manager starts the node, which then finishes joining
+    /// Only fetch the keys and the node ID; the node finishes joining when a service manager starts it
     #[arg(long)]
     no_start: bool,
     #[command(flatten)]
@@ -86,7 +87,7 @@ impl FromStr for Invitation {
             {
                 Ok(Self { address, secret, authority })
             }
-            _ => Err("this is no invitation; `roost node invite` prints one".to_owned()),
+            _ => Err("invalid invitation; `roost node invite` prints one".to_owned()),
         }
     }
 }
@@ -120,7 +121,7 @@ impl Join {
         if begun.is_none() || !has_keys(&keys) {
             if data.join(IDENTITY_FILE).exists() {
                 bail!(
-                    "{} belongs to a node already; a new one has an empty data folder",
+                    "{} already belongs to a node; a new node needs an empty data directory",
                     data.display()
                 );
             }
@@ -148,7 +149,7 @@ fn has_keys(folder: &Path) -> bool {
 pub(super) fn refuse_unfinished(config: &NodeConfig) -> anyhow::Result<()> {
     let pending = Joined::read(&config.data)?.is_some_and(|joined| joined.pending.is_some());
     if pending && !has_keys(&config.keys_folder()) {
-        bail!("this node has not got its keys yet: run the same `roost join` again");
+        bail!("this node has not received its keys yet: run the same `roost join` again");
     }
     Ok(())
 }
@@ -188,13 +189,13 @@ async fn prepare(
 
 /// By which of its addresses this machine reaches that node, and so the others.
 async fn own_address(node: &str) -> anyhow::Result<IpAddr> {
-    let unknown = || format!("{node} is not found");
+    let unknown = || format!("cannot resolve {node}");
     let address = tokio::net::lookup_host(node).await.with_context(unknown)?.next();
     let address = address.with_context(unknown)?;
     let any: SocketAddr = if address.is_ipv4() { ([0; 4], 0).into() } else { ([0; 16], 0).into() };
     // Nothing is sent.
     let socket = UdpSocket::bind(any)?;
-    socket.connect(address).with_context(|| format!("there is no way to {node}"))?;
+    socket.connect(address).with_context(|| format!("no route to {node}"))?;
     Ok(socket.local_addr()?.ip())
 }
 
@@ -212,7 +213,8 @@ async fn authority(invitation: &Invitation) -> anyhow::Result<CertificateDer<'st
     match from_pem(&pem).into_iter().find(|found| digest(found) == invitation.authority) {
         Some(found) => Ok(found),
         None => bail!(
-            "{} is no node of the cluster that invited this one, or its CA was rotated since",
+            "{} is not a node of the cluster that issued the invitation, or its CA has been \
+             rotated since",
             invitation.address
         ),
     }
@@ -249,16 +251,16 @@ pub(super) async fn finish(
             Err(why) => {
                 let why = why.to_string();
                 if told.as_ref() != Some(&why) {
-                    tracing::warn!("this node has no place in its cluster yet: {why}");
+                    tracing::warn!("this node is not a member of its cluster yet: {why}");
                     told = Some(why);
                 }
             }
         }
         sleep(PAUSE).await;
     }
-    tracing::info!("this node belongs to the cluster, and votes");
+    tracing::info!("this node is now a voting member of the cluster");
     if let Err(why) = joined.placed().write(data) {
-        tracing::warn!(%why, "the next start will ask for this node's place again");
+        tracing::warn!(%why, "the next start will request this node's membership again");
     }
 }
 

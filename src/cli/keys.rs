@@ -16,7 +16,7 @@ use super::target::Target;
 use crate::config::{DEFAULT_DATA, NodeConfig, Peers, host_of, path_parser};
 use crate::keys::ClusterKeys;
 
-/// Make the keys of a cluster ahead of its first start, retire a token key, or rotate the CA
+/// Create a cluster's keys before its first start, retire a token key, or rotate the CA
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Keys {
@@ -26,25 +26,25 @@ pub(crate) struct Keys {
 
 #[derive(Debug, Subcommand)]
 enum KeysCommand {
-    /// Make a key folder, or complete the one that is there; existing keys are kept
+    /// Create a key directory, or add what an existing one lacks; existing keys are kept
     ///
-    /// It can then be copied to several machines.
+    /// You can then copy it to several machines.
     Init(Init),
-    /// Have all nodes refuse the tokens of a key, for good
+    /// Retire a token key: all nodes permanently refuse the tokens that it signed
     ///
-    /// Each node signs with a key of its own; the one in the key folder is on every machine that has a copy. Whoever
-    /// has a token that it signed needs a new one.
+    /// Each node signs with its own key; the key in the key directory is on every machine that has a copy. Anyone
+    /// with a token signed by the retired key needs a new one.
     Retire {
-        /// Its name in tokens (`kid`) [default: that of the key folder's]
+        /// The key ID (`kid` in tokens) [default: that of the key directory's token key]
         #[arg(allow_hyphen_values = true)]
         kid: Option<String>,
         #[command(flatten)]
         target: Target,
     },
-    /// Replace the cluster's certificate authority while it runs
+    /// Replace the cluster's certificate authority (CA) without downtime
     ///
-    /// `start` has all nodes trust a new CA beside the old one. Give both certificates to clients that pin the CA, then
-    /// run `finish`. Each step waits for every node, also for one that is down.
+    /// `start` makes all nodes trust a new CA alongside the old one. Give both certificates to clients that pin the
+    /// CA, then run `finish`. Each step waits for every node, including any that are down.
     RotateCa(RotateCa),
 }
 
@@ -60,16 +60,16 @@ Examples:
   roost keys init --out ./keys
   roost keys init --out ./keys --nodes 1=10.0.0.1:7071,2=10.0.0.2:7071,3=10.0.0.3:7071
 
-Each node then starts with `--keys` naming its copy of the folder. With --nodes, every node's
-certificate is made now, and ca.key can be kept away from the machines.";
+Each node then starts with `--keys` naming its copy of the directory. With --nodes, every node's
+certificate is issued now, and ca.key can be kept away from the machines.";
 
 #[derive(Debug, Args)]
 #[command(after_help = INIT_EXAMPLES)]
 struct Init {
-    /// The key folder [default: DATA/keys]
+    /// The key directory [default: DATA/keys]
     #[arg(long, value_name = "DIR", value_parser = path_parser())]
     out: Option<PathBuf>,
-    /// The data folder
+    /// The data directory
     #[arg(long, env = "ROOST_DATA", value_name = "DIR", default_value = DEFAULT_DATA, value_parser = path_parser())]
     data: PathBuf,
     /// Nodes to issue certificates for, with their addresses
@@ -113,10 +113,10 @@ pub(super) fn after_restore(
                 "The saved keys have no ca.key, so the cluster has a new CA: give its ca.crt to clients that pin the CA."
             ),
             (true, false) => say!(
-                "The CA in the key folder stays trusted. To replace it: roost keys rotate-ca start{data}"
+                "The CA in the key directory stays trusted. To replace it: roost keys rotate-ca start{data}"
             ),
             (false, false) => say!(
-                "The key folder has no ca.key. To invite nodes, put it there, or make a new CA: roost keys rotate-ca \
+                "The key directory has no ca.key. To invite nodes, put it there, or make a new CA: roost keys rotate-ca \
                  start{data}"
             ),
         }
@@ -135,7 +135,7 @@ impl Init {
     fn run(self) -> anyhow::Result<()> {
         let folder = self.out.unwrap_or_else(|| self.data.join("keys"));
         if folder.exists() && !folder.is_dir() {
-            bail!("{} is no folder", folder.display());
+            bail!("{} is not a directory", folder.display());
         }
         let keys = ClusterKeys::open_or_create(&folder)?;
         for (id, address) in &self.nodes.0 {

@@ -9,13 +9,13 @@ use super::Cli;
 use super::output::say;
 use crate::config::path_parser;
 
-/// Write the pages of the manual: roost.1, and one for each command
+/// Write the man pages: roost.1, and one for each command
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   roost manual ./man     then read one with: man ./man/roost-serve.1")]
 pub(crate) struct Manual {
-    /// The folder for them
+    /// The output directory
     #[arg(value_name = "DIR", value_parser = path_parser())]
     folder: PathBuf,
 }

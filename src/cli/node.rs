@@ -22,9 +22,9 @@ use crate::config::host_of;
 /// Between two questions whether a new node has caught up.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Invite, add, move, replace or remove a node, or have another one lead
+/// Invite, add, move, replace or remove a node, or transfer leadership
 ///
-/// Any node of the cluster takes the wish, as long as a majority stands. It may be repeated.
+/// Any node accepts these commands while the cluster has a quorum. They are safe to retry.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -40,68 +40,68 @@ pub(crate) struct Node {
 
 #[derive(Debug, Subcommand)]
 enum Wish {
-    /// Take in a new node, which runs already, and wait until it votes
+    /// Add a new node that is already running, and wait until it is a voter
     Add {
-        /// Its number, above those of all nodes that there ever were
+        /// The new node's ID, higher than any that the cluster has ever used
         node: u64,
-        /// Where its peers reach it
+        /// The node's peer address
         #[arg(value_name = "HOST:PORT")]
         peer_addr: String,
         #[command(flatten)]
         target: Target,
     },
-    /// Print what a new machine joins with, once: `roost join …`
+    /// Print a single-use `roost join …` command for a new machine
     ///
-    /// It is made on any machine whose node runs, and is good at that node.
+    /// Run this on any machine whose node is running. The invitation is valid only at that node.
     Invite {
-        /// How long it may be used
+        /// How long the invitation is valid
         #[arg(long, value_name = "TIME", default_value = "1h", value_parser = crate::config::duration::parse)]
         lasts: Duration,
         #[command(flatten)]
         target: Target,
     },
-    /// Print what a new machine takes a node's place with, once: `roost join …`
+    /// Print a single-use `roost join …` command for a machine that replaces a node
     ///
-    /// The node may be lost. It leaves when the new one votes.
+    /// The old node need not be running. It is removed when the new one becomes a voter.
     Replace {
-        /// The number of the node that leaves
+        /// The ID of the node to replace
         node: u64,
-        /// Also retire its token keys: the tokens that it signed are refused from then on
+        /// Also retire the node's token keys, so that the tokens it signed are refused
         #[arg(long)]
         retire_keys: bool,
-        /// How long it may be used
+        /// How long the invitation is valid
         #[arg(long, value_name = "TIME", default_value = "1h", value_parser = crate::config::duration::parse)]
         lasts: Duration,
         #[command(flatten)]
         target: Target,
     },
-    /// Tell the others where a node runs now, with the data that it had
+    /// Change the peer address of a node that moved with its data
     ///
-    /// A node tells that by itself, unless it listens everywhere (0.0.0.0).
+    /// A node announces its new address itself, unless it listens on all addresses (0.0.0.0).
     Move {
-        /// Its number
+        /// The node ID
         node: u64,
-        /// Where its peers reach it
+        /// The node's new peer address
         #[arg(value_name = "HOST:PORT")]
         peer_addr: String,
         #[command(flatten)]
         target: Target,
     },
-    /// Take a node out, which may be lost
+    /// Remove a node from the cluster, whether or not it is running
     ///
     /// The tokens that it signed stay valid, unless its keys are retired.
     Remove {
-        /// Its number
+        /// The node ID
         node: u64,
-        /// Also retire its token keys: the tokens that it signed are refused from then on
+        /// Also retire the node's token keys, so that the tokens it signed are refused
         #[arg(long)]
         retire_keys: bool,
         #[command(flatten)]
         target: Target,
     },
-    /// Have a node lead
+    /// Transfer leadership to a node
     Lead {
-        /// Its number
+        /// The ID of the new leader
         node: u64,
         #[command(flatten)]
         target: Target,
@@ -127,7 +127,7 @@ impl Node {
                 let wish = Some(json!({ "peer_addr": peer_addr }));
                 let path = format!("/v1/cluster/nodes/{node}");
                 ask::<Value>(&target, Method::PUT, &path, wish).await?;
-                say!("the others look for node {node} at {peer_addr}");
+                say!("the peer address of node {node} is now {peer_addr}");
                 Ok(())
             }
             Wish::Remove { node, retire_keys, target } => remove(node, retire_keys, &target).await,
@@ -156,7 +156,7 @@ async fn remove(node: u64, retire_keys: bool, target: &Target) -> anyhow::Result
     let query = if retire_keys { "?retire_keys=true" } else { "" };
     let path = format!("/v1/cluster/nodes/{node}{query}");
     let Removed { token_keys } = ask(target, Method::DELETE, &path, None).await?;
-    say!("node {node} does not belong to the cluster any more");
+    say!("node {node} is no longer a member of the cluster");
     if retire_keys {
         let keys = token_keys.context("an older node answered: the token keys were not retired")?;
         for TokenKey { kid } in keys {
@@ -191,10 +191,10 @@ async fn invite(
     let keys = target.folders.open_keys()?;
     let cluster: Inviting = ask(target, Method::GET, "/v1/cluster", None).await?;
     if let Some(node) = replaces.filter(|node| !cluster.nodes.contains_key(node)) {
-        bail!("node {node} does not belong to this cluster");
+        bail!("node {node} is not a member of this cluster");
     }
     let told = cluster.nodes.get(&cluster.node).map(|member| member.client_addr.clone());
-    let address = told.context("the node does not say where it is reached")?;
+    let address = told.context("the node did not report its address")?;
     let address = match address.parse::<SocketAddr>() {
         Ok(any) if any.ip().is_unspecified() => own_address(any.port())?,
         _ => address,
@@ -213,8 +213,8 @@ async fn invite(
     }
     if is_loopback(&invitation.address) {
         note!(
-            "note: this node is reached from this machine alone. For others, start it with --listen and \
-             --peer-listen at an address that they reach, and invite again"
+            "note: this node is reachable only from this machine. For other machines, start it \
+             with --listen and --peer-listen on an address that they can reach, and invite again"
         );
     }
     Ok(())
@@ -224,7 +224,7 @@ async fn invite(
 fn own_address(port: u16) -> anyhow::Result<String> {
     let found =
         if_addrs::get_if_addrs()?.into_iter().find(|one| !one.is_loopback() && one.ip().is_ipv4());
-    let found = found.context("this machine has no address; name it with `advertise`")?;
+    let found = found.context("cannot determine this machine's address; set `advertise`")?;
     Ok(SocketAddr::new(found.ip(), port).to_string())
 }
 
@@ -242,11 +242,11 @@ async fn add(node: u64, peer_addr: &str, target: &Target) -> anyhow::Result<()> 
         let wish = Some(json!({ "node": node, "peer_addr": peer_addr }));
         let added: Added = ask(target, Method::POST, "/v1/cluster/nodes", wish).await?;
         if added.voter {
-            say!("node {node} belongs to the cluster, and votes");
+            say!("node {node} is now a voting member of the cluster");
             return Ok(());
         }
         if !std::mem::replace(&mut told, true) {
-            note!("node {node} is taking over what the others have …");
+            note!("node {node} is catching up …");
         }
         sleep(PAUSE).await;
     }

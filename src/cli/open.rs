@@ -16,10 +16,10 @@ use super::output::{announce, invocation, say};
 use super::serve::data_flag;
 use super::target::{Folders, Target};
 
-/// Print a link that opens Roost in a browser, signed in
+/// Print a link that signs a browser in to Roost
 ///
-/// The link is good for once, and for a quarter of an hour. It opens the chat page: two people who are made for the
-/// visit talk to each other on your cluster. With --console, an administrator's console.
+/// The link works once, within 15 minutes. It opens the chat page, where two newly created demo users talk to each
+/// other on your cluster. With --console, it opens the administrators' console.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -27,7 +27,7 @@ Examples:
   roost open --console
   roost open --console --addr chat.example.org:7070 --token \"$ADMIN_TOKEN\"")]
 pub(crate) struct Open {
-    /// The console for administrators, instead of the chat page
+    /// Open the administrators' console instead of the chat page
     #[arg(long)]
     console: bool,
     #[command(flatten)]
@@ -68,7 +68,7 @@ pub(super) async fn invite(address: &str, data: &Path, keys: &Path) {
     announce!("");
     match link {
         Some(link) => {
-            announce!("See two people talk; this link signs your browser in, once:");
+            announce!("Try the demo chat; this single-use link signs your browser in:");
             announce!("");
             announce!("  {link}");
             announce!("");

@@ -76,7 +76,7 @@ pub(crate) fn written() -> anyhow::Result<()> {
     match UNWRITTEN.get() {
         None => Ok(()),
         Some(error) => {
-            Err(io::Error::new(error.kind(), error.to_string())).context("cannot write the answer")
+            Err(io::Error::new(error.kind(), error.to_string())).context("cannot write the output")
         }
     }
 }

@@ -12,21 +12,21 @@ use super::webhook::ask;
 
 const PATH: &str = "/v1/policies";
 
-/// Show or change what users may do, on all nodes at once
+/// Show or change the cluster-wide policies on what users may do
 ///
-/// Without a change it shows what holds. Back ends are never kept from anything.
+/// Without arguments, shows the current policies. Policies never restrict backends.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  roost policy                                 what holds
+  roost policy                                 show the policies
   roost policy direct=contacts presence=shared
-  roost policy user_rate=600                   changes a minute; =none takes it away")]
+  roost policy user_rate=600                   writes per minute; =none removes the limit")]
 pub(crate) struct Policy {
-    /// What to change: `direct`, `groups`, `add`, `presence`, `profiles`, `edits`, `blocks`, `push_tokens`, `user_rate`,
-    /// `connection_rate`
+    /// The policies to change: `direct`, `groups`, `add`, `presence`, `profiles`, `edits`, `blocks`, `push_tokens`,
+    /// `user_rate`, `connection_rate`
     #[arg(value_name = "NAME=VALUE")]
     changes: Vec<String>,
-    /// As JSON
+    /// Print JSON
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -49,7 +49,7 @@ impl Policy {
             false => setting::change(&api, (PATH, PATH), changed).await?,
         };
         let policies: Map<String, Value> =
-            serde_json::from_slice(&answer).context("the node's answer")?;
+            serde_json::from_slice(&answer).context("invalid response from the node")?;
         if self.json {
             return pretty_json(&Value::Object(policies));
         }
@@ -68,11 +68,11 @@ impl Policy {
 fn parse(change: &str, known: &Map<String, Value>) -> anyhow::Result<(String, Value)> {
     let all = || known.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
     let Some((name, value)) = change.split_once('=') else {
-        bail!("`{change}` is no change: say NAME=VALUE, with one of {}", all());
+        bail!("invalid change `{change}`: use NAME=VALUE, with one of {}", all());
     };
     let (name, value) = (name.trim().replace('-', "_").to_lowercase(), value.trim().to_lowercase());
     if !known.contains_key(&name) {
-        bail!("there is no policy `{name}`, but {}", all());
+        bail!("unknown policy `{name}`; the policies are {}", all());
     }
     let value = match value.parse::<u64>() {
         Ok(number) => number.into(),

@@ -10,28 +10,28 @@ use roost_jepsen::Proof;
 use super::output::say;
 use crate::config::path_parser;
 
-/// Run a cluster here through faults, and see whether it keeps its promises
+/// Run a local cluster under injected faults, and verify its guarantees
 ///
-/// Nodes are killed, paused and replaced, and their stores damaged, while clients write and read; where the machine allows
-/// it, connections are cut, and writes lost that were not synced. Then everything that clients were told is held against
-/// what every node has. Nothing outlives it but a page with what was done and the verdict. It ends with 0 if every promise
-/// was kept, with 1 if not.
+/// Nodes are killed, paused and replaced, and their stores corrupted, while clients write and read. Where the
+/// machine allows it, connections are also cut and unsynced writes dropped. Every response that clients received is
+/// then verified against every node's data. Only the output directory remains, with a report of the faults and the
+/// verdict. Exits with status 0 if every guarantee held, and 1 otherwise.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   roost prove
   roost prove --time 10m --nodes 5 --out ./proof")]
 pub(crate) struct Prove {
-    /// How long faults are made
+    /// How long to inject faults
     #[arg(long, default_value = "2m", value_parser = crate::config::duration::parse)]
     time: Duration,
-    /// How many nodes
+    /// The number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(3..=9))]
     nodes: u64,
-    /// Where chance begins: the number that an earlier page names, for the same faults
+    /// The random seed; use the one from an earlier report to repeat its faults
     #[arg(long)]
     seed: Option<u64>,
-    /// The folder that gets the page, the history and the nodes' logs
+    /// The output directory for the report, the history and the nodes' logs
     #[arg(long, value_name = "DIR", default_value = "roost-proof", value_parser = path_parser())]
     out: PathBuf,
 }
@@ -47,7 +47,7 @@ impl Prove {
         let is_sound = roost_jepsen::prove(proof)?;
         say!("the page: {}", out.join(format!("round-{seed}")).join("report.html").display());
         if !is_sound {
-            bail!("a promise was broken: the page says which");
+            bail!("a guarantee was violated: see the report");
         }
         Ok(())
     }

@@ -13,23 +13,24 @@ use crate::config::duration;
 
 const PATH: &str = "/v1/queues";
 
-/// Show or change how much of users' queues is kept
+/// Show or change the limits at which users' queues are trimmed
 ///
-/// By default all is. What goes, goes from the oldest end: conversations keep their messages, and a
-/// device that was away for longer is told how much it missed.
+/// By default, queues are never trimmed. Trimming removes the oldest items first. Conversations keep their
+/// messages, and a device that was offline for too long is told how much it missed.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  roost queue                            what holds for all
+  roost queue                            show the limits for all users
   roost queue items=100000 time=90d      the newest 100,000 items, of the last 90 days
   roost queue time=30d --dry-run         count what that would delete
-  roost queue --user shop time=none      one user's, kept otherwise
-  roost queue --user shop default        like all others again")]
+  roost queue --user shop time=none      override the limits for one user
+  roost queue --user shop default        remove the override")]
 pub(crate) struct Queue {
-    /// `items=NUMBER`, `time=DURATION`, `=none` for no bound, or `default`
+    /// The limits to change: `items=NUMBER` or `time=DURATION`, with `none` for no limit. With --user, `default`
+    /// removes that user's own limits
     #[arg(value_name = "CHANGE")]
     changes: Vec<String>,
-    /// Whose queue, instead of all
+    /// Show or change only this user's limits
     #[arg(long)]
     user: Option<String>,
     /// Count what these limits would delete now, and change nothing
@@ -63,8 +64,9 @@ impl Queue {
             Some(user) => (format!("{PATH}?user={user}"), format!("/v1/users/{user}/queue")),
             None => (PATH.to_owned(), PATH.to_owned()),
         };
-        let read =
-            |answer: &[u8]| serde_json::from_slice::<Kept>(answer).context("the node's answer");
+        let read = |answer: &[u8]| {
+            serde_json::from_slice::<Kept>(answer).context("invalid response from the node")
+        };
         let mut kept = read(&ask(&api, Method::GET, &shown, None).await?)?;
         let is_default = self.changes == ["default"] && self.user.is_some();
         if !is_default {
@@ -77,7 +79,7 @@ impl Queue {
             let (path, wanted) = (format!("{set}/dry-run"), serde_json::to_value(kept)?);
             let answer = ask(&api, Method::POST, &path, Some(wanted)).await?;
             let Trimmed { items, queues } =
-                serde_json::from_slice(&answer).context("the node's answer")?;
+                serde_json::from_slice(&answer).context("invalid response from the node")?;
             say!("would delete {items} items from {queues} queues now; nothing was changed");
             return Ok(());
         }
@@ -113,7 +115,7 @@ impl Kept {
             "time" => {
                 self.ms = Some(duration::millis(value).with_context(|| format!("`{change}`"))?);
             }
-            _ => bail!("`{change}` is no change: say items=NUMBER or time=DURATION"),
+            _ => bail!("invalid change `{change}`: use items=NUMBER or time=DURATION"),
         }
         Ok(())
     }

@@ -21,21 +21,21 @@ const CONSENT: &str = "yes";
 /// How long a node that is said to be lost may take to be found alive.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// Go on with the one node that is left
+/// Recover from quorum loss by making a surviving node a single-node cluster
 ///
-/// For a cluster that lost most of its nodes for good, so that nothing can be read or stored any more. Stop the
-/// node that is left, and run this on its data folder. It says what may be missing and what will happen, and
-/// changes nothing before it is told to.
+/// For a cluster that has permanently lost its quorum, and can no longer read or write. Stop the surviving node,
+/// and run this on its data directory. The command explains what may be missing and what will happen, and changes
+/// nothing until you confirm.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   roost recover --data /var/lib/roost
   roost recover --data /var/lib/roost --yes")]
 pub(crate) struct Recover {
-    /// The data folder of the node that is left [default: ./roost-data]
+    /// The surviving node's data directory [default: ./roost-data]
     #[arg(long, env = "ROOST_DATA", value_name = "DIR", value_parser = path_parser())]
     data: Option<PathBuf>,
-    /// Go on without asking
+    /// Proceed without asking for confirmation
     #[arg(long)]
     yes: bool,
 }
@@ -48,17 +48,17 @@ impl Recover {
         let survey = node.survey()?;
         let id = node.id();
         if survey.is_alone && survey.others.is_empty() {
-            say!("node {id} is a cluster of its own already: start it as always");
+            say!("node {id} is already a single-node cluster: start it as usual");
             return Ok(());
         }
         explain(id, &survey);
         let alive = alive(&survey).await;
         for node in &alive {
             say!("");
-            say!("STOP: something answers at {node}. A node that still runs is not lost.");
+            say!("STOP: something responds at {node}. A node that is still running is not lost.");
         }
         if self.yes && !alive.is_empty() {
-            bail!("nothing was changed: stop what answers at {} first", alive.join(" and "));
+            bail!("nothing was changed: first stop what is running at {}", alive.join(" and "));
         }
         if !self.yes && !is_wanted()? {
             bail!("nothing was changed");
@@ -66,9 +66,10 @@ impl Recover {
         node.stand_alone(&survey)?;
         say!("");
         say!(
-            "done: node {id} is a cluster of its own. Start it as always; its settings may stay as they are,"
+            "done: node {id} is now a single-node cluster. Start it as usual; its settings can \
+             stay as they are,"
         );
-        say!("also `peers`. Then add new nodes, under numbers that no node ever had.");
+        say!("including `peers`. Then add new nodes, with node IDs that have never been used.");
         Ok(())
     }
 }
@@ -76,7 +77,7 @@ impl Recover {
 /// Says what may be missing, and what will happen.
 fn explain(id: u64, survey: &Survey) {
     let newest = match survey.message_ms {
-        Some(at_ms) => format!("the newest message in it is of {}", time(at_ms)),
+        Some(at_ms) => format!("its newest message is from {}", time(at_ms)),
         None => "there is no message among its newest entries".to_owned(),
     };
     let (index, term) = (number(survey.last.index), survey.last.term);
@@ -88,16 +89,16 @@ fn explain(id: u64, survey: &Survey) {
     say!(
         "received yet. If it was down or cut off before they were lost, that is everything since then."
     );
-    say!(
-        "If another node is left too, look there as well (run this and answer no), and go on with one of them only:"
-    );
+    say!("If another node survived, run this there too (answer no), and recover only one of them:");
     say!("the one with the higher term, or with the later entry where the terms are equal.");
     say!("");
     say!(
-        "What will happen: node {id} goes on as a cluster of its own, with all that it has. These nodes are"
+        "What will happen: node {id} becomes a single-node cluster, with all its data. These \
+         nodes are removed"
     );
     say!(
-        "given up for good, and refused should they be back; empty their data folders before anybody starts them:"
+        "permanently, and refused if they return; empty their data directories before anyone \
+         starts them:"
     );
     for (lost, node) in &survey.others {
         say!("  node {lost} at {}", node.peer_addr);
@@ -116,10 +117,13 @@ async fn alive(survey: &Survey) -> Vec<String> {
 /// Asks on the terminal. Where there is none, nobody is there to agree.
 fn is_wanted() -> anyhow::Result<bool> {
     if !io::stdin().is_terminal() {
-        bail!("nothing was changed: there is no terminal to ask on; --yes goes on without asking");
+        bail!(
+            "nothing was changed: there is no terminal for the confirmation; use --yes to skip \
+             it"
+        );
     }
     say!("");
-    say!("Type {CONSENT} to go on:");
+    say!("Type {CONSENT} to continue:");
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
     Ok(answer.trim() == CONSENT)

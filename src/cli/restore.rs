@@ -16,13 +16,13 @@ use crate::backups::{KEY_FILE, name_of_keys, open_keys, write_keys};
 use crate::config::path_parser;
 use crate::node::{Restored, check_empty};
 
-/// Make a new cluster of one node out of a backup
+/// Restore a backup as a new single-node cluster
 ///
-/// The data folder must be empty. The cluster has an identity of its own, and keys of its own unless you ask for the old
-/// ones. Its webhooks and its own backups are paused: `roost webhook set` and `roost backup schedule paused=no` resume
-/// them. Start it with `roost serve` and the same settings, and invite others.
+/// The data directory must be empty. The cluster gets a new identity, and new keys unless you use --with-keys. Its
+/// webhooks and scheduled backups are paused: resume them with `roost webhook set` and
+/// `roost backup schedule paused=no`. Start it with `roost serve` and the same settings, then invite more nodes.
 ///
-/// With --check, the backup is verified in a temporary folder, and nothing else is written.
+/// With --check, the backup is verified in a temporary directory, and nothing else is written.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -31,20 +31,20 @@ Examples:
   roost restore /mnt/shared --cluster 3f9a1c2e7b01 --data /var/lib/roost
   roost restore s3://my-bucket/roost --backup-key backup.key --with-keys")]
 pub(crate) struct Restore {
-    /// What `roost backup` wrote: a file, or s3://BUCKET/PREFIX/NAME. Of a folder the newest that there is, with the log
-    /// that was saved after it
+    /// The backup to restore: a file, s3://BUCKET/PREFIX/NAME, or a directory. From a directory, the newest backup
+    /// is restored with the log saved after it
     #[arg(value_name = "FILE|FOLDER")]
     file: String,
-    /// The moment to go back to, in UTC: the log beside the backup is taken up to there
+    /// The point in time to restore to, in UTC; the log saved next to the backup is applied up to it
     #[arg(long, value_name = "TIME", value_parser = moment)]
     until: Option<u64>,
-    /// Whose backups to take where several clusters share the folder, as `roost backup list` shows it
+    /// The ID of the cluster whose backups to restore, if several share the directory; see `roost backup list`
     #[arg(long, value_name = "ID", value_parser = chosen::cluster)]
     cluster: Option<String>,
-    /// What it was sealed with [default: backup.key in the key folder]
+    /// The key that the backup was encrypted with [default: backup.key in the key directory]
     #[arg(long, value_name = "FILE", value_parser = path_parser())]
     backup_key: Option<PathBuf>,
-    /// Take the old cluster's keys too, which were saved beside it
+    /// Also restore the old cluster's keys, which `roost backup --with-keys` saved next to the backup
     #[arg(long)]
     with_keys: bool,
     #[command(flatten)]
@@ -88,8 +88,10 @@ impl Restore {
         }
         // On the data folder's disk, where there must be room anyway.
         let near = std::path::absolute(&config.data)?;
-        let near =
-            near.ancestors().find(|it| it.is_dir()).context("the data folder has no place")?;
+        let near = near
+            .ancestors()
+            .find(|it| it.is_dir())
+            .context("no parent of the data directory exists")?;
         let Restored { counts, token_keys, .. } = chosen.restore(&config, &key, near).await?;
         if let Some(old_keys) = &old_keys {
             write_keys(old_keys, &keys)?;
@@ -105,7 +107,7 @@ impl Restore {
 
 /// Reads a moment, in milliseconds since the Unix epoch.
 fn moment(text: &str) -> Result<u64, String> {
-    let wrong = || "say it like 2026-12-20T19:15:00Z".to_owned();
+    let wrong = || "expected a time such as 2026-12-20T19:15:00Z".to_owned();
     let moment = humantime::parse_rfc3339_weak(text.trim()).map_err(|_| wrong())?;
     let since = moment.duration_since(UNIX_EPOCH).map_err(|_| wrong())?;
     u64::try_from(since.as_millis()).map_err(|_| wrong())

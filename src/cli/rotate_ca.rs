@@ -24,7 +24,7 @@ Examples:
   roost keys rotate-ca start
   roost keys rotate-ca finish --data /var/lib/roost")]
 pub(super) struct RotateCa {
-    /// What to do
+    /// The rotation step
     #[arg(value_enum, ignore_case = true)]
     action: Action,
     #[command(flatten)]
@@ -33,13 +33,13 @@ pub(super) struct RotateCa {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Action {
-    /// Make a new CA, and have all nodes trust it beside the old one
+    /// Create a new CA, and make all nodes trust it alongside the old one
     Start,
     /// Switch all nodes to the new CA, and stop trusting the old one
     Finish,
     /// Drop the new CA; possible until nodes switch to it
     Cancel,
-    /// Show the CA, and how far a rotation is
+    /// Show the CA and the progress of a rotation
     Status,
 }
 
@@ -103,13 +103,13 @@ impl RotateCa {
         say!("{rotation}");
         if action == Action::Start {
             note!(
-                "note: before you finish, give clients that pin the CA both certificates: ca.crt in the key folder, or \
+                "note: before you finish, give clients that pin the CA both certificates: ca.crt in the key directory, or \
                  GET /v1/authority"
             );
         }
         if action == Action::Finish {
-            let message = "the rotation is not over, and goes on by itself: start the nodes that it waits for, or \
-                           remove them";
+            let message = "the rotation is not finished, and continues automatically: start or remove the \
+                 nodes that it waits for";
             return Err(Failure::new(Cause::Unhealthy, message).into());
         }
         Ok(())

@@ -14,20 +14,21 @@ use crate::backups::{Outcome, Schedule as Kept};
 
 const PATH: &str = "/v1/backups";
 
-/// Show or change the backups that the cluster makes by itself, one node at a time
+/// Show or change the schedule of automatic backups
 ///
-/// The leader makes them, so every node must be able to write to the destination: a shared folder, a folder on each node,
-/// or a bucket. The node that takes the change tests it first.
+/// The current leader makes the backups, so every node must be able to write to the destination: a shared
+/// directory, a directory on each node, or a bucket. The node that receives the change tests the destination first.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  roost backup schedule                                    what holds, and what came of the last one
+  roost backup schedule                                    show the schedule and the last result
   roost backup schedule to=/var/backups/roost every=1d keep=14
-  roost backup schedule log=1m                             and what is new, each minute
+  roost backup schedule log=1m                             also save the new log every minute
   roost backup schedule to=s3://my-bucket/roost encrypt=yes
   roost backup schedule to=none")]
 pub(crate) struct Schedule {
-    /// What to change: `to`, `every`, `log`, `keep`, `encrypt`, `paused`
+    /// The settings to change: `to` (destination, or none), `every` (interval of full backups), `log` (interval of
+    /// incremental backups), `keep` (number of backup chains to retain), `encrypt` and `paused` (yes or no)
     #[arg(value_name = "NAME=VALUE")]
     changes: Vec<String>,
     #[command(flatten)]
@@ -59,7 +60,7 @@ impl Schedule {
             false => setting::change(&api, (PATH, PATH), changed).await?,
         };
         let Shown { kept, cluster, last, last_log } =
-            serde_json::from_slice(&answer).context("the node's answer")?;
+            serde_json::from_slice(&answer).context("invalid response from the node")?;
         say!("to={}", kept.to.as_deref().unwrap_or("none"));
         say!("every={}", length(kept.every_ms));
         say!("log={}", kept.log_ms.map_or_else(|| "none".to_owned(), length));
@@ -75,7 +76,7 @@ impl Schedule {
             self.changes.iter().any(|it| it.trim().to_lowercase().starts_with("encrypt"));
         if kept.encrypt && sets_encrypt {
             note!(
-                "note: copy backup.key from this node's key folder to all other nodes, and keep a copy elsewhere: \
+                "note: copy backup.key from this node's key directory to all other nodes, and keep a copy elsewhere: \
                  nothing can be restored without it"
             );
         }
@@ -102,7 +103,7 @@ fn change(kept: &mut Kept, wish: &str) -> anyhow::Result<()> {
     let yes = || match word.as_str() {
         "yes" | "true" | "on" => Ok(true),
         "no" | "false" | "off" | "none" => Ok(false),
-        _ => bail!("`{wish}`: say yes or no"),
+        _ => bail!("`{wish}`: expected yes or no"),
     };
     let ms = || crate::config::duration::millis(value).with_context(|| format!("`{wish}`"));
     match name.as_str() {
@@ -119,7 +120,7 @@ fn change(kept: &mut Kept, wish: &str) -> anyhow::Result<()> {
         "keep" => kept.keep = word.parse().with_context(|| format!("`{wish}`"))?,
         "encrypt" => kept.encrypt = yes()?,
         "paused" => kept.paused = yes()?.then(|| "somebody said so".to_owned()),
-        _ => bail!("`{wish}` is no change: say to=, every=, log=, keep=, encrypt= or paused="),
+        _ => bail!("invalid change `{wish}`: use to=, every=, log=, keep=, encrypt= or paused="),
     }
     Ok(())
 }

@@ -16,7 +16,7 @@ use super::target::{Actor, dashed};
 
 /// Send a message
 ///
-/// Prints its conversation, its sequence there, and its time, once it is stored.
+/// Once the message is stored, prints its conversation, sequence number and time.
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("recipient").required(true))]
 #[command(after_help = "\
@@ -25,7 +25,7 @@ Examples:
   roost send --as alice --conversation g-0-1 \"hi all\"
   roost send --as alice --to bob --client-id order-17 -     the text from stdin, stored once")]
 pub(crate) struct Send {
-    /// The user to send to, in the direct conversation of the two
+    /// The recipient of a direct message
     #[arg(
         long,
         value_name = "USER",
@@ -43,14 +43,13 @@ pub(crate) struct Send {
         value_parser = dashed::<ConversationId>
     )]
     conversation: Option<ConversationId>,
-    /// The sender's own name for this message: sent again under the same name, it is stored once
-    /// [default: a random one]
+    /// The idempotency key: a retry with the same key within 24 hours stores no duplicate [default: random]
     #[arg(long, value_name = "ID", allow_hyphen_values = true, value_parser = dashed::<ClientId>)]
     client_id: Option<ClientId>,
-    /// Print the answer as one line of JSON
+    /// Print the response as one line of JSON
     #[arg(long)]
     json: bool,
-    /// The text; - reads it from stdin
+    /// The message text; - reads it from stdin
     #[arg(allow_hyphen_values = true)]
     text: String,
     #[command(flatten)]
@@ -82,7 +81,7 @@ impl Send {
         }
         // Without a name given, only this command's own repetition can have been first.
         if sent.duplicate && self.client_id.is_some() {
-            note!("it had been sent before, under the same --client-id");
+            note!("already sent with the same --client-id");
         }
         Ok(())
     }

@@ -48,9 +48,9 @@ const CATCH_UP: Duration = Duration::from_secs(1);
 
 /// Run a node
 ///
-/// The first start makes its keys and certificate, and a cluster of this node alone
-/// unless --peers names more. Every setting is a flag, a ROOST_* variable, or a key in roost.toml
-/// (with _ for -); flags go before variables, variables before the file.
+/// The first start creates the node's keys and certificate, and a single-node cluster unless --peers lists more
+/// nodes. Every setting is available as a flag, a ROOST_* environment variable, and a key in roost.toml (with _ for
+/// -). Flags override variables, and variables override the file.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -60,15 +60,15 @@ Examples:
   roost serve --node-id 1 --listen 10.0.0.1:7070 --peer-listen 10.0.0.1:7071 \
 --keys ./keys --peers 1=10.0.0.1:7071,2=10.0.0.2:7071,3=10.0.0.3:7071")]
 pub(crate) struct Serve {
-    /// The file with settings [default: ./roost.toml, then DATA/roost.toml, if they are there]
+    /// The configuration file [default: ./roost.toml, else DATA/roost.toml, if it exists]
     #[arg(long, env = "ROOST_CONFIG", value_name = "FILE", value_parser = path_parser())]
     config: Option<PathBuf>,
-    /// Start nothing and change nothing: say whether these settings can be used, and what they are
+    /// Validate and print the settings, without starting or changing anything
     #[arg(long)]
     check: bool,
     #[command(flatten)]
     settings: Settings,
-    /// Stop at the end of stdin: how `roost dev` keeps its nodes from outliving it
+    /// Stop when stdin closes; `roost dev` uses this so that its nodes do not outlive it
     #[arg(long, hide = true)]
     stop_on_stdin_eof: bool,
 }
@@ -104,7 +104,8 @@ impl Serve {
         let files = open_files::raise_limit();
         if files < FEW_FILES {
             tracing::warn!(
-                "at most {files} files may be open, and each WebSocket is one; raise it (ulimit -n)"
+                "the open file limit is {files}, and each WebSocket counts as one; raise it \
+                 (ulimit -n)"
             );
         }
         refuse_cluster_folder(&config.data)?;
@@ -132,7 +133,7 @@ impl Serve {
                 return Err(failure);
             }
             tracing::error!(
-                "the disk is full: {failure:#}. The node starts again once there is room"
+                "the disk is full: {failure:#}. The node restarts once there is disk space"
             );
             tell_systemd(&[NotifyState::Status("waiting for disk space")]);
             node::release_quarantine(&limits, u64::MAX);
@@ -143,7 +144,7 @@ impl Serve {
                 }
             };
             tokio::select! {
-                () = room => tracing::info!("there is room again: the node starts"),
+                () = room => tracing::info!("disk space is available again: starting the node"),
                 () = &mut stop => return Ok(()),
             }
         }
@@ -209,7 +210,7 @@ async fn run_node(
 /// Tells systemd how the node is, if that started it and waits to hear.
 fn tell_systemd(state: &[NotifyState<'_>]) {
     if let Err(why) = sd_notify::notify(state) {
-        tracing::warn!(%why, "systemd can't be told how the node is");
+        tracing::warn!(%why, "cannot notify systemd of the node's status");
     }
 }
 
@@ -265,10 +266,10 @@ fn report_ignored(filter: &str) {
     let variables = variables::unknown(&super::Cli::command());
     if !variables.is_empty() {
         let names = variables.join(", ");
-        tracing::warn!("Roost does not know these variables, and ignores them: {names}");
+        tracing::warn!("ignoring unknown environment variables: {names}");
     }
     for part in unknown_parts(filter) {
-        tracing::warn!("log: no part of Roost is called {part:?}");
+        tracing::warn!("log: Roost has no module called {part:?}");
     }
 }
 
@@ -334,8 +335,8 @@ async fn welcome(config: &NodeConfig, node: &Node) {
     }
     if !address.ip().is_loopback() && config.plain_http == PlainHttp::Anywhere {
         note!(
-            "note: clients may still come without encryption; once all use https:// and wss://, \
-             plain_http = \"loopback\" shuts the others out"
+            "note: unencrypted clients are still accepted; once all use https:// and wss://, set \
+             plain_http = \"loopback\" to refuse them"
         );
     }
 }

@@ -25,12 +25,14 @@ pub(super) async fn change<T: DeserializeOwned>(
     let deadline = Instant::now() + PATIENCE;
     loop {
         let read = api.call(0, Method::GET, shown, None, Instant::now() + PATIENCE).await?;
-        let known = serde_json::from_slice(&read.body).context("the node's answer")?;
+        let known = serde_json::from_slice(&read.body).context("invalid response from the node")?;
         let wanted = Some(Bytes::from(change(known)?.to_string()));
         let api = api.if_match(read.tag);
         match api.call(read.node, Method::PUT, set, wanted, Instant::now() + PATIENCE).await {
             Err(ApiError::Changed) if Instant::now() < deadline => {}
-            Err(ApiError::Changed) => bail!("others keep changing this setting: try again"),
+            Err(ApiError::Changed) => {
+                bail!("this setting keeps being changed concurrently: try again")
+            }
             answer => return Ok(answer?.body),
         }
         sleep(Duration::from_millis(rand::random_range(0..LONGEST_PAUSE_MS))).await;

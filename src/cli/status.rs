@@ -20,10 +20,10 @@ const POSITIONS: [&str; 8] =
 const HOLDINGS: [&str; 6] =
     ["node", "checkpoint", "users", "conversations", "messages", "references"];
 
-/// Show the nodes and where they stand
+/// Show the status of the cluster's nodes
 ///
-/// Roles, leader, term, log positions, what the nodes hold, and whether their states are equal.
-/// Ends with 0 if all nodes answer, can serve and agree; with 7 if not, and says what is wrong.
+/// Shows roles, leader, term, log positions, stored data, and whether the nodes' states are equal. Exits with
+/// status 0 if all nodes respond, can serve and agree; otherwise reports the problems and exits with status 7.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -35,7 +35,7 @@ pub(crate) struct Status {
     /// Print JSON
     #[arg(long)]
     json: bool,
-    /// Show how the cluster is, and go on showing it; q ends it
+    /// Show a live view of the cluster; press q to quit
     #[arg(long, conflicts_with = "json")]
     watch: bool,
     #[command(flatten)]
@@ -69,13 +69,14 @@ pub(super) fn verdict(answers: &[Answer], troubles: usize) -> Option<Failure> {
     let (cause, message) = if answers.iter().all(|answer| answer.refuses) {
         (
             Cause::Unauthorized,
-            "the nodes don't take this token; an administrator's is needed".to_owned(),
+            "the nodes refuse this token; an administrator token is required".to_owned(),
         )
     } else if answers.iter().all(|answer| answer.status.is_none()) {
-        let hint = "is one running? (`roost serve` or `roost dev`; name it with --addr or --data)";
+        let hint = "is one running? (start one with `roost serve` or `roost dev`, or specify it with \
+             --addr or --data)";
         (Cause::Unreachable, format!("no node answers; {hint}"))
     } else if troubles > 0 {
-        (Cause::Unhealthy, "somebody has to look after this cluster: see above".to_owned())
+        (Cause::Unhealthy, "this cluster needs attention: see above".to_owned())
     } else {
         return None;
     };
@@ -173,7 +174,7 @@ pub(super) fn troubles(answers: &[Answer]) -> Vec<Trouble> {
     for status in statuses(answers) {
         let cut = status.peers.iter().filter(|(peer, seen)| !seen.reached && here.contains(peer));
         let cut = cut.map(|(peer, _)| {
-            trouble(format!("it does not reach node {peer}"), "Look at the network between them")
+            trouble(format!("it cannot reach node {peer}"), "Check the network between them")
         });
         for Trouble { what, to_do } in warnings(status).chain(cut) {
             troubles.push(trouble(format!("node {}: {what}", status.node), to_do));
@@ -182,8 +183,13 @@ pub(super) fn troubles(answers: &[Answer]) -> Vec<Trouble> {
     let outdated: BTreeSet<_> = statuses(answers).flat_map(|it| &it.outdated_nodes).collect();
     troubles.extend(outdated.into_iter().map(|node| {
         trouble(
-            format!("node {node} runs on an older copy of its data folder, and its votes are refused"),
-            format!("It rejoins under a new number if most of the others run; else: roost node replace {node}"),
+            format!(
+                "node {node} runs on an older copy of its data directory, and its votes are refused"
+            ),
+            format!(
+                "It rejoins with a new node ID if most of the other nodes are running; \
+                 otherwise: roost node replace {node}"
+            ),
         )
     }));
     troubles.extend(difference(answers));
@@ -223,7 +229,7 @@ fn silence(answer: &Answer) -> Option<Trouble> {
     let why = answer.error.as_ref()?;
     if answer.refuses {
         let what = format!("{} refuses the token: {why}", answer.address);
-        return Some(trouble(what, "Name this cluster's keys with --keys or --data"));
+        return Some(trouble(what, "Specify this cluster's keys with --keys or --data"));
     }
     let what = format!("{} does not answer: {why}", answer.address);
     let instead = answer.node().map_or(String::new(), |node| {
@@ -235,30 +241,29 @@ fn silence(answer: &Answer) -> Option<Trouble> {
 /// What a node says that somebody has to see.
 fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
     let removed = status.removed.as_ref().map(|reason| {
-        trouble(format!("it was removed: {reason}"), "Stop it, and empty its data folder")
+        trouble(format!("it was removed: {reason}"), "Stop it, and empty its data directory")
     });
     let unready = (status.ready == Some(false) && removed.is_none()).then(|| match status.leader {
         None => trouble(
             "it can't serve now: it knows no leader",
             "A majority of the nodes must run, and reach each other",
         ),
-        Some(_) => {
-            trouble("it can't serve now: it is catching up", "Wait: it gets there by itself")
-        }
+        Some(_) => trouble("it can't serve now: it is catching up", "Wait; no action is needed"),
     });
     let time = status.time.filter(|time| time.clock == ClockTrust::Contradicted).map(|time| {
         let (seconds, side) =
             (time.ahead_ms.abs() / 1_000, if time.ahead_ms > 0 { "ahead" } else { "behind" });
         trouble(
             format!(
-                "its clock is {seconds} s {side}, say a majority of the nodes: it does not lead"
+                "its clock is {seconds} s {side}, according to a majority of the nodes: it does \
+                 not lead"
             ),
-            "Have it set by NTP",
+            "Synchronize its clock with NTP",
         )
     });
     let room = status.room.filter(|room| room.is_scarce()).map(|room| {
         let what = match room.is_full() {
-            true => "its disk is full: sends are refused until there is room".to_owned(),
+            true => "its disk is full: sends are refused until there is disk space".to_owned(),
             false => format!(
                 "its disk is nearly full, with {} of {} MiB",
                 room.used >> 20,
@@ -269,10 +274,14 @@ fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
             Some(why) => format!("{what}, and nothing is evicted: {why}"),
             None => what,
         };
-        trouble(what, "Make room there, or keep less: roost check says where the space goes")
+        trouble(
+            what,
+            "Free up disk space there, or reduce retention: roost check shows what uses the \
+             space",
+        )
     });
     let alarm = status.alarm.as_ref().map(|alarm| {
-        trouble(alarm.clone(), "See which node is wrong by roost check, and replace that one")
+        trouble(alarm.clone(), "Find the corrupt node with roost check, and replace it")
     });
     removed.into_iter().chain(unready).chain(time).chain(room).chain(alarm)
 }
@@ -289,7 +298,7 @@ fn difference(answers: &[Answer]) -> Option<Trouble> {
                 "nodes {node} and {} have different states at entry {applied}: one of them is corrupt",
                 status.node
             );
-            return Some(trouble(what, "See which one by roost check, and replace it"));
+            return Some(trouble(what, "Find out which with roost check, and replace it"));
         }
     }
     None

@@ -33,8 +33,8 @@ const LAST_WORDS: Duration = Duration::from_secs(2);
 
 /// Follow a user's queue
 ///
-/// Prints an item a line, with its sequence, time, conversation, sender and text, and acknowledges
-/// what was read.
+/// Prints one item per line, with its sequence number, time, conversation, sender and text, and acknowledges the
+/// items it has read.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -43,22 +43,23 @@ Examples:
   roost tail --as bob --after 0 --once --json     everything that the queue holds
   roost tail --as bob --device phone --websocket")]
 pub(crate) struct Tail {
-    /// Start after this sequence [default: what the device has acknowledged]
+    /// Start after this sequence number [default: the device's cursor]
     #[arg(long, value_name = "SEQUENCE", conflicts_with = "last")]
     after: Option<u64>,
-    /// Start with the newest so many items, and acknowledge nothing
+    /// Start with the newest N items, and acknowledge nothing
     #[arg(long, value_name = "N")]
     last: Option<u64>,
-    /// Acknowledge nothing: what is printed stays unread
+    /// Acknowledge nothing, so that the device's cursor does not move
     #[arg(long)]
     peek: bool,
-    /// End when everything that was there at the start is printed
+    /// Exit after printing the items that were in the queue at the start
     #[arg(long)]
     once: bool,
     /// Print each item as one line of JSON
     #[arg(long)]
     json: bool,
-    /// The device to be; it has one connection at a time. With --last, the default is cli-view, for which no message waits
+    /// The device ID to connect as; a device has one connection at a time. With --last, the default is cli-view,
+    /// which does not count for `until-delivered` retention
     #[arg(
         long,
         value_name = "ID",
@@ -68,7 +69,7 @@ pub(crate) struct Tail {
         value_parser = dashed::<DeviceId>
     )]
     device: DeviceId,
-    /// What the device is
+    /// The kind of device
     #[arg(long, value_enum, default_value = "app")]
     kind: Kind,
     #[command(flatten)]
@@ -200,8 +201,8 @@ impl Tail {
         }
         let device = name(self.device.as_str());
         let message = format!(
-            "another connection of the device {device} took this one's place; to run several at a time, give each \
-             a --device of its own"
+            "another connection of the device {device} replaced this one; to run several at a \
+             time, give each its own --device"
         );
         Failure::new(Cause::Other, message).into()
     }
@@ -222,7 +223,8 @@ impl Tail {
         let leaves_out = self.after.is_some_and(|after| after > now.cursor);
         if leaves_out && !self.peek {
             note!(
-                "nothing is acknowledged: the device has read up to {} only, and --after leaves out what follows",
+                "nothing is acknowledged: the device has read only up to {}, and --after skips \
+                 the items that follow",
                 now.cursor
             );
         }
@@ -260,7 +262,7 @@ impl Tail {
             match delivery {
                 Some(Delivery::Item(item)) => {
                     let line = if self.json { json(&item)? } else { human(&item) };
-                    if !reader.give(item.seq, line).await.context("cannot write the answer")? {
+                    if !reader.give(item.seq, line).await.context("cannot write the output")? {
                         return Ok(Step::Done);
                     }
                     if !reader.taken().await {
@@ -275,11 +277,13 @@ impl Tail {
                     if now.restored {
                         course.end = course.end.map(|_| now.tail);
                         note!(
-                            "the cluster was restored from a backup; what the queue holds comes from {head} on"
+                            "the cluster was restored from a backup; reading the queue again \
+                             from {head}"
                         );
                     } else {
                         note!(
-                            "the queue no longer holds what came after {after}; it goes on at {head}"
+                            "the queue no longer holds the items after {after}; continuing at \
+                             {head}"
                         );
                     }
                 }
@@ -390,7 +394,7 @@ fn related(relation: &Relation) -> String {
     let Relation { user, contact, text, remark, blocked } = relation;
     let user = name(user);
     let mut words = match contact {
-        None => format!("{user} is no contact"),
+        None => format!("{user} is not a contact"),
         Some(Contact::Asked) => format!("{user} was asked to be a contact"),
         Some(Contact::Asks) => format!("{user} asks to be a contact"),
         Some(Contact::Yes) => format!("{user} is a contact"),

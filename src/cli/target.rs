@@ -45,10 +45,10 @@ pub(crate) fn dashed<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> 
 /// Where the keys are.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Folders {
-    /// The data folder of `roost serve` or `roost dev` [default: ./roost-data]
+    /// The data directory of `roost serve` or `roost dev` [default: ./roost-data]
     #[arg(long, env = "ROOST_DATA", value_name = "DIR", value_parser = path_parser())]
     pub(crate) data: Option<PathBuf>,
-    /// The folder with the cluster's keys [default: what the data folder says]
+    /// The key directory [default: the one that the data directory uses]
     #[arg(long, env = "ROOST_KEYS", value_name = "DIR", value_parser = path_parser())]
     pub(crate) keys: Option<PathBuf>,
 }
@@ -87,7 +87,7 @@ impl Folders {
     pub(crate) fn open_keys(&self) -> anyhow::Result<ClusterKeys> {
         let folder = self.keys_folder()?;
         let keys = ClusterKeys::open(&folder)
-            .context("no token can be made (name the data folder with --data)")?;
+            .context("cannot create a token (specify the data directory with --data)")?;
         // `--keys` may name those of another cluster than the data folder's.
         let uses_them = |data: &PathBuf| {
             let found = Description::find(data).ok().flatten();
@@ -114,11 +114,11 @@ impl Folders {
 pub(crate) struct Target {
     #[command(flatten)]
     pub(crate) folders: Folders,
-    /// Nodes to speak to; https:// before one insists on that [default: those of the data folder, else
+    /// The nodes' client addresses; prefix one with https:// to require TLS [default: from the data directory, else
     /// 127.0.0.1:7070]
     #[arg(long, env = "ROOST_ADDR", value_name = "HOST:PORT,…", value_delimiter = ',')]
     pub(crate) addr: Vec<String>,
-    /// A token to use, instead of one made from the keys
+    /// The token to use, instead of creating one from the keys
     #[arg(long, env = "ROOST_TOKEN", value_name = "TOKEN", hide_env_values = true)]
     pub(crate) token: Option<String>,
 }
@@ -129,7 +129,8 @@ pub(crate) struct Link {
     /// Connect by WebSocket instead of QUIC
     #[arg(long)]
     pub(crate) websocket: bool,
-    /// The certificate authority that QUIC trusts, a PEM file [default: the cluster's, from the keys]
+    /// A PEM file with the certificate authority (CA) that QUIC trusts [default: the cluster's CA, from the key
+    /// directory]
     #[arg(long, env = "ROOST_CA", value_name = "FILE", value_parser = path_parser())]
     pub(crate) ca: Option<PathBuf>,
 }
@@ -137,7 +138,7 @@ pub(crate) struct Link {
 /// Who acts, and how that user connects.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Actor {
-    /// The user who acts, or whose queue it is [default: whom the token names]
+    /// The user to act as [default: the token's user]
     #[arg(
         long = "as",
         value_name = "USER",
@@ -200,7 +201,8 @@ impl Target {
         match (named, of_token) {
             (Some(named), Some(other)) if *named != other => {
                 let message = format!(
-                    "the token (--token or ROOST_TOKEN) is {}'s, and --as says {}: leave one of the two away",
+                    "the token (--token or ROOST_TOKEN) is {}'s, but --as says {}: omit one of \
+                     the two",
                     name(other.as_str()),
                     name(named.as_str())
                 );
@@ -276,7 +278,7 @@ impl Target {
     /// There are no keys, or a token was given, which is one user's.
     pub(crate) fn minter(&self) -> anyhow::Result<Minter> {
         if self.given_token().is_some() {
-            bail!("--token names one user, and this command acts as many: name --data or --keys");
+            bail!("--token is for one user, and this command acts as many: use --data or --keys");
         }
         Ok(Minter(self.folders.signing_key()?))
     }
@@ -289,9 +291,12 @@ impl Target {
             }
             None => {
                 let keys = self.folders.open_keys();
-                keys.context("QUIC needs to know whom to trust: name --ca, --data or --keys, or use --websocket")?
-                    .ca_pem()
-                    .into()
+                keys.context(
+                    "QUIC needs a CA to trust: specify --ca, --data or --keys, or use \
+                     --websocket",
+                )?
+                .ca_pem()
+                .into()
             }
         };
         Ok(Trust::Authority(pem.into()))

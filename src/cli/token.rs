@@ -12,7 +12,7 @@ use crate::auth::{Grant, Rights};
 
 /// Print a token for a user
 ///
-/// It is signed with the key in the data folder, and stands alone on the last line.
+/// The token is signed with the data directory's token key, and printed alone on the last line.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -21,19 +21,19 @@ Examples:
   roost token shop --backend --ttl 30d
   roost token bob --device phone --data ./roost-data")]
 pub(crate) struct Token {
-    /// The user; an administrator's or a back end's token need not name one
+    /// The user ID; optional with --admin or --backend
     #[arg(required_unless_present_any = ["admin", "backend"])]
     user: Option<UserId>,
-    /// Make an administrator's token, for all of the HTTP API
+    /// Create an administrator token, for the whole HTTP API
     #[arg(long)]
     admin: bool,
-    /// Make a token for the application's back end: the HTTP API without the cluster's calls
+    /// Create a backend token, for the HTTP API except cluster administration
     #[arg(long, conflicts_with = "admin")]
     backend: bool,
-    /// How long it is valid
+    /// How long the token is valid
     #[arg(long, default_value = "24h", value_name = "TIME", value_parser = crate::config::duration::parse)]
     ttl: Duration,
-    /// The only device that may use it
+    /// Restrict the token to this device
     #[arg(long, value_name = "ID")]
     device: Option<DeviceId>,
     #[command(flatten)]
@@ -44,7 +44,7 @@ impl Token {
     /// Prints the token.
     pub(crate) fn run(self) -> anyhow::Result<()> {
         if self.ttl < Duration::from_secs(1) {
-            bail!("--ttl: a token lives for a second at least");
+            bail!("--ttl: must be at least one second");
         }
         let key = self.folders.signing_key()?;
         let Self { user, admin, backend, device, ttl, .. } = self;

@@ -25,10 +25,10 @@ pub(crate) struct Upgrade {
 
 #[derive(Debug, Subcommand)]
 enum Wish {
-    /// Say whether a node may be stopped now, and which one is next
+    /// Check whether a node can be stopped now, and which one is next
     ///
-    /// Ends with 0 if all nodes answer, can serve, agree, and are close behind each other; with 7 if not, and says what to
-    /// wait for.
+    /// Exits with status 0 if all nodes respond, can serve, agree and are caught up; otherwise reports what to wait
+    /// for and exits with status 7.
     Check {
         #[command(flatten)]
         target: Target,
@@ -95,9 +95,11 @@ fn advice(answers: &[Answer]) -> Vec<String> {
     let voters =
         statuses(answers).map(|status| status.nodes.values().filter(|node| node.voter).count());
     let mut lines = match voters.max().unwrap_or(0) {
-        0 | 1 => vec!["This node may be stopped. Nobody serves until it is back.".to_owned()],
-        2 => vec!["A node may be stopped. Nothing is stored until it is back.".to_owned()],
-        _ => vec!["One node may be stopped. Ask again before you stop the next.".to_owned()],
+        0 | 1 => vec![
+            "This node may be stopped. The cluster is unavailable until it is back.".to_owned(),
+        ],
+        2 => vec!["A node may be stopped. Writes are unavailable until it is back.".to_owned()],
+        _ => vec!["One node may be stopped. Check again before you stop the next.".to_owned()],
     };
     // Who leads hands over when it is stopped; last, so that this happens once.
     let mut old: Vec<&NodeStatus> =
@@ -106,11 +108,13 @@ fn advice(answers: &[Answer]) -> Vec<String> {
     if let Some(next) = old.first() {
         lines.push(format!("Next is node {}: it runs an older build than others.", next.node));
         lines.push(format!(
-            "Until the last of them is upgraded, each node can go back to the build that it had. Then rules {newest} come into force \
-             by themselves."
+            "Until the last node is upgraded, each can be rolled back to its previous build. \
+             Then state machine version {newest} takes effect automatically."
         ));
     } else {
-        lines.push(format!("Builds that know less than rules {in_force} can't join any more."));
+        lines.push(format!(
+            "Builds that do not support state machine version {in_force} can no longer join."
+        ));
     }
     lines
 }
@@ -138,7 +142,7 @@ mod tests {
         let next = of([node(1, None, 9), node(2, Some(5), 9), node(3, Some(5), 9)]);
         assert!(next.contains("node 1"), "{next}");
         let done = of([1, 2, 3].map(|id| node(id, Some(5), 9)));
-        assert!(done.contains("can't join any more"), "{done}");
+        assert!(done.contains("can no longer join"), "{done}");
     }
 
     #[test]

@@ -18,7 +18,7 @@ use super::webhook::ask;
 /// Between two looks at how far a deletion is.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Sign users out, suspend or delete them, and export what they have
+/// Sign out, suspend or delete users, and export their data
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -28,7 +28,7 @@ Examples:
   roost user export alice > alice.jsonl      all that alice has or wrote
   roost user delete alice                    her messages stay, without her name
   roost user delete alice --messages remove
-  roost user restore alice                   somebody may have this name again")]
+  roost user restore alice                   allow this user ID again")]
 pub(crate) struct User {
     #[command(subcommand)]
     command: UserCommand,
@@ -40,9 +40,9 @@ enum UserCommand {
     Restore(Restore),
     Export(Export),
     SignOut(SignOut),
-    /// Keep a user from connecting
+    /// Suspend a user, which prevents them from connecting
     ///
-    /// Its connections end, and it is not notified. Messages to it are kept.
+    /// The user's connections are closed, and they get no notifications. Messages to them are kept.
     Suspend(Named),
     /// End a user's suspension
     Unsuspend(Named),
@@ -50,7 +50,7 @@ enum UserCommand {
 
 #[derive(Debug, Args)]
 struct Named {
-    /// Whom
+    /// The user ID
     user: UserId,
     #[command(flatten)]
     target: Target,
@@ -58,12 +58,12 @@ struct Named {
 
 /// Revoke a user's tokens, on all devices or on one
 ///
-/// Connections end and push tokens are removed. Tokens that are issued afterwards are valid.
+/// Connections are closed and push tokens are removed. Tokens issued afterwards are valid.
 #[derive(Debug, Args)]
 struct SignOut {
-    /// Whom
+    /// The user ID
     user: UserId,
-    /// Only this device, which is removed
+    /// Sign out only this device, and remove it
     #[arg(long)]
     device: Option<DeviceId>,
     #[command(flatten)]
@@ -72,13 +72,13 @@ struct SignOut {
 
 /// Delete a user
 ///
-/// Out of all conversations, with its devices, relations and queue. Its tokens are refused from then on. Waits for the
-/// end; the cluster goes on by itself if you don't.
+/// Removes the user from all conversations, and deletes their devices, relations and queue. Their tokens are
+/// refused from then on. The command waits for completion; if you interrupt it, the cluster finishes the deletion.
 #[derive(Debug, Args)]
 struct Delete {
-    /// Whom
+    /// The user ID
     user: UserId,
-    /// What becomes of its messages
+    /// What happens to the user's messages
     #[arg(long, value_enum, default_value = "keep")]
     messages: Messages,
     #[command(flatten)]
@@ -87,29 +87,29 @@ struct Delete {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Messages {
-    /// They stay, without its name
+    /// Keep them, without the user's name
     Keep,
-    /// They are taken back
+    /// Recall them
     Remove,
 }
 
-/// Make a user anew that was deleted
+/// Allow a deleted user's ID to be used again
 ///
-/// Whoever gets the name starts with nothing.
+/// No data is restored: the user starts empty.
 #[derive(Debug, Args)]
 struct Restore {
-    /// Whom
+    /// The user ID
     user: UserId,
     #[command(flatten)]
     target: Target,
 }
 
-/// Print all that a user has or wrote
+/// Export everything that a user has or wrote
 ///
-/// Each line is JSON, with a `kind`: user, device, relation, conversation, message, reactions.
+/// Prints one JSON object per line, with a `kind`: user, device, relation, conversation, message, reactions.
 #[derive(Debug, Args)]
 struct Export {
-    /// Whose
+    /// The user ID
     user: UserId,
     #[command(flatten)]
     target: Target,
@@ -153,7 +153,7 @@ impl Delete {
         let mut shown = None;
         loop {
             let Progress { done, step } =
-                serde_json::from_slice(&answer).context("the node's answer")?;
+                serde_json::from_slice(&answer).context("invalid response from the node")?;
             if done {
                 break;
             }
@@ -194,7 +194,7 @@ impl Named {
 impl Restore {
     async fn run(self) -> anyhow::Result<()> {
         ask(&self.target.api()?, Method::PUT, &path(&self.user), None).await?;
-        say!("{} may come again", name(self.user.as_str()));
+        say!("{} can be used again", name(self.user.as_str()));
         Ok(())
     }
 }
@@ -206,13 +206,14 @@ impl Export {
         self.target
             .api()?
             .each_line(&path, |line| {
-                let line: Value = serde_json::from_str(line).context("the node's answer")?;
+                let line: Value =
+                    serde_json::from_str(line).context("invalid response from the node")?;
                 is_whole = line["kind"] == "end";
                 if is_whole { Ok(()) } else { json_line(&line) }
             })
             .await?;
         if !is_whole {
-            bail!("the node did not come to the end: this is not all");
+            bail!("the export is incomplete: the node did not finish it");
         }
         Ok(())
     }

@@ -18,8 +18,8 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Wait until nodes are ready
 ///
-/// Ready are nodes that know a leader and have caught up with it. Waits for all that are named, or
-/// for those of the data folder, which need not be there yet. No token is needed.
+/// A node is ready when it knows a leader and has caught up with it. Waits for all nodes in --addr, or for those of
+/// the data directory, which need not exist yet. No token is needed.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -27,13 +27,13 @@ Examples:
   roost wait --data /var/lib/roost --timeout 5m
   roost wait --addr 10.0.0.1:7070,10.0.0.2:7070")]
 pub(crate) struct Wait {
-    /// How long to wait at most
+    /// The maximum time to wait
     #[arg(long, value_name = "TIME", default_value = "1m", value_parser = crate::config::duration::parse)]
     timeout: Duration,
-    /// The data folder of `roost serve` or `roost dev` [default: ./roost-data]
+    /// The data directory of `roost serve` or `roost dev` [default: ./roost-data]
     #[arg(long, env = "ROOST_DATA", value_name = "DIR", value_parser = path_parser())]
     data: Option<PathBuf>,
-    /// Nodes to wait for [default: those of the data folder, else 127.0.0.1:7070]
+    /// The nodes to wait for [default: from the data directory, else 127.0.0.1:7070]
     #[arg(long, env = "ROOST_ADDR", value_name = "HOST:PORT,…", value_delimiter = ',')]
     addr: Vec<String>,
 }

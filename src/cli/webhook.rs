@@ -16,10 +16,10 @@ use super::connect::PATIENCE;
 use super::output::{name, pretty_json, say};
 use super::target::Target;
 
-/// Call your back end with everything that happens
+/// Manage webhooks, which deliver events to your backend
 ///
-/// Calls are signed by the Standard Webhooks specification, come in order, and are repeated until they are taken. Any
-/// node takes the wish.
+/// Requests are signed according to the Standard Webhooks specification, arrive in order, and are retried until
+/// they are accepted. Any node accepts these commands.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -35,48 +35,48 @@ pub(crate) struct Webhook {
 
 #[derive(Debug, Subcommand)]
 enum Wish {
-    /// Make a webhook, or give it another address; a new one's secret is printed once
+    /// Create or change a webhook; a new webhook's secret is printed once
     Set {
-        /// Its name
+        /// The webhook's name
         id: String,
-        /// The address that is called
+        /// The URL to deliver events to
         url: String,
-        /// Call it with what this user gets, and send what it answers in this user's name: a bot
+        /// Make the webhook a bot: deliver what this user receives, and send its replies as this user
         #[arg(long, value_name = "USER")]
         user: Option<String>,
-        /// Kinds of events that it wants [default: all]
+        /// The kinds of events to deliver [default: all]
         #[arg(long, value_name = "KIND,…", value_delimiter = ',')]
         kinds: Vec<String>,
-        /// Send nothing to it until it is set again without this
+        /// Pause delivery until the webhook is set again without this flag
         #[arg(long)]
         paused: bool,
-        /// Drop this bot's replies to other bots once a chain of them is so long; 0 for no limit [default: unchanged,
-        /// at first 100]
+        /// Drop this bot's replies to other bots once a chain of bot replies reaches this length; 0 for no limit
+        /// [default: unchanged, initially 100]
         #[arg(long, value_name = "COUNT")]
         max_bot_chain: Option<u32>,
         #[command(flatten)]
         target: Target,
     },
-    /// Show the webhooks, how far their receivers are, and what is wrong
+    /// Show the webhooks, with their delivery progress and errors
     Status {
-        /// As JSON
+        /// Print JSON
         #[arg(long)]
         json: bool,
         #[command(flatten)]
         target: Target,
     },
-    /// Give a webhook another secret; calls are signed with the last one too
+    /// Rotate a webhook's secret; requests are also signed with the previous one
     Secret {
-        /// Its name
+        /// The webhook's name
         id: String,
         #[command(flatten)]
         target: Target,
     },
-    /// Call a webhook again with all that is kept, or with what came after a place
+    /// Deliver all retained events again, or those after a feed cursor
     Replay {
-        /// Its name
+        /// The webhook's name
         id: String,
-        /// A place that `GET /v1/events` gave
+        /// Start after this feed cursor, as returned by `GET /v1/events`
         #[arg(long, value_name = "PLACE")]
         after: Option<String>,
         #[command(flatten)]
@@ -84,7 +84,7 @@ enum Wish {
     },
     /// Remove a webhook
     Remove {
-        /// Its name
+        /// The webhook's name
         id: String,
         #[command(flatten)]
         target: Target,
@@ -149,7 +149,8 @@ pub(super) async fn ask(
 
 /// Prints a secret that is told only now.
 pub(super) fn tell(answer: &Bytes) -> anyhow::Result<()> {
-    let Made { secret } = serde_json::from_slice(answer).context("the node's answer")?;
+    let Made { secret } =
+        serde_json::from_slice(answer).context("invalid response from the node")?;
     if let Some(secret) = secret {
         say!("{secret}");
     }
@@ -162,7 +163,8 @@ async fn status(target: &Target, as_json: bool) -> anyhow::Result<()> {
     for address in target.addresses()? {
         let api = Api::new(&[address], &target.access()?)?;
         let Ok(answer) = ask(&api, Method::GET, "/v1/webhooks", None).await else { continue };
-        let listed: Listed = serde_json::from_slice(&answer).context("the node's answer")?;
+        let listed: Listed =
+            serde_json::from_slice(&answer).context("invalid response from the node")?;
         let calls = listed.called_by == Some(listed.node);
         found = if calls { Some(listed) } else { found.or(Some(listed)) };
         if calls {
@@ -176,9 +178,9 @@ async fn status(target: &Target, as_json: bool) -> anyhow::Result<()> {
     for hook in webhooks {
         let text = |field: &str| hook[field].as_str().map(|text| name(text).into_owned());
         let behind = match hook["lag"].as_u64() {
-            Some(0) => "has everything".to_owned(),
+            Some(0) => "caught up".to_owned(),
             Some(lag) => format!("{lag} events behind"),
-            None => "the node takes in a snapshot".to_owned(),
+            None => "the node is installing a snapshot".to_owned(),
         };
         let state = match (text("paused"), text("last_error"), seconds_until(&hook)) {
             (Some(why), ..) => format!("paused: {why}"),

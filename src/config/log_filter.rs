@@ -35,13 +35,13 @@ pub(super) fn filter(text: &str) -> Result<String, String> {
         let is_level = word.parse::<u8>().is_ok_and(|level| level <= 5)
             || LEVELS.iter().any(|level| word.eq_ignore_ascii_case(level));
         if !is_level && !word.contains(['=', '[']) && !is_part(word) {
-            return Err(format!("{word:?} is no level; there are {}", LEVELS.join(", ")));
+            return Err(format!("{word:?} is not a log level; use one of {}", LEVELS.join(", ")));
         }
     }
     let filter = directives.join(",");
     match EnvFilter::try_new(&filter) {
         Ok(_) => Ok(filter),
-        Err(_) => Err(format!("{filter:?} is no filter; write info, or warn,roost=debug")),
+        Err(_) => Err(format!("{filter:?} is not a log filter; write info, or warn,roost=debug")),
     }
 }
 

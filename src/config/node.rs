@@ -149,16 +149,16 @@ impl NodeConfig {
 pub(super) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
     let invalid = |message: String| Err(ConfigError::Invalid(message));
     if config.node_id == 0 {
-        return invalid("node-id: numbers start at 1".into());
+        return invalid("node-id: node IDs start at 1".into());
     }
     if !config.peers.is_empty() && !config.peers.contains_key(&config.node_id) {
         return invalid(format!(
-            "peers: node {} itself (node-id) is not among them",
+            "peers: the list must include this node, {} (node-id)",
             config.node_id
         ));
     }
     if config.listen == config.peer_listen && config.listen.port() != 0 {
-        return invalid(format!("peer-listen: {} is the clients' address already", config.listen));
+        return invalid(format!("peer-listen: {} is already the client address", config.listen));
     }
     if let Some(address) = &config.advertise
         && host_of(address).is_none()
@@ -166,10 +166,10 @@ pub(super) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
         return invalid(format!("advertise: {address:?} is not host:port"));
     }
     if config.tls_key.is_some() && config.tls_certificate.is_none() {
-        return invalid("tls-key: the tls-certificate that it belongs to is missing".into());
+        return invalid("tls-key: requires tls-certificate, which is not set".into());
     }
     if config.tls_certificate.is_some() && !config.acme_domains.is_empty() {
-        return invalid("acme-domains: there is a tls-certificate already".into());
+        return invalid("acme-domains: cannot be combined with tls-certificate".into());
     }
     let directory = &config.acme_directory;
     if !config.acme_domains.is_empty()

@@ -29,7 +29,7 @@ pub(super) fn origins(text: &str) -> Result<Vec<String>, String> {
 }
 
 fn origin(scheme: &str, rest: &str) -> Result<String, String> {
-    let wrong = || format!("{rest:?} is no origin; write https://chat.example.org");
+    let wrong = || format!("{rest:?} is not an origin; write https://chat.example.org");
     let url = Url::parse(&format!("{scheme}://{rest}")).map_err(|_| wrong())?;
     let origin = url.origin().ascii_serialization();
     // A path, a query or a user would be ignored.

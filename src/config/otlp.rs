@@ -20,10 +20,9 @@ impl Otlp {
     /// Reads a collector's address, with the path for traces or without it.
     pub(super) fn new(endpoint: &str, rate: Option<u32>) -> Result<Self, String> {
         let url = Url::parse(endpoint).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
-        let mut url =
-            url.ok_or("this is no address of a collector; write http://localhost:4318")?;
+        let mut url = url.ok_or("not a valid collector URL; write http://localhost:4318")?;
         if !url.username().is_empty() || url.password().is_some() {
-            return Err("name and password belong in OTEL_EXPORTER_OTLP_HEADERS".to_owned());
+            return Err("put the user name and password in OTEL_EXPORTER_OTLP_HEADERS".to_owned());
         }
         let base = url.path().trim_end_matches('/').trim_end_matches(TRACES_PATH);
         url.set_path(&format!("{base}{TRACES_PATH}"));

@@ -27,17 +27,18 @@ pub fn path(written: PathBuf) -> Result<PathBuf, String> {
 fn resolve(written: PathBuf, home: Option<&Path>) -> Result<PathBuf, String> {
     let Some(text) = written.to_str().map(plain) else { return Ok(written) };
     if text.starts_with('$') {
-        return Err(format!("{text:?}: no shell has filled this in; write the whole path"));
+        return Err(format!("{text:?}: no shell has expanded this; write the full path"));
     }
     let Some(rest) = text.strip_prefix('~') else { return Ok(text.into()) };
     let home = home.filter(|home| home.is_absolute());
     match (rest.strip_prefix('/'), home) {
         (Some(inside), Some(home)) => Ok(home.join(inside.trim_start_matches('/'))),
         (None, Some(home)) if rest.is_empty() => Ok(home.to_owned()),
-        (None, _) if !rest.is_empty() => {
-            Err(format!("{text:?}: only ~/ is known, the own home; write the whole path"))
-        }
-        (_, _) => Err(format!("{text:?}: HOME is not set; write the whole path")),
+        (None, _) if !rest.is_empty() => Err(format!(
+            "{text:?}: only ~/ (the current user's home directory) is expanded; write the \
+                 full path"
+        )),
+        (_, _) => Err(format!("{text:?}: HOME is not set; write the full path")),
     }
 }
 

@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 pub fn read_text(path: &Path) -> io::Result<Zeroizing<String>> {
     let bytes = Zeroizing::new(fs::read(path)?);
     decode(&bytes).ok_or_else(|| {
-        io::Error::new(io::ErrorKind::InvalidData, "it is no text in UTF-8; save it as UTF-8")
+        io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8 text; save it as UTF-8")
     })
 }
 

@@ -33,8 +33,8 @@ pub(super) fn listen_address(text: &str) -> Result<SocketAddr, String> {
     };
     address.ok_or_else(|| {
         format!(
-            "{text:?} is no IP address with a port; write 127.0.0.1:7070, or 0.0.0.0:7070 for all addresses \
-             of this machine"
+            "{text:?} is not an IP address with a port; write 127.0.0.1:7070, or 0.0.0.0:7070 \
+             for all addresses of this machine"
         )
     })
 }
@@ -52,7 +52,7 @@ pub(super) fn listen_in_file<'de, D: Deserializer<'de>>(
 pub(super) fn network(text: &str) -> Result<IpNet, String> {
     let one = || text.parse::<IpAddr>().map(IpNet::from).ok();
     let network = text.parse().ok().or_else(one);
-    network.ok_or_else(|| format!("{text:?} is no network; write 10.0.0.0/8"))
+    network.ok_or_else(|| format!("{text:?} is not a network; write 10.0.0.0/8"))
 }
 
 /// The host in `host:port`, `[v6]:port` too; `None` for anything else.
@@ -84,11 +84,11 @@ impl FromStr for Peers {
 
 fn insert_peer(peers: &mut BTreeMap<u64, String>, id: &str, address: &str) -> Result<(), String> {
     let number = id.trim().parse::<u64>().ok().filter(|id| *id > 0);
-    let number = number.ok_or_else(|| format!("{id:?} is not a node number"))?;
+    let number = number.ok_or_else(|| format!("{id:?} is not a node ID"))?;
     let address = plain(address);
     host_of(address).ok_or_else(|| format!("{address:?} is not HOST:PORT"))?;
     if peers.insert(number, address.to_owned()).is_some() {
-        return Err(format!("node {number} is named twice"));
+        return Err(format!("node {number} is listed twice"));
     }
     Ok(())
 }
@@ -188,7 +188,7 @@ impl FromStr for Engine {
         match plain(text).to_lowercase().as_str() {
             "sled" => Ok(Self(EngineKind::Sled)),
             "fjall" => Ok(Self(EngineKind::Fjall)),
-            other => Err(format!("{other:?} is no engine; there are sled and fjall")),
+            other => Err(format!("{other:?} is not an engine; use sled or fjall")),
         }
     }
 }
@@ -214,7 +214,7 @@ impl FromStr for ByteSize {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = plain(text);
-        let wrong = || format!("{text:?} is no size; write 1048576, 20GB or 1.5GiB");
+        let wrong = || format!("{text:?} is not a size; write 1048576, 20GB or 1.5GiB");
         let digits = text.bytes().take_while(|byte| byte.is_ascii_digit() || *byte == b'.').count();
         let (number, unit) = text.split_at(digits);
         let unit = unit.trim().to_lowercase();

@@ -48,7 +48,7 @@ fn all_that_was_acknowledged_before_a_backup_is_in_the_new_cluster() {
     let file = only_file(&backups);
     let path = file.to_str().unwrap();
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o077, 0, "others read it");
-    assert!(node.lines(&["backup", "verify", path])[0].contains("is whole"));
+    assert!(node.lines(&["backup", "verify", path])[0].contains("is intact"));
     let taken = node.failure(&["restore", path]);
     assert!(taken.contains("empty directory"), "{taken}");
 
@@ -113,7 +113,7 @@ fn a_new_cluster_begins_at_any_moment_that_was_saved() {
     send(&node, "four");
     let last = save();
     let last = last.split(" (").next().unwrap();
-    assert!(node.lines(&["backup", "verify", last])[0].contains("is whole"));
+    assert!(node.lines(&["backup", "verify", last])[0].contains("is intact"));
 
     for (arguments, expected) in [(&["--until", &*between][..], 2), (&[], 4)] {
         let new = TempDir::new().unwrap();

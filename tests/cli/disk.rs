@@ -16,7 +16,7 @@ use crate::process::{eventually, stdout};
 fn a_node_without_room_refuses_sends_and_says_why() {
     let node = Node::start_with(TempDir::new().unwrap(), &["--min-free", "1000000GiB"]);
     eventually("it says so", || !node.run(&["status"]).status.success());
-    assert!(node.failure(&["status"]).contains("look after this cluster"));
+    assert!(node.failure(&["status"]).contains("this cluster needs attention"));
     let refused = node.failure(&["send", "--as", "alice", "--to", "bob", "hi"]);
     assert!(refused.contains("the disk of node 1 is full"), "{refused}");
     assert!(node.failure(&["serve", "--max-disk", "1MiB"]).contains("max-disk"));
@@ -80,11 +80,11 @@ fn where_the_space_goes_is_told_of_a_node_that_runs_and_of_one_that_does_not() {
     let node = Node::start();
     node.lines(&["send", "--as", "alice", "--to", "bob", "hi"]);
     let told = node.lines(&["check"]);
-    assert!(told[0].starts_with("node 1 is whole, up to entry "), "{told:?}");
+    assert!(told[0].starts_with("node 1 is intact, up to entry "), "{told:?}");
     for row in ["messages ", "queues ", "alice ", "bob ", "d-"] {
         assert!(told.iter().any(|line| line.starts_with(row)), "{row}: {told:?}");
     }
     assert!(node.failure(&["check", "--stopped"]).contains("another node runs"));
     let folder = node.stop();
-    assert!(stdout(folder.path(), &["check", "--stopped"]).starts_with("node 1 is whole"));
+    assert!(stdout(folder.path(), &["check", "--stopped"]).starts_with("node 1 is intact"));
 }

@@ -62,7 +62,7 @@ fn the_one_node_that_is_left_goes_on_with_all_it_has() {
 
     let unasked = recover(&cluster, 0, &[]);
     assert!(!unasked.status.success() && said(&unasked).contains("nothing was changed"));
-    assert!(said(&unasked).contains("the newest message in it is of"), "{}", said(&unasked));
+    assert!(said(&unasked).contains("its newest message is from"), "{}", said(&unasked));
     for _ in 0..2 {
         // As after a crash that nobody knows the moment of.
         let done = recover(&cluster, 0, &["--yes"]);

@@ -66,6 +66,6 @@ fn variables_that_are_empty_are_not_set_and_unknown_ones_are_named() {
         let said = fs::read_to_string(&log).unwrap();
         said.contains("is ready: node 1").then_some(said)
     });
-    assert!(said.contains("ignores them: ROOST_LISTN, ROOST_PORT\n"), "{said}");
+    assert!(said.contains("unknown environment variables: ROOST_LISTN, ROOST_PORT\n"), "{said}");
     assert!(folder.path().join("data/keys/token.key").exists());
 }

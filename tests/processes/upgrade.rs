@@ -108,7 +108,7 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
             (0..3).all(in_force).then_some(())
         });
         let advice = await_next(&cluster);
-        assert!(advice.contains("can't join any more"), "{advice}");
+        assert!(advice.contains("can no longer join"), "{advice}");
         drop(ends);
         times = talk.join().unwrap();
     });

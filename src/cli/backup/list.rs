@@ -8,13 +8,13 @@ use crate::backups::{NO_CLUSTER, Place, Span};
 use crate::cli::output::{aligned, note, pretty_json, say, time};
 use crate::cli::target::Target;
 
-/// Show what can be restored from a folder or a bucket, and to which times
+/// List the backups in a directory or bucket, and the times they can restore to
 ///
-/// One line for each full backup, with the log parts that continue it. It reads only names, and needs no key;
-/// `roost backup verify` reads the contents.
+/// Prints one line for each full backup, with the log parts that continue it. Only file names are read, so no key
+/// is needed; `roost backup verify` checks the contents.
 #[derive(Debug, Args)]
 pub(super) struct List {
-    /// A folder, or s3://BUCKET/PREFIX [default: the schedule's destination]
+    /// A directory, or s3://BUCKET/PREFIX [default: the schedule's destination]
     #[arg(value_name = "FOLDER")]
     place: Option<String>,
     /// Print JSON
@@ -30,14 +30,14 @@ impl List {
         let address = match self.place {
             Some(address) => address,
             None => {
-                let hint = "name a folder or a bucket: roost backup list FOLDER";
+                let hint = "name a directory or a bucket: roost backup list FOLDER";
                 let scheduled = ask_schedule(&self.target).await.context(hint)?.to;
                 scheduled.with_context(|| format!("no backups are scheduled; {hint}"))?
             }
         };
         let place = Place::parse(&address)?;
         if place.folder().is_some_and(|folder| !folder.is_dir()) {
-            bail!("there is no folder {address} on this machine");
+            bail!("there is no directory {address} on this machine");
         }
         let catalog = place.catalog().await?;
         let spans = catalog.spans();

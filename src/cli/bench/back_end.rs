@@ -38,7 +38,7 @@ impl BackEnd {
             .tcp_nodelay(true)
             .timeout(call_timeout)
             .build()
-            .context("no HTTP client")?;
+            .context("cannot create the HTTP client")?;
         Ok(Self { http, token })
     }
 

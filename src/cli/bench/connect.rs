@@ -127,15 +127,15 @@ impl Connected {
     /// For people.
     pub(crate) fn print(&self, addresses: &[String]) {
         say!(
-            "connect: {} connections, {} a second; {} stood at the end",
+            "connect: {} connections, {} a second; {} open at the end",
             number(self.opened as u64),
             number(self.connects_per_s as u64),
             number(self.alive as u64)
         );
         say!("  connected after {}", latency_line(&self.latency));
         print_failures(&self.tally);
-        say!("  then, while nothing happens:");
+        say!("  then, while idle:");
         self.usage.print(addresses, &self.after);
-        say!("  a connection: {} bytes of a node's memory", shown(self.bytes_each));
+        say!("  per connection: {} bytes of a node's memory", shown(self.bytes_each));
     }
 }

@@ -50,79 +50,78 @@ const REST: Duration = Duration::from_secs(20);
 /// Connections that the phase `connect` opens if nothing else is said.
 const DEFAULT_IDLE: usize = 1_000;
 
-/// Put load on a cluster and measure it
+/// Benchmark a cluster
 ///
-/// Makes conversations among many users, then runs the phases, and says how much the cluster did,
-/// how fast, and what it cost each node. The nodes' data stays: use a cluster made for it.
+/// Creates conversations among many users, runs the phases, and reports throughput, latency and each node's
+/// resource use. The data stays on the nodes, so use a dedicated cluster.
 ///
-/// The connections are spread over all nodes, each one user's. WebSocket connections speak
-/// MessagePack.
+/// Connections are spread over all nodes, and each belongs to one user. WebSocket connections use MessagePack.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   roost bench --seconds 5
   roost bench --phase send,push,pull --group 10 --json
-  roost bench --rate 5000 --seconds 30               sends that are due by the clock
-  roost bench --rate 5000 --burst 2500 --skew 1      all at once, twice a second, most of them to a few
-  roost bench --http --phase send,pull               as an application's back end
+  roost bench --rate 5000 --seconds 30               open-loop, at a fixed rate
+  roost bench --rate 5000 --burst 2500 --skew 1      two bursts a second, mostly to a few recipients
+  roost bench --http --phase send,pull               as an application's backend
   roost bench --phase connect --connections 20000 --websocket --nodes 1
   roost bench --addr 10.0.0.1:7070,10.0.0.2:7070 --keys ./keys")]
 pub(crate) struct Bench {
-    /// What to measure, in this order
+    /// The phases to run, in order
     #[arg(long, value_enum, value_name = "PHASE,…", value_delimiter = ',', default_value = "send")]
     phase: Vec<Phase>,
-    /// How many users there are
+    /// The number of users
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = count)]
     users: usize,
-    /// Bytes of a message
+    /// The message body size in bytes
     #[arg(long, value_name = "BYTES", default_value_t = 200, value_parser = body)]
     body: usize,
-    /// Members of a conversation; mix: half the sends to 2, half to 10
+    /// Members per conversation; `mix` sends half the messages to conversations of 2, and half to conversations of
+    /// 10
     #[arg(long, value_name = "N|mix", default_value = "mix")]
     group: Group,
-    /// Conversations of each size, at least one for each connection [default: so many that each user
-    /// is in five of them]
+    /// Conversations of each size, at least one per connection [default: enough that each user is in five]
     #[arg(long, value_name = "N", value_parser = count)]
     conversations: Option<usize>,
-    /// Senders, each with one send in flight; in other phases pairs, or connections opened at a time
+    /// The number of senders, each with one send in flight. In `push`, the number of pairs; in `connect`, the
+    /// connections opened at a time
     #[arg(short, long, value_name = "N", default_value_t = 64, value_parser = count)]
     concurrency: usize,
-    /// Connections that send, each one user's [default: one for each sender, at most 64]; where they are
-    /// more than senders, each send takes any of its sender's. Or those that `connect` opens [default:
-    /// 1000]
+    /// The number of sending connections, each for one user [default: one per sender, at most 64]. With more
+    /// connections than senders, each send uses any of its sender's connections. In `connect`, the number to open
+    /// [default: 1000]
     #[arg(long, value_name = "N", value_parser = count)]
     connections: Option<usize>,
-    /// Sends a second, due by the clock; latency counts from when each was due [default: each sender
-    /// sends when its last is acknowledged]
+    /// Sends per second, open-loop; latency is measured from each send's scheduled time [default: each sender waits
+    /// for its previous acknowledgement]
     #[arg(long, value_name = "N", value_parser = rate)]
     rate: Option<f64>,
-    /// With --rate, so many sends become due at the same moment, and then none until as many more are
+    /// With --rate, schedule sends in bursts of this size, at the same average rate
     #[arg(long, value_name = "N", default_value_t = 1, requires = "rate", value_parser = count)]
     burst: usize,
-    /// How much likelier some users and conversations are than others: the exponent of Zipf's law; 1 is
-    /// about what people do
+    /// The Zipf exponent for choosing users and conversations; 0 is uniform, and 1 resembles real use
     #[arg(long, value_name = "S", default_value_t = 0.0, value_parser = skew)]
     skew: f64,
-    /// Readers of `pull`, each with one pull in flight
+    /// The number of readers in `pull`, each with one pull in flight
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = count)]
     readers: usize,
-    /// Which of the nodes to connect to, by their place in the list of addresses, from 1 [default: all]
+    /// The nodes to connect to, by position in the address list, starting at 1 [default: all]
     #[arg(long, value_name = "N,…", value_delimiter = ',')]
     nodes: Vec<usize>,
-    /// How long each phase measures
+    /// Seconds of measurement in each phase
     #[arg(long, value_name = "S", default_value_t = 10.0, value_parser = seconds)]
     seconds: f64,
-    /// How long each phase runs before it measures
+    /// Seconds of warm-up before each phase is measured
     #[arg(long, value_name = "S", default_value_t = 2.0, value_parser = seconds)]
     warmup: f64,
-    /// A name for this run in the JSON
+    /// A label for this run in the JSON output
     #[arg(long, value_name = "TEXT", default_value = "")]
     label: String,
-    /// Print the outcome as one line of JSON
+    /// Print the results as one line of JSON
     #[arg(long)]
     json: bool,
-    /// Send and pull as an application's back end does: by HTTP, on behalf of the users. Each request in
-    /// flight has a connection of its own
+    /// Send and pull over HTTP on behalf of the users, as a backend does. Each request in flight has its own
+    /// connection
     #[arg(long, conflicts_with = "websocket")]
     http: bool,
     #[command(flatten)]
@@ -134,13 +133,13 @@ pub(crate) struct Bench {
 /// What can be measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Phase {
-    /// Messages, from sending to acknowledgement
+    /// Latency from send to acknowledgement
     Send,
-    /// Messages, from acknowledgement to a session at another node
+    /// Latency from acknowledgement to delivery on another node
     Push,
     /// Reading the newest 50 items of a queue
     Pull,
-    /// Connections that do nothing
+    /// Idle connections
     Connect,
 }
 
@@ -162,7 +161,7 @@ fn skew(text: &str) -> Result<f64, String> {
 
 fn rate(text: &str) -> Result<f64, String> {
     let number = text.parse::<f64>().ok().filter(|number| (0.01..=1e7).contains(number));
-    number.ok_or_else(|| "not a number of sends a second".into())
+    number.ok_or_else(|| "not a number of sends per second".into())
 }
 
 fn seconds(text: &str) -> Result<f64, String> {
@@ -253,7 +252,7 @@ impl Bench {
             }
         }
         if self.seconds < 0.1 {
-            bail!("--seconds {}: nothing can be measured in it", self.seconds);
+            bail!("--seconds {}: too short to measure", self.seconds);
         }
         Ok(())
     }

@@ -50,7 +50,7 @@ pub(crate) async fn make_conversations(
     sessions: &[Arc<Session>],
 ) -> anyhow::Result<()> {
     let counters = Arc::new(Counters::default());
-    let _progress = Progress::start("making conversations", counters.clone());
+    let _progress = Progress::start("creating conversations", counters.clone());
     let mut kinds = std::mem::take(&mut plan.kinds);
     for kind in &mut kinds {
         let size = kind.size;
@@ -105,9 +105,9 @@ pub(crate) fn group_of(others: &[usize], client_id: CompactString) -> Operation 
 /// A node refuses, or none answers in time.
 pub(crate) async fn make(session: &Session, request: &Operation) -> anyhow::Result<CompactString> {
     let answer = session.insist(request, PATIENCE).await;
-    match answer.context("a conversation could not be made")? {
+    match answer.context("cannot create a conversation")? {
         OkBody::Sent(sent) => Ok(sent.conversation),
         OkBody::Created(created) => Ok(created.conversation),
-        _ => bail!("a conversation could not be made: an answer to another operation"),
+        _ => bail!("cannot create a conversation: unexpected response type"),
     }
 }

@@ -135,7 +135,7 @@ async fn find_tails(sessions: Vec<Arc<Session>>) -> anyhow::Result<Vec<Queue>> {
         let pull = Pull { limit: Some(1), linearizable: true, ..Pull::default() };
         match session.insist(&Operation::Pull(pull), PATIENCE).await? {
             OkBody::Page(page) => Ok(Queue { session, tail: page.tail }),
-            _ => Err(ClientError::Protocol("an answer to another operation".into()).into()),
+            _ => Err(ClientError::Protocol("unexpected response type".into()).into()),
         }
     });
     stream::iter(looking).buffered(FILLING).try_collect().await
@@ -212,10 +212,10 @@ impl Pulled {
         );
         say!("  answered after {}", latency_line(&self.latency));
         if self.short > 0 {
-            say!("  {} brought fewer messages than there are", number(self.short));
+            say!("  {} returned fewer messages than the queue holds", number(self.short));
         }
         print_failures(&self.tally);
         self.usage.print(addresses, &self.after);
-        say!("  a pull, all nodes together: {} µs of processor", shown(self.usage.node_us_each));
+        say!("  per pull, all nodes together: {} µs of CPU time", shown(self.usage.node_us_each));
     }
 }

@@ -86,7 +86,7 @@ pub(crate) struct Pushed {
 pub(crate) async fn measure(stage: &Stage) -> anyhow::Result<Pushed> {
     let pairs = stage.concurrency.min(stage.plan.users / 2);
     if pairs == 0 {
-        bail!("--users {}: a push needs two", stage.plan.users);
+        bail!("--users {}: the push phase needs at least two", stage.plan.users);
     }
     let opening = (0..pairs).map(|index| Pair::open(stage, index, pairs));
     let open: Vec<Pair> = stream::iter(opening).buffered(OPENING).try_collect().await?;
@@ -136,8 +136,8 @@ impl Pair {
         let client_id = stage.plan.client_id_for("push", index, 0);
         let first = send(to, client_id, "bench".into());
         let answer = sender.insist(&first, PATIENCE).await;
-        let OkBody::Sent(sent) = answer.context("a conversation could not be made")? else {
-            bail!("an answer to another operation");
+        let OkBody::Sent(sent) = answer.context("cannot create a conversation")? else {
+            bail!("unexpected response type");
         };
         let seat =
             Seat { user: receiver, device: "bench-push", node: index + 1, window: MAX_WINDOW };

@@ -130,6 +130,6 @@ pub(crate) fn print_failures(tally: &Tally) {
         say!("  failed: {}", tally.errors.in_words());
     }
     if let Some(error) = &tally.first_error {
-        say!("  the first: {error}");
+        say!("  first error: {error}");
     }
 }

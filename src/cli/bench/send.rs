@@ -192,7 +192,7 @@ impl Sent {
         print_failures(&self.tally);
         self.usage.print(addresses, &self.after);
         say!(
-            "  a send, all nodes together: {} µs of processor, {} bytes more on disk, {} bytes written",
+            "  per send, all nodes together: {} µs of CPU time, {} bytes more on disk, {} bytes written",
             shown(self.usage.node_us_each),
             shown(self.disk_bytes_each),
             shown(self.written_bytes_each)

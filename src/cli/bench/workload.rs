@@ -49,7 +49,7 @@ impl FromStr for Group {
         match text.parse() {
             _ if text == "mix" => Ok(Self::Mix),
             Ok(size) if (2..=most).contains(&size) => Ok(Self::Of(size)),
-            _ => Err(format!("mix, or a number of members from 2 to {most}")),
+            _ => Err(format!("expected mix, or a number of members from 2 to {most}")),
         }
     }
 }

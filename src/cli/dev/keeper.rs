@@ -132,7 +132,7 @@ async fn live(
         let _ = task.await;
     }
     let (gave_up, end) = match ended {
-        Ok(status) => (status.code().is_some(), format!("ended unexpectedly ({status})")),
+        Ok(status) => (status.code().is_some(), format!("exited unexpectedly ({status})")),
         Err(error) => (false, format!("cannot be waited for: {error}")),
     };
     Life { ready, gave_up, end }

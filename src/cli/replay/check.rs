@@ -284,7 +284,7 @@ impl<'a> QueueCheck<'a> {
         if duplicated {
             self.faults.duplicated += 1;
             self.example(format_args!(
-                "item {at} is message {seq} of {} once more",
+                "item {at} duplicates message {seq} of {}",
                 page.conversation
             ));
         } else if behind || too_late {
@@ -331,7 +331,7 @@ impl<'a> QueueCheck<'a> {
                 progress.joined += 1;
                 if progress.joined > 1 {
                     self.faults.duplicated += 1;
-                    self.example(format_args!("item {at} is a join once more"));
+                    self.example(format_args!("item {at} is a duplicate join"));
                 } else if progress.last > 0 {
                     self.faults.out_of_order += 1;
                     self.example(format_args!("item {at} is a join after messages"));

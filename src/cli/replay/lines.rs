@@ -33,7 +33,9 @@ impl<'a> Lines<'a> {
             [0xff, 0xfe, ..] => input = utf16(input, u16::from_le_bytes)?,
             [0xfe, 0xff, ..] => input = utf16(input, u16::from_be_bytes)?,
             [0xef, 0xbb, 0xbf, ..] => input.consume(3),
-            [0, _, ..] | [_, 0, ..] => bail!("it is UTF-16 without a mark: save it as UTF-8"),
+            [0, _, ..] | [_, 0, ..] => {
+                bail!("it is UTF-16 without a byte order mark: save it as UTF-8")
+            }
             _ => {}
         }
         // The head is a buffer of its own, too short to have a line end as a rule.
@@ -59,7 +61,8 @@ impl<'a> Lines<'a> {
         if self.end == b'\r' {
             if line.contains(&b'\n') {
                 bail!(
-                    "some lines end with CR, others with LF: save the file with one kind of line ends"
+                    "some lines end with CR, others with LF: save the file with consistent line \
+                     endings"
                 );
             }
             if let Some(end @ b'\r') = line.last_mut() {
@@ -83,5 +86,7 @@ fn utf16<'a>(
     let (units, rest) = bytes.as_chunks::<2>();
     let units: Vec<u16> = units.iter().skip(1).map(|bytes| unit(*bytes)).collect();
     let text = String::from_utf16(&units).ok().filter(|_| rest.is_empty());
-    Ok(Box::new(Cursor::new(text.context("it is marked as UTF-16, and is not")?)))
+    Ok(Box::new(Cursor::new(
+        text.context("it has a UTF-16 byte order mark, but is not valid UTF-16")?,
+    )))
 }

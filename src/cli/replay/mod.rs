@@ -39,14 +39,15 @@ use verify::Reader;
 /// Longest prefix of client ids; line numbers follow it.
 const MAX_PREFIX_BYTES: usize = 32;
 
-/// Play a chat trace into a cluster and check every queue afterwards
+/// Replay a chat trace into a cluster, then verify every queue
 ///
-/// Makes a group for each day with its speakers as members, and sends every message in its day's
-/// order. Then reads the queue of every member and compares it with what was acknowledged.
-/// Nodes may fail meanwhile. Fails if anything is lost, duplicated, out of order or otherwise wrong.
+/// Creates a group for each day, with that day's speakers as members, and sends each day's messages in order. Then
+/// reads every member's queue and compares it with what was acknowledged. Nodes may fail meanwhile. The command
+/// fails if anything is lost, duplicated, out of order or otherwise wrong.
 ///
-/// A trace has five columns with tabs between them, plain or gzipped: day, clock (HH:MM), kind (say,
-/// join or part), user, text; it may have the marks and line ends of any editor. Playing the same file again stores nothing twice.
+/// A trace is a plain or gzipped file with five tab-separated columns: day, clock (HH:MM), kind (say, join or
+/// part), user, text. Byte order marks and any style of line ending are accepted. Replaying the same file stores no
+/// duplicates.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -56,37 +57,38 @@ Examples:
   roost replay chat.tsv --full-size --verify-members 3
   roost replay chat.tsv --verify-only --verify-nodes all")]
 pub(crate) struct Replay {
-    /// The trace; - reads it from stdin
+    /// The trace file; - reads it from stdin
     #[arg(value_parser = path_parser())]
     file: PathBuf,
-    /// Days that are played at the same time
+    /// The number of days replayed concurrently
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = at_least_one)]
     senders: usize,
-    /// Play by the trace's clock, so many times faster [default: at full speed]
+    /// Follow the trace's timestamps, sped up by this factor [default: full speed]
     #[arg(long, value_name = "N", value_parser = positive)]
     speed: Option<f64>,
-    /// Play the first so many messages only
+    /// Replay only the first N messages
     #[arg(long, value_name = "N")]
     limit: Option<usize>,
     /// Add 2 KiB of `data` to every message, and 50 mentions and 32 reactions to every hundredth, and check them too
     #[arg(long)]
     full_size: bool,
-    /// What client ids begin with; another one plays the same file anew [default: from the content]
+    /// The prefix of client IDs; a different prefix stores the same file's messages again [default: derived from
+    /// the content]
     #[arg(long, value_name = "TEXT", value_parser = prefix)]
     prefix: Option<String>,
     /// How long a message may go without an acknowledgement before the replay fails
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = crate::config::duration::parse)]
     give_up: Duration,
-    /// Send nothing: check what an earlier, complete replay has left, within the dedup window
+    /// Send nothing; verify an earlier, complete replay that is still within the deduplication window
     #[arg(long)]
     verify_only: bool,
-    /// Read each queue from one node, in turn, or from all
+    /// Read each queue from one node (taking the nodes in turn), or from all nodes
     #[arg(long, value_enum, default_value = "one")]
     verify_nodes: VerifyNodes,
     /// Read the queues of only N members of each day's group; each holds all of its messages [default: all]
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     verify_members: Option<usize>,
-    /// Print the outcome as JSON
+    /// Print the results as JSON
     #[arg(long)]
     json: bool,
     #[command(flatten)]

@@ -246,7 +246,7 @@ impl Player {
     async fn create(&self, node: usize, index: usize) -> anyhow::Result<String> {
         let day = &self.trace.days[index];
         let created = self.create_group(node, index, day).await;
-        created.with_context(|| format!("the group of {} was not made", day.name))
+        created.with_context(|| format!("cannot create the group of {}", day.name))
     }
 
     async fn create_group(&self, node: usize, index: usize, day: &Day) -> anyhow::Result<String> {

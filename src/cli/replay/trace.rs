@@ -150,19 +150,22 @@ impl Parser {
             return Ok(());
         }
         let mut columns = line.splitn(5, '\t');
-        let mut column =
-            |name| columns.next().with_context(|| format!("no column `{name}`; tabs part them"));
+        let mut column = |name| {
+            columns
+                .next()
+                .with_context(|| format!("missing column `{name}`; columns are separated by tabs"))
+        };
         let (day, clock, kind, user) =
             (column("day")?, column("clock")?, column("kind")?, column("user")?);
         let [day, clock, kind, user] = [day, clock, kind, user].map(str::trim);
         match kind.to_ascii_lowercase().as_str() {
             "say" => {}
             "join" | "part" => return Ok(()),
-            _ => bail!("kind {kind:?} is none of say, join, part"),
+            _ => bail!("kind {kind:?} is not say, join or part"),
         }
         let text = column("text")?;
         if text.split('\r').skip(1).any(is_event) {
-            bail!("another line is inside: save the file with one kind of line ends");
+            bail!("the line contains another line: save the file with consistent line endings");
         }
         let clock = minutes(clock).with_context(|| format!("clock {clock:?} is not HH:MM"))?;
         check_length("day", day, MAX_NAME_BYTES)?;
@@ -346,7 +349,7 @@ mod tests {
         let refusal = |bytes: &[u8]| format!("{:#}", Trace::parse(bytes, 9).unwrap_err());
         let unmarked: Vec<u8> = SAMPLE.encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert!(refusal(&unmarked).contains("UTF-16"));
-        assert!(refusal(SAMPLE.replacen('\n', "\r", 1).as_bytes()).contains("line ends"));
+        assert!(refusal(SAMPLE.replacen('\n', "\r", 1).as_bytes()).contains("line endings"));
         // A text may hold what ends lines elsewhere.
         assert_eq!(parse("d\t00:00\tsay\tu\ta\rb\n", 9).unwrap().messages(), 1);
     }

@@ -102,7 +102,7 @@ pub(crate) async fn settle(
                 Err(error) => error.to_string(),
             });
             bail!(
-                "the nodes did not come to the same point: {}",
+                "the nodes did not reach the same applied index: {}",
                 positions.collect::<Vec<_>>().join(", ")
             );
         }

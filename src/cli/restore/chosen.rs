@@ -27,7 +27,7 @@ pub(in crate::cli) fn cluster(text: &str) -> Result<String, String> {
     let text = text.trim().to_lowercase();
     match text == NO_CLUSTER || is_cluster_id(&text) {
         true => Ok(text),
-        false => Err("write an id that `roost backup list` shows".to_owned()),
+        false => Err("expected a cluster ID from `roost backup list`".to_owned()),
     }
 }
 
@@ -81,7 +81,7 @@ impl Chosen {
                 format!("{address} can't be restored without a backup before it")
             })?
         } else if name.time_ms > limit_ms {
-            bail!("{address} is newer than --until; name its folder to take an older backup");
+            bail!("{address} is newer than --until; name its directory to take an older backup");
         } else {
             catalog.chain(&name)
         };

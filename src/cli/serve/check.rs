@@ -97,7 +97,7 @@ fn tried(config: &NodeConfig) -> anyhow::Result<()> {
     for (setting, address) in [("listen", config.listen), ("peer-listen", config.peer_listen)] {
         // Any port will do: whether this machine has the address is the question.
         TcpListener::bind(SocketAddr::new(address.ip(), 0)).with_context(|| {
-            format!("{setting}: {} is no address of this machine", address.ip())
+            format!("{setting}: {} is not an address of this machine", address.ip())
         })?;
     }
     Ok(())

@@ -46,7 +46,7 @@ pub(super) fn draw(frame: &mut Frame<'_>, picture: &Picture) {
     let verdict = match urgent {
         0 if troubles.is_empty() => " All is well ".black().on_green(),
         0 => " See the warnings ".black().on_yellow(),
-        _ => " Look after this cluster ".white().on_red(),
+        _ => " Needs attention ".white().on_red(),
     };
     let heading = Line::from(vec!["roost ".bold(), verdict.bold(), "  ".into(), held(picture)]);
     frame.render_widget(heading, head);
@@ -63,7 +63,7 @@ pub(super) fn draw(frame: &mut Frame<'_>, picture: &Picture) {
     };
     let to_do = Paragraph::new(Text::from(lines)).wrap(Wrap { trim: false });
     frame.render_widget(to_do.block(Block::bordered().title(" What to do ")), help);
-    frame.render_widget("q ends this".dim(), foot);
+    frame.render_widget("q to quit".dim(), foot);
 }
 
 /// What the cluster holds, as the node says that has most.
@@ -175,7 +175,7 @@ mod tests {
         let [first, second, _] = three();
         let third = Answer { silent: Some(3), ..silence("a:3") };
         let hurt = shown(vec![first, second, third]);
-        assert!(hurt.contains("Look after this cluster"), "{hurt}");
+        assert!(hurt.contains("Needs attention"), "{hurt}");
         assert!(hurt.contains("roost node replace 3"), "{hurt}");
     }
 }
