@@ -4,7 +4,7 @@
 #   docker-compose -f docker/compose.yml exec node1 /roost send --as alice --to bob hello
 #   docker-compose -f docker/compose.yml exec node3 /roost tail --as bob
 #
-# `keys` runs once and makes what the cluster shares: its certificate authority and its token key.
+# `keys` runs once and creates the cluster's shared keys: its certificate authority (CA) and its token key.
 
 x-node: &node
   image: ${ROOST_IMAGE:-roost:latest}

@@ -17,7 +17,7 @@ spec:
   ports:
     - {name: peers, port: 7071}
 ---
-# For clients and back ends: leads to the nodes that are ready.
+# For clients and backends: routes to the nodes that are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -29,7 +29,7 @@ spec:
     - {name: http, port: 7070}
     - {name: quic, port: 7070, protocol: UDP}
 ---
-# A majority keeps running while machines are drained.
+# Keeps a quorum running while hosts are drained.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -47,10 +47,10 @@ metadata:
 spec:
   serviceName: roost
   replicas: 3
-  # A pod's ordinal is its node's first number.
+  # A pod's ordinal is its initial node ID.
   ordinals:
     start: 1
-  # No node is ready without a majority, so none may wait for another to start.
+  # No node is ready without a quorum, so the pods must start in parallel.
   podManagementPolicy: Parallel
   minReadySeconds: 5
   selector:
@@ -73,7 +73,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
-      # Preferred, so that a test cluster of one machine works. Make it required in production.
+      # Preferred, so that a single-host test cluster works. Make it required in production.
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -85,7 +85,7 @@ spec:
                     app.kubernetes.io/name: roost
       containers:
         - name: roost
-          # Made by docker/build. Push it to your registry and name it here.
+          # Built by docker/build. Push it to your registry and set its name here.
           image: roost:latest
           imagePullPolicy: IfNotPresent
           command: ["/roost", "serve"]
@@ -104,13 +104,13 @@ spec:
             - {name: ROOST_PEER_LISTEN, value: "0.0.0.0:7071"}
             - {name: ROOST_ADVERTISE, value: "$(POD_NAME).roost.$(POD_NAMESPACE).svc:7070"}
             - {name: ROOST_PEERS, value: "1=roost-1.roost:7071,2=roost-2.roost:7071,3=roost-3.roost:7071"}
-            # A pod that lost its volume takes its old place, under a new number.
+            # A pod that lost its volume rejoins under a new node ID, replacing its former member.
             - {name: ROOST_REJOIN, value: "true"}
           ports:
             - {name: http, containerPort: 7070}
             - {name: quic, containerPort: 7070, protocol: UDP}
             - {name: peers, containerPort: 7071}
-          # Ready: it has a leader and has caught up.
+          # Ready once the node knows a leader and has caught up.
           readinessProbe:
             httpGet: {path: /readyz, port: 7070}
             periodSeconds: 2

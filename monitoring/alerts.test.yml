@@ -11,8 +11,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: 'a', job: 'roost', severity: 'warning'}
             exp_annotations:
-              summary: 'a does not answer'
-              to_do: 'Start it; if its disk is lost, take another one: roost node replace N'
+              summary: 'a is not responding'
+              to_do: 'Start the node. If its disk is lost, replace the node: roost node replace N'
   - interval: 30s
     input_series:
       - {series: 'roost_is_leader{instance="a"}', values: '0x40'}
@@ -23,8 +23,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: 'critical'}
             exp_annotations:
-              summary: 'No node leads: nothing can be stored'
-              to_do: 'A majority of the nodes must run, and reach each other'
+              summary: 'The cluster has no leader and cannot accept writes'
+              to_do: 'Restore quorum: a majority of the nodes must be running and able to reach each other'
   - interval: 30s
     input_series:
       - {series: 'roost_peer_reached{instance="a", peer="3"}', values: '0x40'}
@@ -34,8 +34,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: 'a', peer: '3', severity: 'warning'}
             exp_annotations:
-              summary: 'a does not reach node 3'
-              to_do: 'Is that node down, or the network between them?'
+              summary: 'a cannot reach node 3'
+              to_do: 'Check that node and the network between the two'
   - interval: 30s
     input_series:
       - {series: 'roost_apply_lag_entries{instance="b"}', values: '30000x40'}
@@ -50,11 +50,11 @@ tests:
           - exp_labels: {instance: 'a', peer: '3', severity: 'warning'}
             exp_annotations:
               summary: 'Node 3 is 40000 entries behind'
-              to_do: 'Look at its disk and processors'
+              to_do: 'Check its disk and CPU load'
           - exp_labels: {instance: 'b', severity: 'warning'}
             exp_annotations:
               summary: 'b is 30000 entries behind'
-              to_do: 'Look at its disk and processors'
+              to_do: 'Check its disk and CPU load'
   - interval: 30s
     input_series:
       - {series: 'roost_data_bytes{instance="a"}', values: '90x40'}
@@ -66,7 +66,7 @@ tests:
           - exp_labels: {instance: 'a', severity: 'warning'}
             exp_annotations:
               summary: 'a has used 90% of its disk'
-              to_do: 'Make room, or keep less: roost check says where the space goes. Near the end sends are refused'
+              to_do: 'Free disk space or reduce retention; roost check shows what uses the space. Sends are refused when the disk is nearly full'
   - interval: 30s
     input_series:
       - {series: 'roost_eviction_blocked{instance="a"}', values: '1x40'}
@@ -78,7 +78,7 @@ tests:
           - exp_labels: {instance: 'a', severity: 'critical'}
             exp_annotations:
               summary: 'a is short of disk space, and eviction cannot help'
-              to_do: 'roost status says why. Free or add space on that node: once it is full, all nodes refuse sends'
+              to_do: 'roost status shows why. Free or add space on that node: once it is full, all nodes refuse sends'
   - interval: 30s
     input_series:
       - {series: 'roost_fsync_seconds_bucket{instance="a", le="1"}', values: '0+60x40'}
@@ -90,8 +90,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: 'a', severity: 'warning'}
             exp_annotations:
-              summary: 'The disk of a takes 1.98s to make writes durable'
-              to_do: 'See what else writes there'
+              summary: 'The disk of a takes 1.98s to fsync (p99)'
+              to_do: 'Check what else writes to that disk'
   - interval: 30s
     input_series:
       - {series: 'roost_acknowledge_seconds_bucket{instance="a", le="1"}', values: '0+60x40'}
@@ -103,7 +103,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: 'critical'}
             exp_annotations:
-              summary: 'One change in a hundred takes over 1.98s to be acknowledged'
+              summary: '1% of writes take over 1.98s to be acknowledged'
               to_do: 'roost status --watch shows which node is slow'
   - interval: 30s
     input_series:
@@ -115,7 +115,7 @@ tests:
           - exp_labels: {instance: 'a', severity: 'warning'}
             exp_annotations:
               summary: 'The clock of a is wrong'
-              to_do: 'Have it set by NTP'
+              to_do: 'Synchronize it with NTP'
   - interval: 30s
     input_series:
       - {series: 'roost_states_differ{instance="a"}', values: '1x40'}
@@ -125,8 +125,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: 'a', severity: 'critical'}
             exp_annotations:
-              summary: 'Nodes have different states, and no majority says who is right'
-              to_do: 'roost check on each; replace the one that is wrong'
+              summary: 'Node states have diverged, and no majority agrees on one'
+              to_do: 'Run roost check on each node, and replace the one that has diverged'
   - interval: 30s
     input_series:
       - {series: 'process_open_fds{job="roost", instance="a"}', values: '950x40'}
@@ -137,8 +137,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: 'a', job: 'roost', severity: 'warning'}
             exp_annotations:
-              summary: 'a has nearly as many open files as it may have'
-              to_do: 'Raise LimitNOFILE: each WebSocket is one'
+              summary: 'a is close to its open file limit'
+              to_do: 'Raise LimitNOFILE: each WebSocket uses one file descriptor'
   - interval: 30s
     input_series:
       # At 20 minutes: five days left of 90, five of six, 60 of 90, expired, and none.
@@ -158,25 +158,25 @@ tests:
           - exp_labels: {instance: 'a', source: 'acme', severity: 'warning'}
             exp_annotations:
               summary: 'The certificate of a expires in 5d 0h 0m 0s'
-              to_do: 'Renew it. roost status says why a renewal failed or was refused'
+              to_do: 'Renew it. roost status shows why a renewal failed or was refused'
           - exp_labels: {instance: 'f', source: 'file', severity: 'warning'}
             exp_annotations:
               summary: 'The certificate of f expires in 5d 0h 0m 0s'
-              to_do: 'Renew it. roost status says why a renewal failed or was refused'
+              to_do: 'Renew it. roost status shows why a renewal failed or was refused'
       - eval_time: 20m
         alertname: RoostCertificateExpired
         exp_alerts:
           - exp_labels: {instance: 'd', source: 'file', severity: 'critical'}
             exp_annotations:
               summary: 'The certificate of d has expired: clients reject it'
-              to_do: 'Renew it. roost status says why a renewal failed or was refused'
+              to_do: 'Renew it. roost status shows why a renewal failed or was refused'
       - eval_time: 20m
         alertname: RoostCertificateMissing
         exp_alerts:
           - exp_labels: {instance: 'e', source: 'acme', severity: 'critical'}
             exp_annotations:
               summary: 'e has no certificate from ACME'
-              to_do: 'roost status says why the order failed'
+              to_do: 'roost status shows why the order failed'
   - interval: 30s
     input_series:
       - {series: 'roost_webhook_lag_events{instance="a", webhook="shop"}', values: '20000x40'}
@@ -186,8 +186,8 @@ tests:
         exp_alerts:
           - exp_labels: {webhook: 'shop', severity: 'warning'}
             exp_annotations:
-              summary: 'The webhook shop was not called with 20000 events yet'
-              to_do: 'roost webhook status says what its receiver answers'
+              summary: 'The webhook shop is 20000 events behind'
+              to_do: 'roost webhook status shows how its receiver responds'
   - interval: 1m
     input_series:
       - {series: 'roost_last_backup_time_ms{instance="a"}', values: '0x70 1000x10'}
@@ -198,14 +198,14 @@ tests:
         alertname: RoostBackupFailing
         exp_alerts:
           - exp_labels: {severity: 'warning'}
-            exp_annotations: {summary: 'Scheduled backups fail', to_do: 'roost status says why'}
+            exp_annotations: {summary: 'Scheduled backups are failing', to_do: 'roost status shows why'}
       - eval_time: 65m
         alertname: RoostBackupNeverSucceeded
         exp_alerts:
           - exp_labels: {severity: 'warning'}
             exp_annotations:
               summary: 'Backups are scheduled, and none has ever succeeded'
-              to_do: 'roost backup schedule says what is wrong'
+              to_do: 'roost backup schedule shows what is wrong'
       - {eval_time: 75m, alertname: RoostBackupFailing, exp_alerts: []}
       - {eval_time: 75m, alertname: RoostBackupNeverSucceeded, exp_alerts: []}
   - interval: 30s
@@ -218,7 +218,7 @@ tests:
           - exp_labels: {severity: 'warning'}
             exp_annotations:
               summary: 'The last backup is 2d 23h 59m 59s old'
-              to_do: 'roost backup schedule says what is wrong'
+              to_do: 'roost backup schedule shows what is wrong'
   - interval: 30s
     input_series:
       - {series: 'up{job="roost", instance="a"}', values: '1x40'}

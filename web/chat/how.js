@@ -1,4 +1,4 @@
-// "How this page does it": the lines of lines.js as they stand there, each lit up when it runs.
+// "How this page works": the lines of lines.js as they stand there, each lit up when it runs.
 
 import { el, glow } from '../shared/dom.js'
 import { onRun, source } from './lines.js'

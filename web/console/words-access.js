@@ -16,7 +16,7 @@ export const { say } = words(
     unsuspend_title: 'End the suspension of {user}?',
     unsuspend_says: 'The user can connect again.',
     suspended: 'Suspended since {time}',
-    revoke: 'It was lost: also revoke its tokens',
+    revoke: 'Lost device: also revoke its tokens',
   },
   {
     sign_out: '退出所有设备',

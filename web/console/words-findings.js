@@ -6,12 +6,12 @@
 export const FINDINGS = {
   nobody: {
     en: {
-      title: 'No node answers',
-      means: 'Either all nodes are down, or this browser has lost its network.',
+      title: 'No node is responding',
+      means: 'Either all nodes are down, or this browser has lost its network connection.',
       todo: [
         'Check this computer’s network first.',
-        'Then look at the machines: is `roost serve` running on each?',
-        'It goes on by itself as soon as most of the nodes run.',
+        'Then check that `roost serve` is running on each host.',
+        'The cluster recovers automatically once a majority of the nodes are running.',
       ],
     },
     zh: {
@@ -26,12 +26,12 @@ export const FINDINGS = {
   },
   majority: {
     en: {
-      title: 'Too few nodes answer: {up} of {voters}',
+      title: 'Quorum lost: {up} of {voters} nodes respond',
       means:
-        '{needed} have to run. What was sent before is safe, and clients keep what they write meanwhile.',
+        'A quorum needs {needed}. Messages already sent are safe, and clients queue new ones in the meantime.',
       todo: [
-        'Start the nodes that are down, or mend the network between the machines. It goes on by itself within seconds.',
-        'Only if their disks are lost for good: stop the node that is left, and let it go on alone. What the others alone had is then lost.',
+        'Start the nodes that are down, or repair the network between the hosts. The cluster recovers automatically within seconds.',
+        'Only if their disks are permanently lost: stop the remaining node and recover it as a single-node cluster. Data that only the other nodes had is lost.',
         '$ roost recover --data /var/lib/roost',
       ],
     },
@@ -47,10 +47,10 @@ export const FINDINGS = {
   },
   election: {
     en: {
-      title: 'The nodes are choosing a new leader',
-      means: 'Messages wait meanwhile. This takes a second or two.',
+      title: 'The nodes are electing a new leader',
+      means: 'Messages are delayed until the election ends, usually in a second or two.',
       todo: [
-        'If it lasts: the nodes run but don’t reach each other. Check their peer addresses and the firewall between them.',
+        'If this persists, the nodes are running but cannot reach each other. Check their peer addresses and the firewall between them.',
         '$ roost status',
       ],
     },
@@ -62,12 +62,13 @@ export const FINDINGS = {
   },
   away: {
     en: {
-      title: 'Node {node} does not answer',
-      means: 'The others carry on, and nothing is lost. {spare} more may fail before messages have to wait.',
+      title: 'Node {node} is not responding',
+      means:
+        'The other nodes keep serving, and no data is lost. The cluster can lose {spare} more and keep its quorum.',
       todo: [
-        'Look at its machine, {host}: is it on, and does `roost serve` run? The last lines of its log say why it ended.',
-        'Start it again. It catches up by itself.',
-        'If its disk is lost, remove it, and add a new node under a new number.',
+        'Check that its host, {host}, is up and `roost serve` is running. The end of its log shows why it exited.',
+        'Restart it. It catches up automatically.',
+        'If its disk is lost, remove the node and add a new one with a new node ID.',
         '$ roost node remove {node}',
       ],
     },
@@ -84,13 +85,13 @@ export const FINDINGS = {
   },
   last: {
     en: {
-      title: 'Node {node} does not answer',
+      title: 'Node {node} is not responding',
       means:
-        'The others carry on, and nothing is lost. But all {up} that are left are needed: if one more fails, messages have to wait.',
+        'The other nodes keep serving, and no data is lost. But the quorum needs all {up} remaining nodes: if one more fails, messages cannot be sent.',
       todo: [
-        'Look at its machine, {host}, soon: is it on, and does `roost serve` run? The last lines of its log say why it ended.',
-        'Start it again. It catches up by itself.',
-        'If its disk is lost, remove it, and add a new node under a new number.',
+        'Check soon that its host, {host}, is up and `roost serve` is running. The end of its log shows why it exited.',
+        'Restart it. It catches up automatically.',
+        'If its disk is lost, remove the node and add a new one with a new node ID.',
         '$ roost node remove {node}',
       ],
     },
@@ -107,9 +108,9 @@ export const FINDINGS = {
   },
   hidden: {
     en: {
-      title: 'This browser does not reach node {node}',
-      means: 'The leader does, and the node takes over what is new. So the cluster is fine.',
-      todo: ['Nothing, unless clients should reach {address} from where you are.'],
+      title: 'This browser cannot reach node {node}',
+      means: 'The leader can reach it and is replicating to it, so the cluster is healthy.',
+      todo: ['No action is needed, unless clients must reach {address} from your network.'],
     },
     zh: {
       title: '本浏览器连不上节点 {node}',
@@ -120,8 +121,8 @@ export const FINDINGS = {
   removed: {
     en: {
       title: 'Node {node} no longer belongs to the cluster',
-      means: 'It stays up only to say so: {why}',
-      todo: ['Stop it, empty its data folder, and do not start it again under this number.'],
+      means: 'It keeps running only to report this: {why}',
+      todo: ['Stop it, empty its data directory, and do not restart it with this node ID.'],
     },
     zh: {
       title: '节点 {node} 已不属于集群',
@@ -133,8 +134,8 @@ export const FINDINGS = {
     en: {
       title: 'The clock of node {node} is ahead by {duration}',
       means:
-        'It does not lead as long as another node can, since messages are stamped with the leader’s time.',
-      todo: ['Have its machine’s clock set by the network. On {host}:', '$ timedatectl set-ntp true'],
+        'It will not be the leader while another node can be, because message timestamps come from the leader’s clock.',
+      todo: ['Synchronize its clock with NTP. On {host}:', '$ timedatectl set-ntp true'],
     },
     zh: {
       title: '节点 {node} 的时钟快了 {duration}',
@@ -146,8 +147,8 @@ export const FINDINGS = {
     en: {
       title: 'The clock of node {node} is behind by {duration}',
       means:
-        'It does not lead as long as another node can, since messages are stamped with the leader’s time.',
-      todo: ['Have its machine’s clock set by the network. On {host}:', '$ timedatectl set-ntp true'],
+        'It will not be the leader while another node can be, because message timestamps come from the leader’s clock.',
+      todo: ['Synchronize its clock with NTP. On {host}:', '$ timedatectl set-ntp true'],
     },
     zh: {
       title: '节点 {node} 的时钟慢了 {duration}',
@@ -158,10 +159,10 @@ export const FINDINGS = {
   catching: {
     en: {
       title: 'Node {node} is catching up',
-      means: 'It was away, and takes over what it missed. Clients use the others meanwhile.',
+      means: 'It was offline and is replicating what it missed. Clients use the other nodes in the meantime.',
       todo: [
-        'Nothing: it takes some seconds for each million messages.',
-        'If it does not end, the node does not reach the others. Check its peer addresses and the firewall.',
+        'No action is needed: this takes a few seconds per million messages.',
+        'If it does not finish, the node cannot reach its peers. Check its peer addresses and the firewall.',
       ],
     },
     zh: {
@@ -176,10 +177,10 @@ export const FINDINGS = {
   behind: {
     en: {
       title: 'Node {node} is far behind',
-      means: 'It still has {behind} changes to take over, so it is no help yet if another node fails.',
+      means: 'It has {behind} log entries left to replicate, so it cannot yet help if another node fails.',
       todo: [
         'If the number falls, wait.',
-        'If it grows, its disk or its network is slower than the others’. See what else the machine does.',
+        'If it grows, the node’s disk or network is slower than its peers’. Check for other load on the host.',
       ],
     },
     zh: {
@@ -195,10 +196,10 @@ export const FINDINGS = {
     en: {
       title: 'The disk of node {node} is nearly full',
       means:
-        '{free} are left, {percent} %. Without room all nodes refuse what would add to it, until there is some.',
+        '{free} ({percent} %) is free. Once it is full, all nodes refuse writes that add data until space is freed.',
       todo: [
-        'Make room on {host}, or give it a larger disk: files that are not Roost’s go first.',
-        'Messages stay for ever unless their conversation has a retention: give it to those that need no past. `roost queue` limits what queues keep.',
+        'Free disk space on {host}, starting with files that are not Roost’s, or give it a larger disk.',
+        'Messages are kept forever by default. Set a retention period on conversations that do not need their history, and trim queues with `roost queue`.',
       ],
     },
     zh: {
@@ -212,11 +213,11 @@ export const FINDINGS = {
   },
   overloaded: {
     en: {
-      title: 'Node {node} asks clients to wait',
+      title: 'Node {node} is overloaded',
       means:
-        'More is asked than the cluster carries now. Clients try again by themselves, and nothing is lost.',
+        'Requests exceed the cluster’s current capacity. Clients retry automatically, and nothing is lost.',
       todo: [
-        'Usually it passes. If it comes back at the same hours, the disks are too slow for the load: compare what each node writes.',
+        'This is usually temporary. If it recurs at the same times of day, the disks are too slow for the load: compare the nodes’ disk writes.',
       ],
     },
     zh: {
@@ -227,11 +228,11 @@ export const FINDINGS = {
   },
   refused: {
     en: {
-      title: 'Node {node} turned {count} connections away',
-      means: 'It has no place for more. Those clients try other nodes.',
+      title: 'Node {node} refused {count} connections',
+      means: 'It has reached its connection limit. Those clients try other nodes.',
       todo: [
-        'Let it have more open files: `LimitNOFILE=` in its systemd unit, or `ulimit -n`. Then start it again.',
-        'If they all come from one proxy, let the proxy limit its clients.',
+        'Raise its open file limit with `LimitNOFILE=` in its systemd unit, or `ulimit -n`. Then restart it.',
+        'If they all come from one proxy, limit client connections at the proxy.',
       ],
     },
     zh: {
@@ -247,9 +248,9 @@ export const FINDINGS = {
     en: {
       title: '{count} clients of node {node} were too slow',
       means:
-        'They did not read what they were sent, and were closed. They come back, and go on where they were.',
+        'They were disconnected because they did not read what they were sent. They reconnect and resume where they left off.',
       todo: [
-        'Nothing for a few. If it is always the same app, it has stopped reading: look up its user above.',
+        'A few are harmless. If it is always the same app, it has stopped reading: look up its user above.',
       ],
     },
     zh: {
@@ -261,8 +262,8 @@ export const FINDINGS = {
   versions: {
     en: {
       title: 'The nodes run different versions',
-      means: '{versions}. That is fine while you upgrade.',
-      todo: ['Go on with the next node once this one can serve.', '$ roost wait'],
+      means: '{versions}. This is expected during an upgrade.',
+      todo: ['Upgrade the next node once this one is ready.', '$ roost wait'],
     },
     zh: {
       title: '各节点版本不同',
@@ -273,7 +274,7 @@ export const FINDINGS = {
   two: {
     en: {
       title: 'Two nodes are no safer than one',
-      means: 'Both have to run for anything to be sent. With three, any one may fail.',
+      means: 'Both must be running to send messages. Three nodes tolerate the loss of one.',
       todo: ['Start a third node, and add it.', '$ roost node add 3 HOST:7071'],
     },
     zh: {
@@ -285,11 +286,10 @@ export const FINDINGS = {
   paused: {
     en: {
       title: 'The webhook {webhook} is paused',
-      means:
-        'Nothing is sent to it: {why}. Events that wait for it: {lag}. They are kept for a week by default.',
+      means: 'Nothing is sent to it: {why}. Pending events: {lag}. They are kept for a week by default.',
       todo: [
-        'Once its receiver is ready, press Resume under Webhooks. It then gets all that waits, in order.',
-        'If nobody needs it any more, remove it there.',
+        'Once its receiver is ready, press Resume under Webhooks. It then receives all pending events, in order.',
+        'If it is no longer needed, remove it there.',
       ],
     },
     zh: {
@@ -303,12 +303,12 @@ export const FINDINGS = {
   },
   failing: {
     en: {
-      title: 'The webhook {webhook} does not take its calls',
+      title: 'The webhook {webhook} is failing',
       means:
-        'The last error: {error}. Events that wait for it: {lag}. It is called again by itself, after five minutes at the latest.',
+        'Last error: {error}. Pending events: {lag}. Delivery is retried automatically within five minutes.',
       todo: [
-        'Look whether its receiver runs, and what its log says. It is called at `{url}`.',
-        'The node that leads makes the calls, and any node may lead: all of them have to reach this address.',
+        'Check that its receiver at `{url}` is running, and read the receiver’s log.',
+        'The leader sends the requests, and any node can become leader, so all nodes must be able to reach this address.',
       ],
     },
     zh: {
@@ -322,7 +322,7 @@ export const FINDINGS = {
   },
   backupsFail: {
     en: {
-      title: 'Scheduled backups fail',
+      title: 'Scheduled backups are failing',
       means: '{why}',
       todo: ['Fix the cause. The leader retries within ten minutes.', '$ roost backup schedule'],
     },
@@ -336,7 +336,7 @@ export const FINDINGS = {
     en: {
       title: 'No scheduled backup has succeeded yet',
       means: 'The first one to this destination is under way, or about to begin.',
-      todo: ['Wait. If this lasts, look at the leader’s log.', '$ roost backup schedule'],
+      todo: ['Wait. If this persists, check the leader’s log.', '$ roost backup schedule'],
     },
     zh: {
       title: '还没有成功的定时备份',
@@ -347,7 +347,7 @@ export const FINDINGS = {
   backupsPaused: {
     en: {
       title: 'Scheduled backups are paused',
-      means: 'Nothing is saved: {why}.',
+      means: 'No backups are taken: {why}.',
       todo: ['To resume them:', '$ roost backup schedule paused=no'],
     },
     zh: {
@@ -384,10 +384,10 @@ export const FINDINGS = {
   },
   alarm: {
     en: {
-      title: 'Somebody has to look after the cluster',
+      title: 'The cluster needs attention',
       means: '{alarm}',
       todo: [
-        'See which nodes differ. Replace the one that is wrong, and keep its data folder for examination.',
+        'Check which nodes differ. Replace the one that has diverged, and keep its data directory for analysis.',
         '$ roost status',
       ],
     },

@@ -80,9 +80,9 @@ test('two people talk, and each sees what the other does', async () => {
   await bo.message(/I am there/).hover()
   await bo
     .message(/I am there/)
-    .getByRole('button', { name: 'Take back' })
+    .getByRole('button', { name: 'Recall' })
     .click()
-  await ada.element.getByText('A message was taken back').waitFor()
+  await ada.element.getByText('A message was recalled').waitFor()
   await ada.message(/I am there/).waitFor({ state: 'detached' })
 })
 
@@ -92,11 +92,11 @@ test('people answer and react, by mouse and by keyboard', async () => {
   await bo.sees(/^Ada: Lunch at noon/)
   const question = bo.message(/^Ada: Lunch at noon/)
   await question.hover()
-  await question.getByRole('button', { name: 'Answer' }).click()
-  await bo.element.getByText('Answering Ada: Lunch at noon?').waitFor()
+  await question.getByRole('button', { name: 'Reply' }).click()
+  await bo.element.getByText('Replying to Ada: Lunch at noon?').waitFor()
   await bo.write('Yes')
-  await ada.sees(/^Bo: Yes .*in answer to Ada$/)
-  await bo.element.getByText('Answering Ada').waitFor({ state: 'hidden' })
+  await ada.sees(/^Bo: Yes .*in reply to Ada$/)
+  await bo.element.getByText('Replying to Ada').waitFor({ state: 'hidden' })
 
   await question.hover()
   await question.getByRole('button', { name: 'React with 👍' }).click()
@@ -116,10 +116,10 @@ test('people answer and react, by mouse and by keyboard', async () => {
   await original.getByRole('button', { name: /^👍/ }).waitFor({ state: 'detached' })
 
   await ada.message(/^Ada: Lunch at noon/).hover()
-  await original.getByRole('button', { name: 'Take back' }).click()
+  await original.getByRole('button', { name: 'Recall' }).click()
   await ada
     .message(/^Bo: Yes/)
-    .getByText('A message that is not here any more')
+    .getByText('Message no longer available')
     .waitFor()
 })
 
@@ -131,7 +131,7 @@ test('what is written without a connection arrives once it is back', async () =>
   await bo.element.getByText('offline', { exact: true }).waitFor()
   await ada.write('second')
   await bo.write('third')
-  await ada.sees(/second.*on its way$/)
+  await ada.sees(/second.*sending$/)
   assert.equal(await bo.message(/second/).count(), 0)
 
   await ada.connection.check()
@@ -156,7 +156,7 @@ test('a reload goes on in the middle of the conversation', async () => {
 test('a group is made by keyboard alone', async () => {
   const [ada, bo] = await open()
   await ada.element.getByRole('button', { name: 'New group' }).press('Enter')
-  await page.getByRole('textbox', { name: 'Name of the group' }).waitFor()
+  await page.getByRole('textbox', { name: 'Group name' }).waitFor()
   await page.keyboard.type('Lunch club')
   await page.keyboard.press('Enter')
   await ada.element.getByRole('heading', { name: 'Lunch club' }).waitFor()
@@ -182,8 +182,8 @@ test('people have names, and conversations are pinned, hidden and refused', asyn
   const { conversation } = await say('u-17', 'Are you there?')
   await row(/^Carol <b>Jones<\/b>.*Are you there\?.*1 unread/).click()
   await ada.sees(/^Carol <b>Jones<\/b>: Are you there\?/)
-  await ada.element.getByRole('button', { name: 'Keep at the top' }).click()
-  await row(/^Carol.*kept at the top/).waitFor()
+  await ada.element.getByRole('button', { name: 'Pin to top' }).click()
+  await row(/^Carol.*pinned/).waitFor()
   await say('u-18', 'Me too')
   await row(/^u-18/).waitFor()
   await until('the pinned one stays first', async () => /^Carol/.test(await rows.first().innerText()))
@@ -199,7 +199,7 @@ test('people have names, and conversations are pinned, hidden and refused', asyn
   await row(/^Carol.*Hello\?/).click()
   await does('u-17', { set_relation: { user, blocked: true } })
   await ada.write('Now I am')
-  await ada.element.getByText('no messages are wanted from you here').waitFor()
+  await ada.element.getByText('you are blocked').waitFor()
 })
 
 test('nothing is lost while nodes are killed, the leader and the one that gave the page too', async () => {
@@ -210,10 +210,10 @@ test('nothing is lost while nodes are killed, the leader and the one that gave t
     const before = await figure('Received')
     await until('they talk', async () => (await figure('Received')) > before + 4)
   }
-  const count = page.getByRole('switch', { name: 'Let them count' })
+  const count = page.getByRole('switch', { name: 'Auto-count' })
   await count.check()
   await talkGoesOn()
-  const leader = page.getByRole('listitem').filter({ hasText: 'leads' })
+  const leader = page.getByRole('listitem').filter({ hasText: 'leader' })
   for (const victim of [leader, page.getByRole('listitem').filter({ hasText: 'Node 1' })]) {
     await victim.getByRole('button', { name: 'Kill' }).click()
     await page.getByText('down', { exact: true }).waitFor()
@@ -238,7 +238,7 @@ test('a window of 360 pixels holds it all', async () => {
   await ada.element.getByText(/^Offline/).waitFor()
   assert.equal(await overhang(page), 0)
   await page.getByRole('button', { name: 'How it works' }).click()
-  await page.getByRole('heading', { name: 'How this page does it' }).waitFor()
+  await page.getByRole('heading', { name: 'How this page works' }).waitFor()
   assert.equal(await overhang(page), 0)
   await page.keyboard.press('Escape')
   await page.getByRole('button', { name: /^Bo/ }).click()
@@ -255,6 +255,6 @@ test('a link works once', async () => {
     .waitFor()
   assert.doesNotMatch(page.url(), /#/)
   const again = await visit(browser, link)
-  await again.getByRole('heading', { name: 'This link was used already, or is too old' }).waitFor()
+  await again.getByRole('heading', { name: 'This link has expired or was already used' }).waitFor()
   await again.close()
 })

@@ -22,9 +22,9 @@ test('an operator finds a user and a conversation, takes a message back and remo
 
   // What users write stays text.
   await row('<b>the wrong room</b>').click()
-  await page.getByRole('button', { name: 'Take back…' }).click()
-  await page.getByRole('button', { name: 'Take back', exact: true }).click()
-  await row(/taken back/).waitFor()
+  await page.getByRole('button', { name: 'Recall…' }).click()
+  await page.getByRole('button', { name: 'Recall', exact: true }).click()
+  await row(/recalled/).waitFor()
   assert.doesNotMatch(await nodes.run('history', id, '--as', 'bob'), /wrong room/)
 
   await row(/^carol/).click()
@@ -57,22 +57,22 @@ test('an operator renames a group, gives roles, mutes and bans, and lifts both',
   await row(/^bob/).click()
   await press('Role…')
   await page.getByRole('combobox', { name: 'Role' }).selectOption('admin')
-  await press('Give role')
+  await press('Set role')
   await row(/^bob ?admin/).waitFor()
 
   await row(/^carol/).click()
   await press('Mute…')
-  await page.getByRole('combobox', { name: 'For how long' }).selectOption('1 day')
+  await page.getByRole('combobox', { name: 'Duration' }).selectOption('1 day')
   await press('Mute')
   await row(/^carol ?muted/).click()
-  await press('Let write…')
-  await press('Let write')
+  await press('Unmute…')
+  await press('Unmute')
   await row(/^carol ?read/).click()
   await press('Ban…')
   await press('Ban')
   await row(/^carol/).waitFor({ state: 'detached' })
   await press('carol')
-  await press('Lift the ban')
+  await press('Unban')
   await page.getByRole('button', { name: 'carol' }).waitFor({ state: 'detached' })
   assert.deepEqual(complaints(page), [])
   await page.close()
@@ -83,7 +83,7 @@ test('an operator says what users may do', async () => {
   await page.getByRole('link', { name: 'Policies' }).click()
   const save = async (/** @type {string} */ whom, /** @type {string} */ often) => {
     await page.getByRole('combobox', { name: /^With whom/ }).selectOption(whom)
-    await page.getByRole('spinbutton', { name: /^How often/ }).fill(often)
+    await page.getByRole('spinbutton', { name: /^Rate limit per user/ }).fill(often)
     await page.getByRole('button', { name: 'Save' }).click()
     await page.getByText('Saved.').waitFor()
     const token = await nodes.run('token', 'ops', '--admin')
@@ -179,7 +179,7 @@ test('an operator sees why a webhook gets nothing, and has it called again', asy
 
   const page = await visit(browser, await nodes.link('console'))
   const press = (/** @type {string} */ name) => page.getByRole('button', { name, exact: true }).click()
-  await page.getByRole('heading', { name: 'The webhook shop does not take its calls' }).waitFor()
+  await page.getByRole('heading', { name: 'The webhook shop is failing' }).waitFor()
   await page.getByRole('link', { name: 'Webhooks' }).click()
   const shop = page.getByRole('region', { name: 'shop' })
   await shop.getByText('the endpoint returned 500').waitFor()
@@ -195,7 +195,7 @@ test('an operator sees why a webhook gets nothing, and has it called again', asy
   await until('it is called again', () => calls > before)
   await press('Remove… shop')
   await press('Remove')
-  await page.getByRole('heading', { name: 'There is no webhook yet' }).waitFor()
+  await page.getByRole('heading', { name: 'No webhooks yet' }).waitFor()
   assert.deepEqual(complaints(page), [])
   await page.close()
   receiver.close()
@@ -226,15 +226,15 @@ test('the console shows each warning of the nodes once', async () => {
 
 test('the console shows the nodes, and says what to do when one is killed', async () => {
   const page = await visit(browser, await nodes.link('console'), { viewport: { width: 360, height: 740 } })
-  await page.getByRole('heading', { name: 'All is well' }).waitFor()
+  await page.getByRole('heading', { name: 'The cluster is healthy' }).waitFor()
   assert.equal(await page.getByRole('rowheader', { name: /^Node \d/ }).count(), 3)
   assert.equal(await overhang(page), 0)
 
   const token = await nodes.run('token', 'alice')
   const advice = page
     .getByRole('group')
-    .filter({ has: page.getByRole('heading', { name: 'Node 3 does not answer' }) })
-    .getByText('Start it again. It catches up by itself.')
+    .filter({ has: page.getByRole('heading', { name: 'Node 3 is not responding' }) })
+    .getByText('Restart it. It catches up automatically.')
   await until('the console says so', async () => {
     // `roost dev` starts it again: it is killed until somebody sees that.
     await fetch(`http://${nodes.addresses[0]}/v1/dev/kill`, {
@@ -244,7 +244,7 @@ test('the console shows the nodes, and says what to do when one is killed', asyn
     })
     return advice.isVisible()
   })
-  await page.getByRole('heading', { name: 'All is well' }).waitFor()
+  await page.getByRole('heading', { name: 'The cluster is healthy' }).waitFor()
   assert.deepEqual(complaints(page), [])
   await page.close()
 })
