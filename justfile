@@ -15,6 +15,10 @@ quick:
     cargo fmt --all --check
     cargo test --workspace --locked --lib --test tidy --test imports
 
+# Regenerate the pages in `docs/reference/` from the code.
+reference:
+    ROOST_UPDATE_REFERENCE=1 cargo test --workspace --locked --lib reference_page
+
 # The Rust checks that need no root and no services. Changes no file.
 verify: lint doc deny test
 

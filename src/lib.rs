@@ -15,3 +15,5 @@ mod log_lines;
 pub mod edge;
 pub mod node;
 pub mod cli;
+#[cfg(test)]
+mod reference;

@@ -194,6 +194,9 @@ fn worker_threads() -> usize {
 }
 
 #[cfg(test)]
+pub(crate) mod reference;
+
+#[cfg(test)]
 mod tests {
     use super::*;
 

@@ -477,6 +477,9 @@ impl Drop for OpenConnection {
 }
 
 #[cfg(test)]
+mod reference;
+
+#[cfg(test)]
 mod tests {
     use super::*;
 

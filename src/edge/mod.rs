@@ -297,3 +297,6 @@ impl Edge {
         }
     }
 }
+
+#[cfg(test)]
+mod reference;

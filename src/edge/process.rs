@@ -22,12 +22,14 @@ use crate::disk::allocated_bytes;
 pub(crate) struct ProcessCosts {
     /// The node's data folder, if it has one.
     data: Option<PathBuf>,
+    /// The directory in which the operating system describes this process.
+    procfs: PathBuf,
 }
 
 impl ProcessCosts {
     /// Costs of this process and of `data`.
     pub(crate) fn new(data: Option<PathBuf>) -> Self {
-        Self { data }
+        Self { data, procfs: PathBuf::from("/proc/self") }
     }
 }
 
@@ -41,11 +43,12 @@ impl Collector for ProcessCosts {
             cpu.metric_type(),
         )?;
         cpu.encode(entry)?;
-        let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let io = fs::read_to_string("/proc/self/io").unwrap_or_default();
+        let status = fs::read_to_string(self.procfs.join("status")).unwrap_or_default();
+        let io = fs::read_to_string(self.procfs.join("io")).unwrap_or_default();
         let kib = |key| field(&status, key).map(|kib| kib * 1024);
         let data = self.data.as_deref().map(allocated_bytes);
-        let open_files = fs::read_dir("/proc/self/fd").ok().map(|files| files.count() as u64);
+        let open_files =
+            fs::read_dir(self.procfs.join("fd")).ok().map(|files| files.count() as u64);
         let most_files = crate::open_files::limit() as u64;
         let written = field(&io, "write_bytes:").map(ConstGauge::new);
         if let Some(written) = written {
@@ -105,6 +108,14 @@ pub(crate) fn cpu_seconds() -> f64 {
 fn field(text: &str, key: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(key))?;
     line.split_whitespace().next()?.parse().ok()
+}
+
+#[cfg(test)]
+impl ProcessCosts {
+    /// Uses `directory` as the data directory and in place of `/proc/self`.
+    pub(super) fn in_directory(directory: PathBuf) -> Self {
+        Self { data: Some(directory.clone()), procfs: directory }
+    }
 }
 
 #[cfg(test)]

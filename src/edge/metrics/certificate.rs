@@ -48,3 +48,13 @@ impl CertificateMetrics {
         self.lifetime.get_or_create(&labels).set(until_ms.saturating_sub(from_ms) / 1_000);
     }
 }
+
+#[cfg(test)]
+impl CertificateMetrics {
+    /// Gives each family a sample, so that the reference lists it.
+    pub(super) fn add_samples(&self) {
+        for family in [&self.expiry, &self.lifetime] {
+            family.get_or_create(&SourceLabels { source: "" }).set(0);
+        }
+    }
+}
