@@ -251,7 +251,7 @@ pub(crate) async fn announce(route: &Route, others: impl IntoIterator<Item = Nod
     match told.iter().any(Result::is_ok) {
         true => tracing::info!("peers now reach this node at {peer_addr}"),
         false => {
-            tracing::debug!(?told, "peers still use this node's old address {}", known.peer_addr)
+            tracing::debug!(?told, "peers still use this node's old address {}", known.peer_addr);
         }
     }
 }

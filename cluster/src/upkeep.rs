@@ -416,7 +416,7 @@ fn note_clocks(route: &Route, clocks: Clocks) {
         let ahead_s = clocks.ahead_ms / 1_000;
         match clocks.trust {
             ClockTrust::Shared => {
-                tracing::info!("this node's clock agrees with a majority of the nodes")
+                tracing::info!("this node's clock agrees with a majority of the nodes");
             }
             ClockTrust::Unknown => tracing::warn!(
                 "too few nodes confirm this node's clock: a clock jump is accepted only if it persists"

@@ -364,7 +364,7 @@ const ZH = {
   month: '30 天',
   issue: '签发令牌',
   issued: '{user} 的令牌',
-  issued_says: '有效期至 {time}。在此之前，持有它的人就是 {user}，且无法收回：请像密码一样传递。',
+  issued_says: '有效期至 {time}。在此之前，持有它的人就是 {user}，除非让该用户在所有设备上退出。请像密码一样保管。',
   token_others: '后端需要权限更高的令牌。在节点的机器上生成：',
 
   e_no_answer: '没有节点应答。没有丢失内容，请稍后重试。',
