@@ -245,6 +245,8 @@ async fn look(route: &Route) -> Duration {
     let status = route.replica.status();
     let voters: BTreeSet<NodeId> = status.voters.iter().copied().gather();
     route.transport.note_members(&status.members);
+    // Before the first answer: the clock may jump while a later one is waited for.
+    let began = (Instant::now(), host::unix_ms());
     let (greeted, (answers, ahead_ms)) = join(greet_old(route), ask_all(route)).await;
     // The others answer it no more, and that is said already.
     if route.transport.removal().stops() {
@@ -264,7 +266,7 @@ async fn look(route: &Route) -> Duration {
     // The first release does not say how it stands, nor does it know that nodes move.
     nodes::announce(route, standings.keys().copied()).await;
     let scarce = look_at_rooms(route, &standings).await;
-    let pause = agree(route, &status, &voters, &standings, &ahead_ms).await;
+    let pause = agree(route, &status, &voters, &standings, (&ahead_ms, began)).await;
     if in_doubt || scarce { pause.min(LOOK_SOON) } else { pause }
 }
 
@@ -283,11 +285,11 @@ async fn agree(
     status: &ReplicaStatus,
     voters: &BTreeSet<NodeId>,
     standings: &BTreeMap<NodeId, Standing>,
-    ahead_ms: &BTreeMap<NodeId, i64>,
+    (ahead_ms, began): (&BTreeMap<NodeId, i64>, (Instant, u64)),
 ) -> Duration {
     compare_histories(route, voters, standings);
     let clocks = agreement::clocks(route.node_id, voters, ahead_ms);
-    note_clocks(route, clocks.clone());
+    note_clocks(route, clocks.clone(), began);
     let contradicted = clocks.trust == ClockTrust::Contradicted;
     route.replica.stand_aside(contradicted);
     if route.replica.leader() != Some(route.node_id) {
@@ -410,7 +412,8 @@ fn compare_histories(
     seen.alarm = alarm.or(seen.alarm.take());
 }
 
-fn note_clocks(route: &Route, clocks: Clocks) {
+/// `began` is when the comparison began, by the monotonic clock and the wall clock.
+fn note_clocks(route: &Route, clocks: Clocks, began: (Instant, u64)) {
     let mut seen = route.upkeep.seen.lock();
     if seen.clocks.trust != clocks.trust {
         let ahead_s = clocks.ahead_ms / 1_000;
@@ -429,7 +432,7 @@ fn note_clocks(route: &Route, clocks: Clocks) {
     }
     route.upkeep.ahead_ms.store(clocks.ahead_ms, Ordering::Relaxed);
     seen.clocks = clocks;
-    seen.compared = Some((Instant::now(), host::unix_ms()));
+    seen.compared = Some(began);
 }
 
 /// Tells the log what is believed of this node's clock, if it leads; whether the log heard it.
