@@ -2,14 +2,15 @@
 //!
 //! The usual command needs no check by this node's copy of the settings, and is submitted at once on the condition that
 //! the copy is current. Any other, and one that the log refuses as stale, is checked against fresh settings and then
-//! submitted once, on the condition that the facts for which a policy allowed it still hold. A command keeps its
-//! [turn](super::turns) as long as it may have to be submitted again.
+//! submitted once, on the condition that the facts for which a policy allowed it still hold, and that its user's name has
+//! not gone to somebody else. A command keeps its [turn](super::turns) as long as it may have to be submitted again.
 
 use std::sync::Arc;
 
 use roost_cluster::{Committed, SubmitError};
 use roost_protocol::{ErrorBody, ErrorCode, OperationKind};
 use roost_storage::command::{Command, Condition, Ground, Rejection};
+use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::planted::{self, Bug};
 use tokio::time::Instant;
 
@@ -120,11 +121,14 @@ impl Submitter<'_> {
             let passed =
                 pass(&context, &terminal, &mut turn, command, (rates, paced), deadline).await;
             turn.came().await;
-            let (command, grounds) = match passed {
+            let (command, mut grounds) = match passed {
                 Ok(passed) => passed,
                 Err(error) => return Done::Event(Event::Denied { id, operation, error }),
             };
-            let is_guarded = !grounds.is_empty() && context.cluster.store().rules() >= 7;
+            if grounds.len() < MAX_MEMBERS_PER_COMMAND {
+                grounds.push(Ground::IssuedAt(terminal.grant.issued_at_ms.unwrap_or(0)));
+            }
+            let is_guarded = context.cluster.store().rules() >= 7;
             let guarded = is_guarded.then(|| command.clone());
             let command = match is_guarded {
                 true => {

@@ -15,7 +15,7 @@ use crate::note::About;
 /// What a [`Command::If`] expects of the state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
-    /// No [setting](About::Setting) has changed, and nobody was signed out or suspended, since this
+    /// No [setting](About::Setting) has changed, nobody was signed out or suspended, and no name was reused, since this
     /// [version](crate::store::Store::settings_version).
     Settings(u64),
     /// A note has exactly this value.
@@ -53,6 +53,8 @@ pub enum Ground {
     Shared(UserId, ConversationId),
     /// The user may send messages to this conversation.
     Writer(ConversationId),
+    /// The user's name was not reused after a deletion at or after this time, when the user's token was issued.
+    IssuedAt(u64),
 }
 
 /// The command inside a [`Command::If`]. It is never an `If` itself, so decoding cannot recurse without a bound.

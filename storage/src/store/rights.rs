@@ -6,6 +6,7 @@
 use super::keys;
 use super::lookup::Lookup;
 use super::query::View;
+use super::query::direct::Direct;
 use super::query::notes::Noted;
 use super::tx::{Head, Refusal};
 use crate::Fault;
@@ -99,7 +100,7 @@ fn forbidden(reason: impl Into<String>) -> Refusal {
 }
 
 /// The decisions, for handlers and queries.
-pub(super) trait Rights: Noted {
+pub(super) trait Rights: Noted + Direct {
     /// Lets a user or a back end do something in a conversation that exists; returns their role.
     fn permit(
         &self,
@@ -202,6 +203,7 @@ pub(super) trait Rights: Noted {
                 self.membership(user, id)?.is_some() && self.membership(other, id)?.is_some()
             }
             Ground::Writer(id) => self.write_refusal(user, id, now_ms)?.is_none(),
+            Ground::IssuedAt(at_ms) => self.reuse(user)?.is_none_or(|it| it.deleted_at_ms < *at_ms),
         })
     }
 }

@@ -255,6 +255,7 @@ fn commands(vectors: &mut Vectors) {
             Contact: Ground::Contact(user("bob")),
             Shared: Ground::Shared(user("bob"), group()),
             Writer: Ground::Writer(group()),
+            IssuedAt: Ground::IssuedAt(7),
         }
     );
     variants!(

@@ -149,6 +149,24 @@ fn a_command_is_applied_only_while_its_grounds_hold() {
 }
 
 #[test]
+fn a_deleted_users_command_that_is_still_under_way_does_not_act_as_the_names_next_user() {
+    let mut node = Node::new();
+    node.run(Command::Rules { version: 7 }).unwrap();
+    node.run(register("bob", "phone")).unwrap();
+    let settings = Condition::Settings(node.store.settings_version().unwrap());
+    node.run_at(50, Command::DeleteUser { user: user("bob"), keeps_messages: true }).unwrap();
+    let deleted_ms = node.store.now_ms();
+    crate::erasing::finish_deletions(&mut node);
+    node.run(Command::RestoreUser { user: user("bob") }).unwrap();
+    let token =
+        |at_ms| Condition::Grounds { user: user("bob"), grounds: vec![Ground::IssuedAt(at_ms)] };
+    for stale in [settings, token(deleted_ms)] {
+        assert_eq!(node.run(register("bob", "phone").only_if(stale)), Err(Rejection::Changed));
+    }
+    node.run(register("bob", "phone").only_if(token(deleted_ms + 1))).unwrap();
+}
+
+#[test]
 fn a_shared_conversation_is_found_among_many() {
     let mut node = Node::new();
     for n in 0..40 {

@@ -366,7 +366,8 @@ impl Generator {
         match self.rng.below(5) {
             4 => {
                 let id = self.conversation();
-                let ground = |this: &mut Self| match this.rng.below(3) {
+                let ground = |this: &mut Self| match this.rng.below(4) {
+                    3 => Ground::IssuedAt(this.rng.pick(&[0, now_ms, u64::MAX])),
                     0 => Ground::Contact(this.member(&id)),
                     1 => Ground::Shared(this.member(&id), id.clone()),
                     _ => Ground::Writer(id.clone()),

@@ -123,6 +123,8 @@ pub(super) fn restore(tx: &mut Tx<'_>, user: &UserId) -> Result<Reply, Refusal> 
         let first_request = tx.ledger.state.dedup_next;
         let reuse = Reuse { deleted_at_ms: at_ms, successor, first_request };
         note::put(tx, keys::reuse(user), Some(codec::encode(&reuse).into()))?;
+        // The deleted user's commands that are still under way must not act as the new one.
+        tx.ledger.state.settings_version += u64::from(tx.ledger.state.since(7));
     }
     note::put(tx, keys::deletion(user), None)?;
     Ok(Reply::Done)

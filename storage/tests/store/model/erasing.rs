@@ -25,6 +25,10 @@ pub(super) struct Deletions {
     under_way: BTreeMap<UserId, Erasing>,
     /// The successor of each reused name's last owner, and the event at which the name was given again.
     reused: BTreeMap<UserId, (UserId, u64)>,
+    /// When each name was last deleted.
+    at_ms: BTreeMap<UserId, u64>,
+    /// When the last owner of each reused name was deleted.
+    pub(super) earlier_ms: BTreeMap<UserId, u64>,
     /// The bans and remarks that a deletion finds.
     traces: BTreeSet<(UserId, Trace)>,
     is_unindexed: bool,
@@ -179,6 +183,7 @@ impl Model {
         for gone in [&user, &successor] {
             self.deletions.all.insert(gone.clone(), (keeps_messages, successor.clone()));
         }
+        self.deletions.at_ms.insert(user.clone(), self.now_ms);
         self.deletions.under_way.insert(user, Erasing::Conversations);
         Ok(Reply::Done)
     }
@@ -197,7 +202,11 @@ impl Model {
         }
         if let Some(successor) = successor {
             self.deletions.reused.insert(user.clone(), (successor, self.events));
+            self.deletions.earlier_ms.insert(user.clone(), self.deletions.at_ms[user]);
             self.disown_requests(user);
+            if self.checks_all_rights {
+                self.count_setting();
+            }
         }
         self.deletions.all.remove(user);
         Ok(Reply::Done)

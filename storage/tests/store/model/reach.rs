@@ -80,7 +80,7 @@ impl Model {
         self.reach = reach;
     }
 
-    fn count_setting(&mut self) {
+    pub(super) fn count_setting(&mut self) {
         self.notes.settings_version = self.notes.settings_version.map(|version| version + 1);
     }
 

@@ -47,6 +47,7 @@ impl Model {
         match ground {
             Ground::Contact(other) => self.relation(user, other).contact == Contact::Yes,
             Ground::Shared(other, id) => self.is_member(user, id) && self.is_member(other, id),
+            Ground::IssuedAt(at_ms) => self.deletions.earlier_ms.get(user) < Some(at_ms),
             Ground::Writer(id) => {
                 self.is_member(user, id) && {
                     let known = &self.conversations[id];
