@@ -101,10 +101,10 @@ pub(crate) enum Caller {
     Local(LocalReceiver),
 }
 
-/// Takes webhook calls without a network. It gets a call's URL, id and body, and returns the response body, or `None`
-/// if the call failed.
+/// Takes webhook calls without a network. It gets a call's URL, id and body, and returns the response body, or the
+/// HTTP status of a failure.
 pub type LocalReceiver =
-    Arc<dyn Fn(&str, &str, &str) -> BoxFuture<'static, Option<Vec<u8>>> + Send + Sync>;
+    Arc<dyn Fn(&str, &str, &str) -> BoxFuture<'static, Result<Vec<u8>, u16>> + Send + Sync>;
 
 /// What is sent.
 pub(crate) struct Call<'a> {
@@ -213,7 +213,10 @@ impl Caller {
             Self::Http { http, networks } => (http, networks),
             Self::Local(receiver) => {
                 let answer = receiver(call.url, call.id, &call.body).await;
-                return answer.ok_or_else(|| "no response".to_owned().into());
+                return answer.map_err(|status| match status {
+                    413 => Failure::TooLarge,
+                    _ => format!("the endpoint returned {status}").into(),
+                });
             }
         };
         check(call.url, networks)?;

@@ -1,4 +1,5 @@
-//! Webhooks: leaders call a simulated receiver, which is slow, fails, loses its responses and is down for a while.
+//! Webhooks: leaders call a simulated receiver, which is slow, fails, finds calls too large, loses its responses and is
+//! down for a while.
 //!
 //! One webhook reads the feed. Another reads the queue of a bot, which is in the clients' groups and replies to every call.
 //! A cursor in the log may pass only what the receiver took; in the end both have caught up, and each reply was sent once.
@@ -36,6 +37,8 @@ const FEED: &str = "feed";
 pub(crate) const URL: &str = "http://receiver.invalid/";
 /// Calls of a hundred that fail before the receiver takes them, and as many after.
 const FAILED_PERCENT: u64 = 2;
+/// Of the feed's calls with several events, those of a hundred that are too large.
+const TOO_LARGE_PERCENT: u64 = 5;
 /// What precedes an event's sequence in its id: `evt_` and the cluster's life.
 const EVENT_ID_PREFIX: usize = 20;
 
@@ -120,24 +123,30 @@ impl Receiver {
         })
     }
 
-    async fn respond(self, id: String, body: String) -> Option<Vec<u8>> {
-        let (delay_ms, arrives, returns) = {
+    async fn respond(self, id: String, body: String) -> Result<Vec<u8>, u16> {
+        let call: Value = serde_json::from_str(&body).expect("a call's body is JSON");
+        let may_split = call["webhook"] == FEED && !call["events"][1].is_null();
+        let (delay_ms, arrives, returns, is_too_large) = {
             let State { random, down_ms, is_reliable, .. } = &mut *self.state.lock();
             let is_down = down_ms.contains(&self.record.now_ms());
             let mut works = || *is_reliable || !is_down && !random.percent(FAILED_PERCENT);
             let (arrives, returns) = (works(), works());
-            (random.within(1, 20), arrives, returns)
+            let is_too_large = may_split && !*is_reliable && random.percent(TOO_LARGE_PERCENT);
+            (random.within(1, 20), arrives, returns, is_too_large)
         };
         sleep(Duration::from_millis(delay_ms)).await;
+        if is_too_large {
+            self.trace.line(&format!("webhook call {id}: too large"));
+            return Err(413);
+        }
         self.trace.line(&format!("webhook call {id}: arrives {arrives}, returns {returns}"));
-        let response = arrives.then(|| self.take(&id, &body))?;
+        let response = arrives.then(|| self.take(&id, &call)).ok_or(503_u16)?;
         sleep(Duration::from_millis(delay_ms)).await;
-        returns.then_some(response)
+        returns.then_some(response).ok_or(504)
     }
 
     /// Takes a call; the response's body.
-    fn take(&self, id: &str, body: &str) -> Vec<u8> {
-        let body: Value = serde_json::from_str(body).expect("a call's body is JSON");
+    fn take(&self, id: &str, body: &Value) -> Vec<u8> {
         let events = body["events"].as_array().expect("a call has events");
         let name = body["webhook"].as_str().expect("a call names its webhook");
         let mut state = self.state.lock();
