@@ -4,6 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use serde_json::Value;
+
 use crate::harness::{Cluster, Sender, eventually, roost, said};
 
 fn copy(from: &Path, to: &Path) {
@@ -36,6 +38,8 @@ fn a_node_from_a_later_backup_refuses_its_neighbours_and_keeps_its_messages() {
         alice.send(&cluster, "bob", &format!("in the later one {n}"));
     }
     cluster.await_equal_states();
+    let index = |status: Value| status["last_log"].as_u64();
+    let reached = eventually("the third node's status", || index(cluster.status(2)?));
     (0..3).for_each(|node| cluster.kill(node));
 
     for node in 1..=2 {
@@ -57,9 +61,10 @@ fn a_node_from_a_later_backup_refuses_its_neighbours_and_keeps_its_messages() {
                 .then_some(())
         });
     }
-    let kept = eventually("the third node has replayed its log", || {
-        cluster.status(2)?["counts"]["messages"].as_u64().filter(|messages| *messages >= 20)
-    });
+    // Without a leader it may not learn how much of its log is committed, but the log is all there.
+    let status = eventually("the third node's status", || cluster.status(2));
+    let kept = status["counts"]["messages"].as_u64().unwrap();
+    assert!(index(status) >= Some(reached));
     assert!(kept <= 21, "it took {kept} messages from the other history");
 }
 

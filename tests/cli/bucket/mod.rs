@@ -54,7 +54,11 @@ impl Server {
         let (port, relay) = (ports[0], Relay::start(ports[0]));
         let server = Self { _process: process, _folder: folder, port, relay };
         eventually("there is a bucket", || server.ask(&["-X", "PUT"], "").is_some());
-        eventually("it stores", || server.ask(&["-X", "PUT", "-d", "x"], "/first").is_some());
+        // A new server holds up writes for 15 s while it creates volumes; only a small or a first one gets through.
+        let body = "x".repeat(100_000);
+        for name in ["/first", "/second"] {
+            eventually("it stores", || server.ask(&["-X", "PUT", "-d", &body], name).is_some());
+        }
         server
     }
 
