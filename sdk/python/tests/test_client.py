@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import signal
 import subprocess
 import sys
@@ -133,6 +134,8 @@ def test_a_frozen_node_is_left_when_it_owes_an_answer(
             assert sent.seq == 2
 
     asyncio.run(run())
+    # The frozen node's socket was still closing; left open, it warns when it is collected.
+    gc.collect()
 
 
 WRITER = """

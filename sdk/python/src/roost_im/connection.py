@@ -170,6 +170,8 @@ class Connection:
             if not answer.done():
                 answer.set_exception(Lost(end.message))
         self._closing = asyncio.create_task(self._close())
+        # Also if the event loop ends first, and cancels that.
+        self._closing.add_done_callback(lambda _: self._socket.transport.abort())
 
     async def closed(self) -> None:
         """Waits until the socket of an ended connection is closed."""
@@ -181,7 +183,6 @@ class Connection:
         with suppress(Exception):
             # A frozen node does not answer the close either.
             await asyncio.wait_for(self._socket.close(), 1)
-        self._socket.transport.abort()
 
     async def _read(self) -> None:
         end = End("cut", "the connection was cut")
