@@ -1,7 +1,7 @@
 //! The HTTP API, against a node.
 
 use crate::cluster::Cluster;
-use crate::support::{TestNode, bodies, code};
+use crate::support::{TestNode, bodies, code, eventually};
 use serde_json::{Value, json};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -138,8 +138,11 @@ async fn any_node_has_the_leadership_moved() {
         let node = cluster.node(asked);
         let (status, moved) = node.http("POST", "/v1/cluster/leader", Some(&admin), wanted).await;
         assert_eq!((status, &moved["leader"]), (200, &json!(leader)), "{moved}");
-        let shown = node.http("GET", "/v1/cluster", Some(&admin), None).await.1;
-        assert_eq!(shown["leader"], leader);
+        // The former leader answers, perhaps before this node has heard from the new one.
+        eventually("the node knows the new leader", async || {
+            node.http("GET", "/v1/cluster", Some(&admin), None).await.1["leader"] == leader
+        })
+        .await;
     }
     let wanted = Some(json!({ "node": 4 }));
     let refused = cluster.node(0).http("POST", "/v1/cluster/leader", Some(&admin), wanted).await;
