@@ -35,7 +35,7 @@ def check(work: Path) -> None:
 
     def states_are_equal() -> bool:
         nodes = json.loads(run(*native, "status", "--json", *at(2)))
-        return len(nodes) == len(NODES) and len({node["digest"] for node in nodes}) == 1
+        return len(nodes) == len(NODES) and all(it["digest"] == nodes[0]["digest"] for it in nodes)
 
     def talk() -> None:
         for node in NODES:
