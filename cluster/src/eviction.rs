@@ -63,6 +63,7 @@ impl Evictor {
         let store = cluster.store().clone();
         let read = move || store.view(|view| Ok((view.oldest()?.goes, view.eviction()?)));
         let (enabled, eviction) = host::blocking(read).await?;
+        let enabled = enabled && may_begin(route);
         let is_awaited = eviction.waiting.is_some_and(|it| it.node == route.node_id);
         let unfinished = u64::from(eviction.is_running() || is_awaited);
         let reclaimed = *self.reclaimed_rounds.get_or_insert(eviction.rounds - unfinished);
@@ -122,6 +123,12 @@ impl Evictor {
         }
         Ok(peak)
     }
+}
+
+/// Whether this node's disk is a reason to delete on all nodes. A replica's is not, and a node that has not yet read its own
+/// membership may be one.
+fn may_begin(route: &Route) -> bool {
+    route.replica.is_member(route.node_id) && !route.replica.is_replica(route.node_id)
 }
 
 /// Measures again after space was reclaimed, and takes the next step. `eviction` was read before that, so the step is
@@ -208,6 +215,9 @@ impl Cluster {
     /// A fault of the store.
     pub async fn would_evict(&self, min_age_ms: u64) -> io::Result<Forecast> {
         let (route, store) = (&self.inner.route, self.store().clone());
+        if !may_begin(route) {
+            return Ok(Ok(None));
+        }
         if route.upkeep.measure(&store).await.is_some_and(|it| it.usage.room().is_scarce()) {
             host::blocking(move || store.checkpoint()).await?;
         }

@@ -26,6 +26,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use crate::batch::{Batches, Queued, Size};
+use crate::claims::Claims;
+use crate::fitness::Fitness;
 use crate::propose::Proposer;
 use crate::traces::Traces;
 use crate::transport::Transport;
@@ -68,6 +70,8 @@ pub(crate) struct Route {
     pub(crate) read_points: AtomicU64,
     pub(crate) upkeep: Arc<Upkeep>,
     pub(crate) traces: Traces,
+    pub(crate) claims: Claims,
+    pub(crate) fitness: Fitness,
 }
 
 impl Route {

@@ -10,7 +10,7 @@
 //! | [`forward`] | commands on their way to the leader, in batches |
 //! | [`propose`], [`batch`], [`linger`] | the leader makes entries of them: how many go into one, and how long one waits for more (adaptive batching) |
 //! | [`barrier`] | fresh reads (Raft's read index) |
-//! | [`member`], [`presence`] | answering peers; who is connected where |
+//! | [`member`], [`claims`], [`presence`] | answering peers; who is connected where |
 //! | [`agreement`], [`upkeep`] | whose clock and state are right, and what the leader does for all |
 //! | [`scrub`], [`mending`], [`succession`] | finding damage on the disk; taking a neighbour's state, or a new number |
 //! | [`runs`] | noticing a node that starts from an older copy of its folder |
@@ -18,6 +18,7 @@
 //! | [`letting_go`], [`room`] | what leaves the disks; whether they are full |
 //! | [`shortage`], [`eviction`] | whether deleting the oldest messages is the answer to a full disk, and how many |
 //! | [`nodes`], [`removal`] | who belongs to the cluster and leads it; who does no more |
+//! | [`roles`], [`fitness`] | members that never vote (replicas); when one of them turns its clients away |
 //! | [`news`] | what of all that the log says |
 //! | [`traces`] | what each node did for a request |
 //! | [`start`] | bringing a node up, and all that it does by itself |
@@ -33,9 +34,11 @@ mod agreement;
 mod authority;
 mod barrier;
 mod batch;
+mod claims;
 mod letting_go;
 mod shortage;
 mod eviction;
+mod fitness;
 mod forward;
 mod linger;
 mod member;
@@ -46,6 +49,7 @@ mod nodes;
 mod presence;
 mod propose;
 mod removal;
+mod roles;
 mod room;
 mod runs;
 mod saving;
@@ -57,10 +61,12 @@ mod upkeep;
 
 pub use agreement::ClockTrust;
 pub use eviction::Forecast;
+pub use fitness::Unfit;
 pub use letting_go::EXPIRE_EVERY;
 pub use mending::{fetch_state, state_part};
 pub use nodes::{NodeChange, NodeChangeError, NodeChanged};
 pub use presence::{MAX_USERS_PER_CALL, OnlineDevice, OnlineUser, Silent};
+pub use roles::MAX_NODES;
 pub use room::{MeasureRoom, Room};
 pub use roost_raft::log_store::entry_payload;
 pub use roost_raft::timeline::Step;
@@ -143,6 +149,9 @@ pub struct NodeInfo {
     pub store_id: u64,
     /// Whether it votes.
     pub voter: bool,
+    /// Whether it is a replica, which never votes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replica: bool,
     /// On the leader: the newest entry known to be on that node.
     pub matched: Option<LogPosition>,
 }
@@ -152,7 +161,7 @@ pub struct NodeInfo {
 pub struct ClusterStatus {
     /// This node.
     pub node: NodeId,
-    /// `leader`, `follower`, `candidate`, `learner` or `stopped`.
+    /// `leader`, `follower`, `candidate`, `learner`, `replica` or `stopped`.
     pub role: String,
     /// The leader, as this node knows it.
     pub leader: Option<NodeId>,
@@ -256,6 +265,8 @@ pub trait Observer: Send + Sync + 'static {
     }
     /// A member of this conversation is typing, at another node.
     fn typing(&self, conversation: &ConversationId, user: &UserId, members: &Members);
+    /// This replica is [unfit](Cluster::unfit) to serve: its clients are to go to other nodes.
+    fn turn_away(&self) {}
     /// This node stopped at a fault and neither votes nor serves any more.
     fn stopped(&self, reason: &str);
 }
@@ -388,7 +399,8 @@ impl Cluster {
 
     /// Tells the other nodes that this device is connected here now. Best effort.
     pub fn claim_device(&self, user: &UserId, device: &DeviceId, time: ClaimTime) {
-        member::claim(&self.inner.route, user, device, time);
+        let claim = claims::Claim { user: user.clone(), device: device.clone(), time };
+        claims::tell(&self.inner.route, &claim);
     }
 
     /// What this node knows of itself and the cluster.
@@ -402,6 +414,7 @@ impl Cluster {
                     .unwrap_or_else(|| member.client_addr.clone()),
                 store_id: member.store_id,
                 voter: status.voters.contains(id),
+                replica: member.replica && !status.voters.contains(id),
                 matched: status.matched.get(id).copied().flatten(),
             };
             (*id, info)
@@ -409,7 +422,10 @@ impl Cluster {
         let outdated = self.inner.runs.refused().into_iter();
         ClusterStatus {
             node: self.node_id(),
-            role: status.role.to_string(),
+            role: match status.role {
+                roost_raft::Role::Learner if self.is_replica(self.node_id()) => "replica".into(),
+                role => role.to_string(),
+            },
             leader: status.leader,
             term: status.term,
             last_log: status.last_log,
@@ -421,7 +437,7 @@ impl Cluster {
             peers: self.inner.route.upkeep.peers(),
             rules: self.store().rules(),
             time: self.time(),
-            room: self.inner.route.upkeep.rooms.of(self.node_id()),
+            room: self.inner.route.upkeep.rooms.of_any(self.node_id()),
             eviction_blocked: self.inner.route.upkeep.rooms.blocked(),
             alarm: self.inner.route.upkeep.alarm(),
             outdated: outdated.filter(|node| status.members.contains_key(node)).collect(),
@@ -446,10 +462,11 @@ impl Cluster {
     }
 
     /// Whether this node can serve: it is not stopped, knows a leader, takes in no snapshot, and, in a new
-    /// cluster, has the newest rules in force.
+    /// cluster, has the newest rules in force. A replica must also be [fit](Self::unfit).
     pub fn is_ready(&self) -> bool {
         let replica = &self.inner.route.replica;
         self.fault().is_none()
+            && self.unfit().is_none()
             && replica.leader().is_some()
             && !replica.store().is_being_replaced()
             && !self.inner.route.upkeep.is_forming(replica.store())
@@ -464,7 +481,7 @@ impl Cluster {
             let newest = status
                 .matched
                 .iter()
-                .filter(|(id, _)| **id != route.node_id)
+                .filter(|(id, _)| **id != route.node_id && status.voters.contains(id))
                 .max_by_key(|(_, matched)| **matched);
             if let (roost_raft::Role::Leader, Some((successor, _))) = (status.role, newest) {
                 route.replica.transfer_leader(*successor).await;

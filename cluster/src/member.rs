@@ -1,4 +1,4 @@
-//! Answering peers, and telling them about devices.
+//! Answering peers.
 
 use std::io;
 use std::sync::Arc;
@@ -7,23 +7,21 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use roost_raft::{NodeId, ProposeError, host};
-use roost_storage::model::{ConversationId, DeviceId, UserId};
+use roost_storage::model::{ConversationId, UserId};
 use tokio::time::Instant;
 
 use crate::forward::{Route, Senders};
 use crate::mending::{Lent, StatePart};
 use crate::newcomer::Past;
-use crate::presence::{MAX_USERS_PER_CALL, TELL_TIMEOUT, others};
+use crate::presence::{MAX_USERS_PER_CALL, TELL_TIMEOUT};
 use crate::runs::{Greeting, Refusal, Runs};
 use crate::succession::{self, Authority};
 use crate::transport::{Answers, Own, check_store};
 use crate::wire::{Answer, Call, Declined, Hello};
-use crate::{ClaimTime, NodeChange, Observer, authority, nodes, removal, traces};
+use crate::{NodeChange, Observer, Unfit, authority, fitness, nodes, removal, traces};
 
 /// Longest deadline that a peer may ask for.
 const MAX_TTL: Duration = Duration::from_secs(60);
-/// How long a device claim may take to reach a peer.
-const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What this node answers its peers.
 pub(crate) struct Member {
@@ -88,6 +86,9 @@ impl Answers for Member {
             {
                 Answer::Refused(format!("shard {} is not on this node", shard.0))
             }
+            Call::Raft { .. } if fitness::refuses_log(&self.route) => {
+                Answer::Refused(Unfit::DiskFull.to_string())
+            }
             Call::Raft { message, .. } => {
                 Answer::Raft(self.route.replica.handle(&message).await.into())
             }
@@ -125,6 +126,12 @@ impl Answers for Member {
             }
             Call::Claim { user, device, time } => {
                 self.observer.device_claimed(&user, &device, time);
+                Answer::Claimed
+            }
+            Call::Claims(claims) => {
+                for claim in claims {
+                    self.observer.device_claimed(&claim.user, &claim.device, claim.time);
+                }
                 Answer::Claimed
             }
             Call::AskOnline { users } if users.len() > MAX_USERS_PER_CALL => {
@@ -185,19 +192,4 @@ impl Member {
 
 fn deadline(ttl_ms: u64) -> Instant {
     Instant::now() + Duration::from_millis(ttl_ms).min(MAX_TTL)
-}
-
-/// Tells every other member that a device is connected here.
-pub(crate) fn claim(route: &Arc<Route>, user: &UserId, device: &DeviceId, time: ClaimTime) {
-    for (id, member) in others(route) {
-        let call = Call::Claim { user: user.clone(), device: device.clone(), time };
-        let route = route.clone();
-        host::spawn(async move {
-            // Best effort: a peer that can't be reached serves no device anybody could use.
-            let _ = route
-                .transport
-                .call(id, Some(&member), &call, Instant::now() + CLAIM_TIMEOUT)
-                .await;
-        });
-    }
 }

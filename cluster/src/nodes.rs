@@ -11,10 +11,10 @@ use roost_storage::command::Command;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use crate::Cluster;
 use crate::forward::Route;
 use crate::newcomer::was_joining;
 use crate::wire::{Answer, Call, millis};
+use crate::{Cluster, roles};
 
 /// The rules by which the log keeps the numbers of nodes that left.
 const RETIRING_RULES: u32 = 2;
@@ -53,12 +53,33 @@ pub enum NodeChange {
         /// Where its peers reach it now, `host:port`.
         peer_addr: String,
     },
+    /// [`NodeChange::Add`] with more to say. This change and those after it need state machine version 7.
+    Join {
+        /// Its number, above those of all others.
+        node: NodeId,
+        /// Where its peers reach it, `host:port`.
+        peer_addr: String,
+        /// Whether it stays without a vote.
+        replica: bool,
+        /// The member that the caller removes afterwards, which therefore does not count for the cluster's size.
+        replaces: Option<NodeId>,
+    },
+    /// A replica that is to vote.
+    Promote {
+        /// Its number.
+        node: NodeId,
+    },
+    /// A voter that is to be a replica.
+    Demote {
+        /// Its number.
+        node: NodeId,
+    },
 }
 
 /// What came of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeChanged {
-    /// The node votes, is gone, or leads.
+    /// The node has its role, is gone, or leads.
     Done,
     /// The node belongs to the cluster, and is still taking over what the others have. Ask again: it gets its
     /// vote once it is close behind.
@@ -113,6 +134,10 @@ async fn ask(
     deadline: Instant,
 ) -> Result<NodeChanged, NodeChangeError> {
     let leader = route.replica.leader().ok_or(NodeChangeError::NotAvailable)?;
+    if let NodeChange::Join { .. } | NodeChange::Promote { .. } | NodeChange::Demote { .. } = change
+    {
+        roles::check_version(route)?;
+    }
     if leader != route.node_id {
         return ask_leader(route, leader, change, deadline).await;
     }
@@ -125,7 +150,7 @@ async fn ask(
 }
 
 /// Asks a node that may lead.
-async fn ask_leader(
+pub(crate) async fn ask_leader(
     route: &Route,
     leader: NodeId,
     change: NodeChange,
@@ -133,7 +158,7 @@ async fn ask_leader(
 ) -> Result<NodeChanged, NodeChangeError> {
     let successor = match change {
         NodeChange::Lead { node } => Some(node),
-        NodeChange::Add { .. } | NodeChange::Remove { .. } | NodeChange::Move { .. } => None,
+        _ => None,
     };
     let member = route.replica.members().remove(&leader);
     let time = deadline.saturating_duration_since(Instant::now()) / 4 * LEADERS_QUARTERS;
@@ -152,13 +177,14 @@ async fn ask_leader(
 }
 
 /// Has the node lead that has most of what this one has, and returns its number.
-async fn hand_over(route: &Route, deadline: Instant) -> Result<NodeId, NodeChangeError> {
+pub(crate) async fn hand_over(route: &Route, deadline: Instant) -> Result<NodeId, NodeChangeError> {
     leaves_majority(route, route.node_id).await?;
     let status = route.replica.status();
     let others = status.voters.iter().filter(|id| **id != route.node_id);
     let matched = |id: &&NodeId| status.matched.get(*id).copied().flatten();
     let Some(&successor) = others.max_by_key(matched) else {
-        let why = format!("node {} is the only voting node", route.node_id);
+        let why =
+            format!("node {} is the only voting node: add or promote another first", route.node_id);
         return Err(NodeChangeError::Refused(why));
     };
     route.replica.transfer_leader(successor).await;
@@ -173,10 +199,13 @@ pub(crate) async fn carry_out(
 ) -> Result<NodeChanged, NodeChangeError> {
     match change {
         NodeChange::Add { node, peer_addr } => {
-            let member = meet(route, node, peer_addr, deadline).await?;
-            let votes = route.replica.add_node(node, member, deadline).await?;
-            Ok(if votes { NodeChanged::Done } else { NodeChanged::CatchingUp })
+            roles::join(route, (node, peer_addr), false, None, deadline).await
         }
+        NodeChange::Join { node, peer_addr, replica, replaces } => {
+            roles::join(route, (node, peer_addr), replica, replaces, deadline).await
+        }
+        NodeChange::Promote { node } => roles::promote(route, node, deadline).await,
+        NodeChange::Demote { node } => roles::demote(route, node, deadline).await,
         NodeChange::Remove { node } if !route.replica.members().contains_key(&node) => {
             Err(NodeChangeError::NotFound(node))
         }
@@ -192,6 +221,9 @@ pub(crate) async fn carry_out(
             retire(route, node, deadline).await?;
             route.replica.remove_node(node, deadline).await?;
             Ok(NodeChanged::Done)
+        }
+        NodeChange::Lead { node } if route.replica.is_replica(node) => {
+            Err(NodeChangeError::Refused(format!("node {node} is a replica, and cannot lead")))
         }
         NodeChange::Lead { node } => {
             if node != route.node_id {
@@ -263,7 +295,7 @@ pub(crate) fn is_anywhere(address: &str) -> bool {
 }
 
 /// Refuses to remove a node without which most of the others would not answer: nothing could be stored any more.
-async fn leaves_majority(route: &Route, node: NodeId) -> Result<(), NodeChangeError> {
+pub(crate) async fn leaves_majority(route: &Route, node: NodeId) -> Result<(), NodeChangeError> {
     let (mut voters, members) = (route.replica.status().voters, route.replica.members());
     if !voters.contains(&node) {
         return Ok(());
@@ -273,7 +305,8 @@ async fn leaves_majority(route: &Route, node: NodeId) -> Result<(), NodeChangeEr
     let others = voters.iter().filter(|id| **id != route.node_id);
     let greeted = others.map(|id| route.transport.greet(*id, members.get(id), until));
     let silent = join_all(greeted).await.iter().filter(|answer| answer.is_err()).count();
-    if silent * 2 < voters.len() {
+    // Without other voters the node leads, and finds no successor.
+    if silent * 2 < voters.len() || voters.is_empty() {
         return Ok(());
     }
     Err(NodeChangeError::Refused(format!(
@@ -318,7 +351,7 @@ pub(crate) async fn newest_number(
 
 /// Asks a node who it is. One that had a vote and forgot it must not get another, so numbers are not used again,
 /// and a folder that belongs to a cluster stays out of this one, unless it [was joining it](crate::newcomer).
-async fn meet(
+pub(crate) async fn meet(
     route: &Route,
     node: NodeId,
     peer_addr: String,
@@ -346,6 +379,9 @@ async fn meet(
         None if hello.initialized && !was_joining(route, node, deadline).await => {
             refused(format!("node {node} already belongs to a cluster"))
         }
-        _ => Ok(MemberNode { peer_addr, client_addr: hello.client_addr, store_id: hello.store_id }),
+        _ => {
+            let (client_addr, store_id) = (hello.client_addr, hello.store_id);
+            Ok(MemberNode { peer_addr, client_addr, store_id, replica: false })
+        }
     }
 }

@@ -107,6 +107,11 @@ impl Cluster {
 
     async fn tell(&self, peer: NodeId, call: &Call, deadline: Instant) -> Result<Answer, Silent> {
         let route = &self.inner.route;
+        let is_lost = || route.upkeep.peers().get(&peer).is_some_and(|it| !it.reached);
+        if route.replica.is_replica(peer) && is_lost() {
+            // It has no clients then, and nobody's presence or typing is to wait for it.
+            return Err(Silent);
+        }
         let member = route.replica.members().remove(&peer);
         route.transport.call(peer, member.as_ref(), call, deadline).await.map_err(|_| Silent)
     }

@@ -1,7 +1,8 @@
 //! Whether the members' disks have room for more.
 //!
 //! Each node measures its own every few seconds and tells the others ([`upkeep`](crate::upkeep)). All hold the same, so
-//! where one is full no node takes in what would add to the store. What frees room goes on.
+//! where one is full no node takes in what would add to the store. What frees room goes on. A replica's disk does not
+//! count: it [stops serving](crate::fitness) instead.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,6 +43,8 @@ impl Room {
 #[derive(Default)]
 pub(crate) struct Rooms {
     known: Mutex<BTreeMap<NodeId, Room>>,
+    /// The same of replicas.
+    replicas: Mutex<BTreeMap<NodeId, Room>>,
     /// A node that is full; 0 if none is.
     full: AtomicU64,
     /// This node's own disk in detail.
@@ -109,7 +112,22 @@ impl Rooms {
         *self.blocked.lock()
     }
 
-    /// What is known of a node.
+    /// Whether a member that is no replica has little left.
+    pub(crate) fn is_scarce(&self) -> bool {
+        self.known.lock().values().any(|room| room.is_scarce())
+    }
+
+    /// Takes what the replicas said.
+    pub(crate) fn note_replicas(&self, rooms: BTreeMap<NodeId, Room>) {
+        *self.replicas.lock() = rooms;
+    }
+
+    /// What is known of a node, whatever its role.
+    pub(crate) fn of_any(&self, node: NodeId) -> Option<Room> {
+        self.of(node).or_else(|| self.replicas.lock().get(&node).copied())
+    }
+
+    /// What is known of a node that is no replica.
     pub(crate) fn of(&self, node: NodeId) -> Option<Room> {
         self.known.lock().get(&node).copied()
     }

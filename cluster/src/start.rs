@@ -26,6 +26,8 @@ use roost_storage::store::Store;
 use tokio::time::Instant;
 
 use crate::barrier::Barrier;
+use crate::claims::Claims;
+use crate::fitness::{self, Fitness};
 use crate::forward::{Forwarder, Route, Senders};
 use crate::letting_go;
 use crate::member::Member;
@@ -271,6 +273,8 @@ impl Cluster {
                 read_points: AtomicU64::new(0),
                 upkeep,
                 traces: Traces::default(),
+                claims: Claims::default(),
+                fitness: Fitness::default(),
             });
             let is_called = Arc::new(AtomicBool::new(false));
             let member = Member {
@@ -296,6 +300,7 @@ impl Cluster {
 
             // All that the node does by itself, until it is gone. What a checkpoint brings with it is the replica's.
             host::spawn(async move { link.serve(PeerServer::new(member)).await });
+            host::spawn(fitness::watch(node(), observer.clone()));
             host::spawn(watch_stop(replica.clone(), observer, fault));
             letting_go::start(node, options.expire_every);
             host::spawn(upkeep::run(node()));
@@ -415,6 +420,7 @@ async fn members(
         peer_addr: options.peer_addr.clone(),
         client_addr: options.client_addr.clone(),
         store_id: mine.store_id,
+        replica: false,
     };
     let mut members = BTreeMap::from([(options.node_id, node)]);
     for (id, address) in options.peers.iter().filter(|(id, _)| **id != options.node_id) {
@@ -432,6 +438,7 @@ async fn members(
             peer_addr: address.clone(),
             client_addr: hello.client_addr,
             store_id: hello.store_id,
+            replica: false,
         };
         members.insert(*id, node);
     }

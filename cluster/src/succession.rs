@@ -6,7 +6,7 @@
 //! 1. has the leader add a learner under the next number, which takes a majority of the others: they have all that was
 //!    committed, so its own data may go;
 //! 2. has that number certified where the cluster's authority is;
-//! 3. starts empty as that learner, has its old number removed, and only then asks for a vote.
+//! 3. starts empty as that learner, has its old number removed, and only then asks for a vote, unless it is a replica.
 //!
 //! Each step may be repeated: the successor's store id follows from the old one, and the leader knows it by that. A
 //! successor that has voted can't be claimed a second time, since its predecessor is refused by then.
@@ -224,6 +224,7 @@ async fn reserve(route: &Route, old: NodeId, peer_addr: String) -> Result<NodeId
         peer_addr: if is_anywhere(&peer_addr) { known.peer_addr } else { peer_addr },
         client_addr: known.client_addr,
         store_id: successor_store(known.store_id),
+        replica: known.replica,
     };
     // Also where it is known already: only this shows that it is committed.
     let node = successor_of(route, old).unwrap_or(next);
@@ -244,7 +245,7 @@ async fn is_running(route: &Route, node: NodeId, member: &MemberNode) -> bool {
 }
 
 impl Cluster {
-    /// Has the numbers removed that this node had before, and then gets its vote. Returns once both are done, by this
+    /// Has the numbers removed that this node had before, and then gets its vote, unless it is a replica. Returns once both are done, by this
     /// call or earlier.
     pub fn succeed(&self, formerly: Vec<NodeId>) -> BoxFuture<'static, ()> {
         let cluster = self.clone();
@@ -267,7 +268,7 @@ impl Cluster {
             self.change_nodes(NodeChange::Remove { node }, deadline()).await?;
         }
         let node = self.node_id();
-        if self.inner.route.replica.has_vote(node) {
+        if self.inner.route.replica.has_vote(node) || self.is_replica(node) {
             return Ok(NodeChanged::Done);
         }
         let peer_addr = members.remove(&node).ok_or(NodeChangeError::NotFound(node))?.peer_addr;

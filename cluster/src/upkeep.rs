@@ -9,7 +9,7 @@
 //!   majority can tell, one leads all the same.
 //! - A peer that gives no answer, and a majority that does not, are [noted](crate::news) in the log.
 //! - Where a disk is full, nothing is added ([`room`](crate::room)).
-//! - The leader puts newer rules in force once all members know them, and tells the log what is believed of its
+//! - The leader puts newer rules in force once all members but replicas know them, and tells the log what is believed of its
 //!   clock: what goes for good waits for that.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -31,12 +31,11 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::agreement::{self, ClockTrust, Clocks, Histories, Point, Standing};
 use crate::forward::Route;
 use crate::news::Peers;
-use crate::nodes;
 use crate::presence::others;
 use crate::room::{MeasureRoom, Room, Rooms};
 use crate::shortage::Gauge;
 use crate::wire::{Answer, Call, millis};
-use crate::{Inner, PeerStatus};
+use crate::{Inner, PeerStatus, nodes, roles};
 
 /// What the fault of a node says whose state a majority contradicts.
 pub const DIVERGED: &str = "a majority of the nodes has another state than this one";
@@ -155,7 +154,7 @@ impl Upkeep {
         let mut digests: Vec<_> = self.digests.lock().iter().copied().collect();
         digests.extend(newest(replica.store()));
         let elected = replica.elected();
-        let room = self.rooms.of(replica.node_id());
+        let room = self.rooms.of_any(replica.node_id());
         Standing { rules: NEWEST_RULES, unix_ms: host::unix_ms(), digests, elected, room }
     }
 
@@ -276,7 +275,11 @@ async fn look_at_rooms(route: &Route, standings: &BTreeMap<NodeId, Standing>) ->
     let mut rooms: BTreeMap<NodeId, Room> = theirs.gather();
     let own = route.upkeep.measure(route.replica.store()).await;
     rooms.extend(own.map(|gauge| (route.node_id, gauge.usage.room())));
-    route.upkeep.rooms.looked(rooms)
+    let is_scarce = own.is_some_and(|gauge| gauge.usage.room().is_scarce());
+    route.replica.note_scarce_disk(is_scarce);
+    let (replicas, rooms) = rooms.into_iter().partition(|(id, _)| route.replica.is_replica(*id));
+    route.upkeep.rooms.note_replicas(replicas);
+    route.upkeep.rooms.looked(rooms) || is_scarce
 }
 
 /// Draws the conclusions from how the others stand; returns when the next look is due.
@@ -306,8 +309,8 @@ async fn agree(
     }
     route.upkeep.seen.lock().spoke.get_or_insert_with(Instant::now);
     if route.replica.store().rules() < NEWEST_RULES {
-        let all_know = others(route)
-            .all(|(id, _)| standings.get(&id).is_some_and(|peer| peer.rules >= NEWEST_RULES));
+        let members = others(route).map(|(id, _)| (id, route.replica.is_replica(id)));
+        let all_know = roles::all_know(members, |id| Some(standings.get(&id)?.rules), NEWEST_RULES);
         // With its life, what the cluster gives out from the first moment on is known again later.
         let taken_up = vec![
             Command::Rules { version: NEWEST_RULES },

@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::agreement::Standing;
+use crate::claims::Claim;
 use crate::mending::StatePart;
 use crate::newcomer::Past;
 use crate::runs::Greeting;
@@ -89,6 +90,8 @@ pub(crate) enum Call {
     Members,
     /// Give me the private key of this certificate authority.
     AuthorityKey { fingerprint: String },
+    /// Any number of [`Call::Claim`] in one.
+    Claims(Vec<Claim>),
 }
 
 /// Why a leader's work was not done.
@@ -284,7 +287,8 @@ mod tests {
         let runs = vec![Run { number: 4, id: 5, steps: 6 }];
         let greeting = Greeting { hello: hello(), runs, reach: 7 };
         let (peer_addr, client_addr) = ("a".to_owned(), "b".to_owned());
-        let members = BTreeMap::from([(1, MemberNode { peer_addr, client_addr, store_id: 2 })]);
+        let member = MemberNode { peer_addr, client_addr, store_id: 2, replica: false };
+        let members = BTreeMap::from([(1, member)]);
         pinned([
             (hex(&Call::Greeting(greeting.clone())), "010f01020303613a31010104050607"),
             (hex(&Call::Outdated { reason: "no".to_owned() }), "0110026e6f"),
@@ -294,6 +298,24 @@ mod tests {
             (hex(&Answer::Outdated("no".to_owned())), "010f026e6f"),
             (hex(&Answer::Members(members)), "011001010161016202"),
             (hex(&Answer::AuthorityKey(Some("k".to_owned()))), "011101016b"),
+        ]);
+    }
+
+    #[test]
+    fn roles_and_batched_claims_keep_their_bytes() {
+        let (peer_addr, client_addr) = ("a".to_owned(), "b".to_owned());
+        let replica = MemberNode { peer_addr, client_addr, store_id: 2, replica: true };
+        assert_eq!(decode::<MemberNode>("member", &codec::encode(&replica)).unwrap(), replica);
+        let (user, device) = (UserId::new("bob").unwrap(), DeviceId::new("web").unwrap());
+        let claim = Claim { user, device, time: ClaimTime { term: 9, count: 10 } };
+        let peer_addr = "b:1".to_owned();
+        let join = NodeChange::Join { node: 4, peer_addr, replica: true, replaces: Some(3) };
+        pinned([
+            (hex(&replica), "01016109623b7265706c69636102"),
+            (hex(&Call::Claims(vec![claim])), "01130103626f6203776562090a"),
+            (hex(&join), "01040403623a31010103"),
+            (hex(&NodeChange::Promote { node: 4 }), "010504"),
+            (hex(&NodeChange::Demote { node: 4 }), "010604"),
         ]);
     }
 

@@ -10,6 +10,8 @@ mod eviction;
 mod folders;
 #[path = "three_nodes/membership.rs"]
 mod membership;
+#[path = "three_nodes/replicas.rs"]
+mod replicas;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -14,6 +14,8 @@
 //!   it can go through all that came during the transfer, but not fall behind again;
 //! - never more than `log_limit_bytes`, whatever the state's size, for the sake of the disk.
 //!
+//! A non-voting member has no allowance while the leader's disk is nearly full: it must not be why writes are refused.
+//!
 //! Only a leader knows who needs what: a new one has what it kept as a follower.
 
 use std::collections::BTreeMap;
@@ -28,7 +30,7 @@ use roost_storage::store::Store;
 
 use crate::replica::ReplicaOptions;
 use crate::snapshot::SnapshotSource;
-use crate::types::{NodeId, TypeConfig};
+use crate::types::{NodeId, TypeConfig, is_replica};
 
 /// A follower that was not heard for longer is not waited for: it may be away for days.
 const HEARD_WITHIN: Duration = Duration::from_secs(10);
@@ -84,6 +86,8 @@ pub(crate) struct Purge {
     allowances: BTreeMap<NodeId, u64>,
     /// While set, only what followers and backups need is kept: the disk is short of space.
     pub(crate) is_short: Arc<AtomicBool>,
+    /// While set, nothing is kept for non-voting members.
+    pub(crate) is_scarce: Arc<AtomicBool>,
 }
 
 impl Purge {
@@ -94,8 +98,8 @@ impl Purge {
         options: ReplicaOptions,
         unsaved: Unsaved,
     ) -> Self {
-        let (allowances, is_short) = (BTreeMap::new(), Arc::default());
-        Self { log, store, source, options, unsaved, allowances, is_short }
+        let (allowances, is_short, is_scarce) = Default::default();
+        Self { log, store, source, options, unsaved, allowances, is_short, is_scarce }
     }
 
     /// The newest entry that may go now, if any that is still there may.
@@ -121,7 +125,11 @@ impl Purge {
         let transfers = self.source.transfers(HEARD_WITHIN);
         let before = std::mem::take(&mut self.allowances);
         let mut needed = u64::MAX;
+        let is_scarce = self.is_scarce.load(Ordering::Relaxed);
         for (node, matched) in metrics.replication.iter().flatten() {
+            if is_scarce && is_replica(metrics.membership_config.membership(), *node) {
+                continue;
+            }
             let after_log = matched.as_ref().map_or(0, |matched| matched.index + 1);
             let after_snapshot = transfers.get(node).copied();
             if after_snapshot.is_none() && !heard(metrics, *node) {

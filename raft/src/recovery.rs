@@ -156,7 +156,7 @@ pub fn stand_alone(log: &Log, survey: &Survey) -> io::Result<()> {
         durable(|done| log.purge(last, done))?;
     }
     let term = survey.term + 1;
-    let nodes = BTreeMap::from([(id, survey.own.clone())]);
+    let nodes = BTreeMap::from([(id, MemberNode { replica: false, ..survey.own.clone() })]);
     let alone = Membership::new(vec![BTreeSet::from([id])], nodes).map_err(io::Error::other)?;
     let rules = Command::Rules { version: RETIRING_RULES };
     let retired = survey.others.keys().map(|node| Command::RetireNode { node: *node });

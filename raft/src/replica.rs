@@ -5,6 +5,7 @@ mod answer;
 mod election;
 mod nodes;
 mod options;
+mod roles;
 mod saving;
 mod shortening;
 
@@ -165,6 +166,7 @@ pub struct Replica {
     standing: Arc<Mutex<election::Standing>>,
     unsaved: Unsaved,
     is_short: Arc<std::sync::atomic::AtomicBool>,
+    is_scarce: Arc<std::sync::atomic::AtomicBool>,
     timeline: Timeline,
 }
 
@@ -200,7 +202,7 @@ impl Replica {
             let unsaved = Unsaved::default();
             let purge =
                 Purge::new(log.clone(), store.clone(), source, options.clone(), unsaved.clone());
-            let is_short = purge.is_short.clone();
+            let (is_short, is_scarce) = (purge.is_short.clone(), purge.is_scarce.clone());
             let due_entries = options.checkpoint_entries;
             host::spawn(checkpoints::run(
                 store.clone(),
@@ -224,6 +226,7 @@ impl Replica {
                 standing,
                 unsaved,
                 is_short,
+                is_scarce,
                 timeline,
             })
         })

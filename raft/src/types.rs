@@ -33,6 +33,7 @@ pub struct Response {
 
 /// A member, as the replicated membership names it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredNode", into = "StoredNode")]
 pub struct MemberNode {
     /// Where its peers reach it, `host:port`.
     pub peer_addr: String,
@@ -40,6 +41,41 @@ pub struct MemberNode {
     pub client_addr: String,
     /// The random id of its data folder: a wiped node must not come back under its old number.
     pub store_id: u64,
+    /// Whether it is meant to stay without a vote. Only set from state machine version 7 on.
+    pub replica: bool,
+}
+
+/// Ends the stored client address of a replica. No address ends so, since its port comes last.
+const REPLICA_MARK: &str = ";replica";
+
+/// A member's bytes, in the layout of the first release. An older build that meets a replica must get as far as reporting
+/// the state machine version: a membership that it cannot decode would look like corruption.
+#[derive(Serialize, Deserialize)]
+struct StoredNode {
+    peer_addr: String,
+    client_addr: String,
+    store_id: u64,
+}
+
+impl From<MemberNode> for StoredNode {
+    fn from(MemberNode { peer_addr, client_addr, store_id, replica }: MemberNode) -> Self {
+        let client_addr = if replica { client_addr + REPLICA_MARK } else { client_addr };
+        Self { peer_addr, client_addr, store_id }
+    }
+}
+
+impl From<StoredNode> for MemberNode {
+    fn from(StoredNode { peer_addr, client_addr, store_id }: StoredNode) -> Self {
+        let marked = client_addr.strip_suffix(REPLICA_MARK).map(str::to_owned);
+        let replica = marked.is_some();
+        Self { peer_addr, client_addr: marked.unwrap_or(client_addr), store_id, replica }
+    }
+}
+
+/// Whether a node is a permanent non-voting member. One whose demotion is half done still votes.
+pub(crate) fn is_replica(membership: &Membership, id: NodeId) -> bool {
+    membership.get_node(&id).is_some_and(|node| node.replica)
+        && !membership.get_joint_config().iter().any(|voters| voters.contains(&id))
 }
 
 impl fmt::Display for MemberNode {

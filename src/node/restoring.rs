@@ -165,6 +165,7 @@ fn build(
         peer_addr: config.peer_address(),
         client_addr: config.client_address(),
         store_id,
+        replica: false,
     };
     let log = Log::open(disk.clone(), &shard_folder().join("log"), LogOptions::default())?;
     // From its first entry on, this history differs from every other one that continues the backup.

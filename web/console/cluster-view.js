@@ -57,10 +57,13 @@ export function verdict(found, { serves, view }) {
 }
 
 /** @param {Cluster} cluster */
-function sum({ up, voters, needed, leader, at, serves }) {
+function sum({ nodes, up, voters, needed, leader, at, serves }) {
+  const replicas = nodes.filter((node) => node.replica)
+  const serving = replicas.filter((node) => node.up && !node.why)
   const spare = up - needed
   const parts = [
     say('of_nodes', { up, all: voters }),
+    replicas.length > 0 && say('of_replicas', { up: serving.length, all: replicas.length }),
     serves && leader && say('leads', { node: leader.id }),
     serves && (spare > 0 ? say('spare', { spare }) : say('spare_none')),
     say('as_of', { time: time(at) }),

@@ -86,6 +86,7 @@ function ofNode(node, { up, needed, serves, voters }) {
   if (!node.asked) return found
   if (!node.up || !view) {
     if (node.heard) add('hidden', 'info')
+    else if (node.replica) add('replicaAway', 'warn')
     // While nothing can be stored, that is said once, and names the way out.
     else if (serves) add(up === needed ? 'last' : 'away', 'warn', { spare: up - needed, up, voters })
     return found
@@ -96,7 +97,9 @@ function ofNode(node, { up, needed, serves, voters }) {
   }
   const ahead = view.time?.clock === 'contradicted' ? view.time.ahead_ms : 0
   if (ahead) add(ahead > 0 ? 'ahead' : 'late', 'warn', { seconds: Math.round(Math.abs(ahead) / 1000) })
-  if (serves && node.why) add('catching', 'info')
+  // A replica that turns its clients away says why in a warning of its own.
+  const unfit = view.warnings?.some(({ code }) => code === 'replica_not_serving')
+  if (serves && node.why && !unfit) add('catching', 'info')
   else if ((node.behind ?? 0) > BEHIND) add('behind', 'warn', { behind: node.behind ?? 0 })
 
   const { disk_free, disk_size } = readings.at(-1) ?? {}
@@ -104,7 +107,7 @@ function ofNode(node, { up, needed, serves, voters }) {
   const { used, most: size } = view.room ?? { used: 0, most: disk_size }
   const free = view.room ? Math.max(0, view.room.most - used) : disk_free
   if (free !== undefined && size && free / size < (view.room ? ROOM : SCARCE))
-    add('disk', free / size < FULL ? 'bad' : 'warn', {
+    add(node.replica ? 'replicaDisk' : 'disk', free / size < FULL && !node.replica ? 'bad' : 'warn', {
       free_bytes: free,
       percent: Math.floor((100 * free) / size),
     })

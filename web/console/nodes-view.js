@@ -158,11 +158,12 @@ function state({ id, asked, up, heard, view, why }, { serves, leader }) {
 }
 
 /** @param {Node} node @returns {[string, string][]} */
-function describe({ view, peer, address, readings }) {
+function describe({ view, peer, address, readings, voter, replica }) {
   /** @type {[string, string][]} */
   const known = [
     [say('clients_address'), address],
     [say('peers_address'), peer],
+    [say('membership'), say(replica ? 'replica' : voter ? 'voter' : 'learner')],
   ]
   if (!view) return known
   const { clock = '', ahead_ms: ahead = 0 } = view.time ?? {}

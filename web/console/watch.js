@@ -22,7 +22,8 @@ import { grown, parse, reading } from './metrics.js'
  *   tiers: { dirty_bytes: number, warm_bytes: number, cold_bytes: number },
  *   digest: { applied: number | null, value: string },
  *   nodes: Record<string, {
- *     peer_addr: string, client_addr: string, voter: boolean, matched?: { term: number, index: number } | null,
+ *     peer_addr: string, client_addr: string, voter: boolean, replica?: boolean,
+ *     matched?: { term: number, index: number } | null,
  *   }>,
  * }} View
  *
@@ -40,6 +41,7 @@ import { grown, parse, reading } from './metrics.js'
  * @property {string} address for clients
  * @property {string} peer its address for the other nodes
  * @property {boolean} voter
+ * @property {boolean} [replica] whether it never votes
  * @property {boolean} asked whether it had the time to answer
  * @property {boolean} up whether it answered the last time it was asked
  * @property {boolean} heard away for this browser, and yet it takes over what the leader writes
@@ -183,7 +185,9 @@ export class Watch {
   /** @param {View} view who belongs to the cluster, as one of its nodes says */
   #members(view) {
     for (const id of this.#nodes.keys()) if (!(id in view.nodes) && id !== this.#home) this.#nodes.delete(id)
-    for (const [text, { client_addr: address, peer_addr: peer, voter }] of Object.entries(view.nodes)) {
+    for (const [text, { client_addr: address, peer_addr: peer, voter, replica }] of Object.entries(
+      view.nodes,
+    )) {
       const id = Number(text)
       const node = this.#nodes.get(id) ?? {
         id,
@@ -195,7 +199,7 @@ export class Watch {
         peer,
         voter,
       }
-      this.#nodes.set(id, Object.assign(node, { address, peer, voter }))
+      this.#nodes.set(id, Object.assign(node, { address, peer, voter, replica }))
     }
   }
 

@@ -1,9 +1,12 @@
 // The words for what may be wrong: what is so, what it means, and what to do, for somebody who is no database
 // administrator. A line of `todo` that begins with `$ ` is a command.
 
+import { REPLICA_FINDINGS } from './words-replicas.js'
+
 /** @typedef {{ title: string, means: string, todo: string[] }} Words */
 
 export const FINDINGS = {
+  ...REPLICA_FINDINGS,
   nobody: {
     en: {
       title: 'No node is responding',

@@ -207,6 +207,17 @@ impl Transport {
         self.send(target, Some(node), call, deadline).await.ok()
     }
 
+    /// The version of the peer protocol that a peer speaks; `None` if it cannot be reached.
+    pub(crate) async fn version(
+        &self,
+        target: NodeId,
+        node: &MemberNode,
+        deadline: Instant,
+    ) -> Option<u8> {
+        let live = timeout_at(deadline, self.connection(target, Some(node), &[])).await;
+        Some(live.ok()?.ok()?.connection.version())
+    }
+
     fn told_outdated(&self, peer: NodeId, reason: &str) {
         if let Some(runs) = &self.inner.own.runs {
             runs.told(peer, reason);

@@ -25,6 +25,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 use super::frames::{self, read_body, read_head};
 use super::link::{Link, LinkConnection, PeerServer};
 use super::tls::{PeerTls, TlsError, node_name, peer_of, version_of};
+use crate::MAX_NODES;
 use crate::wire::MAX_FRAME_BYTES;
 
 /// Silence after which the system gives a connection up, also one with bytes under way.
@@ -37,9 +38,9 @@ const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 /// next. A peer greets at once.
 const MAX_UNGREETED: usize = 64;
 /// Connections of peers: two each, and those that broke off and are not noticed yet.
-const MAX_GREETED: usize = 64;
+const MAX_GREETED: usize = 4 * MAX_NODES;
 /// Files that peers may need: both of these, and this node's own connections to them.
-pub const PEER_FILES: usize = MAX_UNGREETED + MAX_GREETED + 32;
+pub const PEER_FILES: usize = MAX_UNGREETED + MAX_GREETED + 2 * MAX_NODES;
 /// Bytes of one connection's calls that are worked on at the same time.
 const MAX_BYTES_UNDER_WAY: usize = 32 * 1024 * 1024;
 /// What a call counts for at least, so that there are no more than 512 of them.
@@ -172,7 +173,12 @@ impl TcpLink {
                 let ended = async {
                     let (from, stream) =
                         greeted.unwrap_or_else(|_| Err("the handshake timed out".to_owned()))?;
-                    let _place = places.try_acquire().map_err(|_| "too many peers".to_owned())?;
+                    let _place = places.try_acquire().map_err(|_| {
+                        tracing::warn!(
+                            "refused node {from}: {MAX_GREETED} peer connections are open"
+                        );
+                        "too many peers".to_owned()
+                    })?;
                     answer_all(from, stream, server).await.map_err(|error| error.to_string())
                 };
                 if let Err::<(), String>(reason) = ended.await {

@@ -16,17 +16,17 @@ use crate::common::{Place, Town, send, soon, until};
 
 /// Nodes that call each other directly.
 #[derive(Default)]
-struct Net {
-    servers: Mutex<BTreeMap<NodeId, PeerServer>>,
+pub(crate) struct Net {
+    pub(crate) servers: Mutex<BTreeMap<NodeId, PeerServer>>,
     /// Pairs that do not hear each other, the lower number first.
-    cut: Mutex<BTreeSet<Pair>>,
+    pub(crate) cut: Mutex<BTreeSet<Pair>>,
     /// Pairs that are cut as soon as anybody connects to this node.
     trap: Mutex<Option<(NodeId, Vec<Pair>)>>,
 }
 
 type Pair = (NodeId, NodeId);
 
-struct End(Arc<Net>, NodeId);
+pub(crate) struct End(pub(crate) Arc<Net>, pub(crate) NodeId);
 
 struct Connection {
     net: Arc<Net>,
@@ -100,7 +100,7 @@ async fn three(town: &Town, net: &Arc<Net>) -> [Cluster; 3] {
 }
 
 /// Repeats a change as an operator does, until it is done or refused.
-async fn change(at: &Cluster, change: NodeChange) -> Result<(), String> {
+pub(crate) async fn change(at: &Cluster, change: NodeChange) -> Result<(), String> {
     let deadline = soon();
     loop {
         match at.change_nodes(change.clone(), deadline).await {

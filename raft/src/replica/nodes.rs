@@ -102,11 +102,9 @@ impl Replica {
             if !self.is_member(id) {
                 self.add_learner(id, node, deadline).await?;
             }
-            while !self.is_close_behind(id) {
-                if Instant::now() + LOOK_EVERY >= deadline {
-                    return Ok(false);
-                }
-                sleep(LOOK_EVERY).await;
+            // Or it was made a replica during the wait.
+            if !self.catches_up(id, deadline).await || self.is_replica(id) {
+                return Ok(false);
             }
             let voter = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
             written(self.raft.change_membership(voter, true), deadline).await.map(|()| true)
@@ -124,8 +122,21 @@ impl Replica {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<(), MembershipError>> {
         // With the same data folder, so it is the same voter wherever it is found.
-        let moved = ChangeMembers::SetNodes(BTreeMap::from([(id, node)]));
+        // Its role may have changed since the caller looked.
+        let replica = self.members().get(&id).is_some_and(|known| known.replica);
+        let moved = ChangeMembers::SetNodes(BTreeMap::from([(id, MemberNode { replica, ..node })]));
         Box::pin(async move { written(self.raft.change_membership(moved, true), deadline).await })
+    }
+
+    /// Waits until a node is close behind this one; `false` if the deadline comes first.
+    pub(super) async fn catches_up(&self, id: NodeId, deadline: Instant) -> bool {
+        while !self.is_close_behind(id) {
+            if Instant::now() + LOOK_EVERY >= deadline {
+                return false;
+            }
+            sleep(LOOK_EVERY).await;
+        }
+        true
     }
 
     fn is_close_behind(&self, id: NodeId) -> bool {
@@ -144,8 +155,9 @@ impl Replica {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<(), MembershipError>> {
         Box::pin(async move {
+            self.finish_demotion(deadline).await?;
             let gone = BTreeSet::from([id]);
-            let change = match self.status().voters.contains(&id) {
+            let change = match self.status().voters.contains(&id) && !self.is_replica(id) {
                 true => ChangeMembers::RemoveVoters(gone),
                 false => ChangeMembers::RemoveNodes(gone),
             };
@@ -155,7 +167,7 @@ impl Replica {
 }
 
 /// Waits for a change of the members.
-async fn written<T>(
+pub(super) async fn written<T>(
     change: impl Future<Output = Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>>,
     deadline: Instant,
 ) -> Result<(), MembershipError> {

@@ -40,6 +40,7 @@ fn membership() -> Membership {
         peer_addr: format!("n{id}:1"),
         client_addr: format!("n{id}:2"),
         store_id: id,
+        replica: false,
     };
     let nodes = BTreeMap::from([(1, node(1)), (2, node(2))]);
     Membership::new(vec![BTreeSet::from([1, 2])], nodes).unwrap()

@@ -112,6 +112,7 @@ impl Cluster {
                 peer_addr: format!("node-{id}"),
                 client_addr: format!("node-{id}"),
                 store_id: id,
+                replica: false,
             };
             members.insert(id, node);
         }

@@ -109,6 +109,7 @@ impl Cluster {
                 peer_addr: format!("node-{id}"),
                 client_addr: format!("node-{id}"),
                 store_id: id,
+                replica: false,
             };
             members.insert(id, node);
         }
@@ -257,4 +258,18 @@ async fn a_follower_catches_up_under_load_though_its_snapshot_takes_longer_than_
     cluster.write_for(Duration::from_secs(8)).await;
     assert!(cluster.behind() < 5, "{:?}", cluster.leader.status());
     assert_eq!(cluster.transfers(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_is_short_of_space_holds_no_log_for_a_non_voting_member() {
+    let generous = |options| ReplicaOptions { log_hold_bytes: 100 * HOLD_BYTES, ..options };
+    let mut cluster = Cluster::start(generous).await;
+    cluster.leader.demote(LAGGING, Instant::now() + Duration::from_secs(5)).await.unwrap();
+    cluster.net.away.store(false, Ordering::Relaxed);
+    *cluster.net.append_time.lock() = Duration::from_secs(1);
+    cluster.write_for(Duration::from_secs(8)).await;
+    assert!(cluster.transfers() == 0 && cluster.most_bytes > 2 * HOLD_BYTES);
+    cluster.leader.note_scarce_disk(true);
+    cluster.write_for(Duration::from_secs(3)).await;
+    assert!(cluster.transfers() > 0, "the log that it needed was purged");
 }

@@ -148,8 +148,12 @@ impl Cluster {
             let replica = cluster.replica(id, engine()).await;
             cluster.net.replicas.lock().insert(id, replica);
             let address = format!("node-{id}");
-            let node =
-                MemberNode { peer_addr: address.clone(), client_addr: address, store_id: id };
+            let node = MemberNode {
+                peer_addr: address.clone(),
+                client_addr: address,
+                store_id: id,
+                replica: false,
+            };
             members.insert(id, node);
         }
         cluster.of(1).initialize(members).await.unwrap();

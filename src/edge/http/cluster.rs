@@ -179,6 +179,11 @@ pub(super) async fn change(
     let deadline = context.deadline();
     let wish = match &change {
         NodeChange::Add { node, peer_addr } => format!("add node {node} at {peer_addr:?}"),
+        NodeChange::Join { node, peer_addr, replica, .. } => {
+            format!("add {} {node} at {peer_addr:?}", if *replica { "replica" } else { "node" })
+        }
+        NodeChange::Promote { node } => format!("promote node {node}"),
+        NodeChange::Demote { node } => format!("demote node {node}"),
         NodeChange::Remove { node } => format!("remove node {node}"),
         NodeChange::Lead { node } => format!("transfer leadership to node {node}"),
         NodeChange::Move { node, peer_addr } => {

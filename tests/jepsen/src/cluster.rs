@@ -29,6 +29,7 @@ mod asking;
 mod damaging;
 mod planned;
 mod replacing;
+mod roles;
 mod saving;
 
 pub(crate) use damaging::Damage;
@@ -256,7 +257,7 @@ impl Cluster {
         let program = self.before.as_ref().filter(|_| !state.upgraded).unwrap_or(&self.binary);
         command.args(words).arg(program);
         match &state.invitation {
-            Some(invitation) => command.args(["join", invitation]),
+            Some(invitation) => command.arg("join").args(invitation.split(' ')),
             None => command
                 .arg("serve")
                 .arg("--keys")

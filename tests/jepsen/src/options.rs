@@ -53,6 +53,9 @@ pub(crate) struct Options {
     /// How many nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=9))]
     pub(crate) nodes: u64,
+    /// How many of the nodes are replicas
+    #[arg(long, default_value_t = 0, conflicts_with = "before")]
+    pub(crate) replicas: u64,
     /// How long faults are made, for each round
     #[arg(long, default_value = "60s", value_parser = humantime::parse_duration)]
     pub(crate) time: Duration,
@@ -98,7 +101,9 @@ impl Options {
     /// The faults that are to be made.
     pub(crate) fn kinds(&self) -> Vec<Kind> {
         let kinds = if self.all { Kind::value_variants() } else { &self.faults };
-        kinds.iter().copied().filter(|kind| !self.except.contains(kind)).collect()
+        let possible =
+            kinds.iter().copied().filter(|kind| *kind != Kind::Roles || self.replicas > 0);
+        possible.filter(|kind| !self.except.contains(kind)).collect()
     }
 
     /// The server's path; builds it where none was named.

@@ -87,6 +87,7 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
         binary: Some(program),
         before: None,
         nodes,
+        replicas: 0,
         time,
         rounds: 1,
         faults,

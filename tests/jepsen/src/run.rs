@@ -44,6 +44,7 @@ pub(crate) async fn run_in(options: Options, scratch: PathBuf) -> anyhow::Result
 }
 
 async fn rounds(options: &Options, scratch: &Path) -> anyhow::Result<bool> {
+    anyhow::ensure!(options.replicas < options.nodes, "--replicas must be less than --nodes");
     fs::create_dir_all(&options.out)?;
     network::make(options.nodes).await?;
     let slow = options.kinds().contains(&Kind::Slow);
@@ -92,6 +93,7 @@ async fn live(
     cluster: &Arc<Cluster>,
     out: &Path,
 ) -> anyhow::Result<bool> {
+    cluster.demote_last(options.replicas).await?;
     let moves_clocks = options.kinds().contains(&Kind::Clock);
     let ahead_ms = if moves_clocks { clocks::MOST_OFFSET_MS.unsigned_abs() } else { 0 };
     let recorder = Arc::new(Recorder::new(&out.join("history.jsonl"), ahead_ms)?);
@@ -105,6 +107,10 @@ async fn live(
     wrong.extend(figures.too_slow.iter().map(|what| format!("slow recovery: {what}")));
     if let Err(error) = finish::read_everything(&shared, &everybody).await {
         wrong.push(format!("the last reading failed: {error:#}"));
+    }
+    match cluster.replicas().await {
+        Ok(replicas) if replicas.len() as u64 == options.replicas => {}
+        other => wrong.push(format!("the number of replicas has changed: {other:?}")),
     }
     let members = shared.community.lock().everybody.clone();
     match cluster.restored(&everybody, &members, &recorder).await {

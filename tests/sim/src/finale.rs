@@ -69,6 +69,7 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
         wait(world, AGREE_MS, "nodes did not agree", World::nodes_agree);
     }
     if world.trace.violation().is_none() {
+        world.check_roles();
         if let Err(what) = readback::check(world) {
             return world.trace.violate("read back", what);
         }

@@ -27,9 +27,10 @@ pub(crate) fn draw(world: &World, random: &mut Random) -> Option<Cut> {
     };
     let mut nodes = world.able_nodes();
     let leader = nodes.iter().copied().find(leads)?;
-    nodes.retain(|node| *node != leader);
+    let votes = |node: &Place| !world.roster.replicas.contains(node);
+    nodes.retain(|node| *node != leader && votes(node));
     random.shuffle(&mut nodes);
-    let majority = world.members().len() / 2 + 1;
+    let majority = world.members().into_iter().filter(votes).count() / 2 + 1;
     if nodes.len() < majority {
         return None;
     }

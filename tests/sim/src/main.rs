@@ -49,6 +49,7 @@ mod readback;
 mod coverage;
 mod world;
 mod roster;
+mod replicas;
 mod tokens;
 mod links;
 mod finale;
@@ -89,6 +90,9 @@ struct Arguments {
     /// Only these faults of the plan, by number; `none` for none.
     #[arg(long)]
     keep: Option<String>,
+    /// Runs three voters and two replicas.
+    #[arg(long)]
+    replicas: bool,
     /// So many clients.
     #[arg(long)]
     clients: Option<u64>,
@@ -150,6 +154,7 @@ fn go(arguments: &Arguments) -> anyhow::Result<bool> {
     }
     let settings = Settings {
         seed,
+        replicas: arguments.replicas,
         keep: arguments.keep.as_deref().map(parse_keep).transpose()?,
         clients: arguments.clients,
         until_ms: arguments.until_ms,

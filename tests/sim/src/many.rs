@@ -12,7 +12,11 @@ use crate::{Arguments, say};
 /// Runs `seeds` seeds from `first` on; whether all are well.
 pub(crate) fn run(arguments: &Arguments, first: u64, seeds: u64) -> anyhow::Result<bool> {
     let began = real_time();
-    let whole = Form { planted: arguments.planted.clone(), ..Form::default() };
+    let whole = Form {
+        planted: arguments.planted.clone(),
+        replicas: arguments.replicas,
+        ..Form::default()
+    };
     let mut running: VecDeque<(u64, Child)> = VecDeque::new();
     let mut begun = 0;
     let (mut passed, mut failed, mut simulated_s) = (0_u64, Vec::new(), 0.0);

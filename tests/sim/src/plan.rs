@@ -12,6 +12,7 @@ use roost_storage::fs::sim::Trouble;
 
 use crate::net::{CLIENTS, Place};
 use crate::random::Random;
+use crate::replicas::{REPLICAS, VOTERS};
 use crate::workload::Workload;
 
 /// How wrong a clock may get at once.
@@ -55,6 +56,12 @@ pub(crate) enum Since {
 pub(crate) enum Step {
     /// A new node joins; it may die in the middle, and is started again.
     Join { node: Place, dies_after_ms: Option<u64> },
+    /// A new node joins as a replica.
+    JoinReplica { node: Place },
+    /// A replica becomes a voter.
+    Promote { node: Place },
+    /// A voter becomes a replica.
+    Demote { node: Place },
     /// A node leaves, which may be dead.
     Leave { node: Place, dead: bool },
     /// A node loses its disk, and is started on an empty one as if nothing had been.
@@ -121,6 +128,8 @@ impl fmt::Display for Fault {
 pub(crate) struct Plan {
     /// Nodes at the beginning, numbered from 1.
     pub(crate) nodes: u64,
+    /// How many of them become replicas.
+    pub(crate) replicas: u64,
     /// Nodes that come later, numbered from there.
     pub(crate) newcomers: u64,
     /// How long one turn of every node is.
@@ -164,10 +173,11 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// The plan of a seed.
-    pub(crate) fn new(seed: u64) -> Self {
+    /// The plan of a seed, for voters alone or with [replicas](crate::replicas).
+    pub(crate) fn new(seed: u64, has_replicas: bool) -> Self {
         let mut random = Random::new(seed).fork("plan");
         let nodes = match random.percent(20) {
+            _ if has_replicas => VOTERS + REPLICAS,
             // An even number has a larger majority for its size.
             true if Random::new(seed).fork("even").percent(50) => 4,
             true => 5,
@@ -183,6 +193,7 @@ impl Plan {
         };
         let mut plan = Self {
             nodes,
+            replicas: if has_replicas { REPLICAS } else { 0 },
             newcomers: 0,
             tick_ms: random.within(3, 8),
             faults_end_ms,
@@ -216,14 +227,15 @@ impl Plan {
         plan.draw_engine_faults(&mut Random::new(seed).fork("engine"));
         plan.draw_snapshot_faults(&mut Random::new(seed).fork("snapshot"));
         plan.draw_restarts(&mut Random::new(seed).fork("restart"));
-        plan.draw_members(&mut Random::new(seed).fork("members"));
+        let draw_members = if has_replicas { Self::draw_roles } else { Self::draw_members };
+        draw_members(&mut plan, &mut Random::new(seed).fork("members"));
         plan.faults.sort_by_key(|fault| fault.at_ms);
         plan
     }
 
     /// How many nodes may lose what they fsynced.
     fn minority(&self) -> u64 {
-        (self.nodes - 1) / 2
+        (self.nodes - self.replicas - 1) / 2
     }
 
     fn draw_faults(&mut self, random: &mut Random) {

@@ -3,7 +3,7 @@
 //! A node that is away for good is taken out before the next one may go, as its operator would see to it: what is lost on
 //! too many disks at once is nobody's bug.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -41,6 +41,8 @@ pub(crate) struct Roster {
     /// The wish that is under way, and until when it is waited for.
     asked: Option<(Outcome, u64)>,
     again_ms: u64,
+    /// The nodes that were made replicas.
+    pub(crate) replicas: BTreeSet<Place>,
 }
 
 impl Roster {
@@ -76,6 +78,12 @@ impl World {
                 }
                 NodeChange::Add { node, peer_addr: format!("node-{node}") }
             }
+            Step::JoinReplica { node } => {
+                let peer_addr = format!("node-{node}");
+                NodeChange::Join { node, peer_addr, replica: true, replaces: None }
+            }
+            Step::Promote { node } => NodeChange::Promote { node },
+            Step::Demote { node } => NodeChange::Demote { node },
             Step::Leave { node, .. } => NodeChange::Remove { node },
         };
         if let Some((outcome, until_ms)) = &self.roster.asked {
@@ -120,7 +128,8 @@ impl World {
     fn begin_step(&mut self, step: Step) {
         let now_ms = self.now_ms;
         match step {
-            Step::Join { node, .. } => {
+            Step::Promote { .. } | Step::Demote { .. } => {}
+            Step::Join { node, .. } | Step::JoinReplica { node } => {
                 let node = self.node(node);
                 (node.part, node.start_at) = (Part::Joins, Some(now_ms));
             }
@@ -164,6 +173,11 @@ impl World {
         (self.roster.began_ms, self.roster.asked) = (None, None);
         match step {
             Step::Join { node, .. } => self.node(node).part = Part::Member,
+            Step::JoinReplica { node } | Step::Demote { node } => {
+                self.node(node).part = Part::Member;
+                self.roster.replicas.insert(node);
+            }
+            Step::Promote { node } => drop(self.roster.replicas.remove(&node)),
             Step::Leave { node, .. } => self.node(node).part = Part::Left,
             Step::Wipe { .. } | Step::Copy { .. } | Step::Rewind { .. } => {}
         }

@@ -32,6 +32,8 @@ const SHOWN: usize = 3;
 pub(crate) struct Settings {
     /// The seed.
     pub(crate) seed: u64,
+    /// Whether two of five nodes are replicas.
+    pub(crate) replicas: bool,
     /// Only these faults, by number; all if none are named.
     pub(crate) keep: Option<Vec<usize>>,
     /// So many clients instead of the plan's.
@@ -84,7 +86,7 @@ impl fmt::Display for Outcome {
 
 /// The plan of the settings.
 pub(crate) fn plan(settings: &Settings) -> Plan {
-    let mut plan = Plan::new(settings.seed);
+    let mut plan = Plan::new(settings.seed, settings.replicas);
     if let Some(clients) = settings.clients {
         plan.clients = clients;
     }

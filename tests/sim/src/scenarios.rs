@@ -42,7 +42,7 @@ fn a_removed_node_whose_last_checkpoint_fails_is_restarted_like_any_other() {
         checkpoint_entries: u64::MAX,
         faults: faults.map(|(at_ms, kind)| Fault { at_ms, for_ms: 100, kind }).into(),
         faults_end_ms: 10_000,
-        ..Plan::new(1)
+        ..Plan::new(1, false)
     };
     let mut world = World::new(1, plan, Trace::new(false), Arc::default()).unwrap();
     world.run();

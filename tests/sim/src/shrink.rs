@@ -26,6 +26,8 @@ pub(crate) struct Form {
     pub(crate) until_ms: Option<u64>,
     /// The bug that is planted.
     pub(crate) planted: Option<String>,
+    /// Whether two of five nodes are replicas.
+    pub(crate) replicas: bool,
 }
 
 impl Form {
@@ -46,6 +48,7 @@ impl Form {
         if let Some(bug) = &self.planted {
             arguments.extend(["--planted".to_owned(), bug.clone()]);
         }
+        arguments.extend(self.replicas.then(|| "--replicas".to_owned()));
         arguments
     }
 
@@ -69,7 +72,7 @@ pub(crate) fn shrink(seed: u64, whole: Form) -> anyhow::Result<()> {
         say(&format!("seed {seed} does not fail again: something that no seed decides is in it"));
         return Ok(());
     };
-    let plan = plan(&Settings { seed, ..Settings::default() });
+    let plan = plan(&Settings { seed, replicas: whole.replicas, ..Settings::default() });
     let size =
         Size { faults: plan.faults.len(), clients: plan.clients, until_ms: plan.faults_end_ms };
     let mut runs = 0;
@@ -185,6 +188,7 @@ mod tests {
             clients: Some(2),
             until_ms: Some(4_000),
             planted: Some("no-dedup".to_owned()),
+            replicas: false,
         };
         assert_eq!(
             form.command(7),

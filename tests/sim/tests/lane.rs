@@ -42,6 +42,12 @@ fn the_commits_seeds_break_no_promise() {
 }
 
 #[test]
+fn three_voters_and_two_replicas_break_no_promise() {
+    let first = seed_from_env(1_000).wrapping_mul(SEEDS).to_string();
+    assert_well(&sim(&[&first, "--replicas", "--seeds", "8", "--jobs", JOBS]));
+}
+
+#[test]
 fn every_command_and_operation_is_carried_out_under_faults() {
     assert_well(&sim(&["1", "--seeds", COVERING_SEEDS, "--jobs", JOBS, "--until-covered"]));
 }

@@ -64,6 +64,7 @@ async fn a_connection_that_stands_does_not_reach_a_member_on_another_data_folder
         peer_addr: "peer:1".to_owned(),
         client_addr: "a:1".to_owned(),
         store_id,
+        replica: false,
     };
     let refusal = transport.greet(2, Some(&on(7)), deadline).await.unwrap_err();
     assert!(matches!(&refusal, TransportError::Unreachable(why) if why.contains("joined with")));

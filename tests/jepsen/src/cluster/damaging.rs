@@ -117,11 +117,12 @@ impl Cluster {
         })
     }
 
-    /// Whether a node votes, and finds its store whole. What it does not need at its start, it finds when it reads
+    /// Whether a node has its role, and finds its store whole. What it does not need at its start, it finds when it reads
     /// everything.
     async fn is_whole(&self, node: u64) -> bool {
         let Some(status) = self.status(node).await else { return false };
-        if status["nodes"][status["node"].to_string()]["voter"] != true {
+        let own = &status["nodes"][status["node"].to_string()];
+        if own["voter"] != true && own["replica"] != true {
             return false;
         }
         let found = self.get(node, "/v1/check").await;

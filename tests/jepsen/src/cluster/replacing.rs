@@ -43,6 +43,7 @@ impl Cluster {
         mut rng: StdRng,
     ) -> anyhow::Result<()> {
         let _alone = self.replacing.lock().await;
+        let role = if self.replicas().await?.contains(&node) { " --replica" } else { "" };
         self.may_end(node, true);
         if why != Gone::Leaving {
             self.kill(node).await?;
@@ -55,7 +56,7 @@ impl Cluster {
         self.remove(node).await?;
         self.hold_down(node).await?;
         self.empty(node)?;
-        let invitation = self.invite().await?;
+        let invitation = self.invite().await? + role;
         self.node(node).lock().invitation = Some(invitation);
         self.release(node)?;
         self.perhaps_kill(node, &mut rng).await?;

@@ -155,6 +155,11 @@ impl Fault {
                     tokio::spawn(async move { cluster.hand_over(leader, successor, own).await });
                 fault("another leader", vec![leader, successor], End::Done(task))
             }
+            Kind::Roles => {
+                let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
+                let task = tokio::spawn(async move { cluster.swap_roles(own).await });
+                fault("swap a voter and a replica", nodes, End::Done(task))
+            }
             Kind::Move => {
                 let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
                 let task = tokio::spawn(async move { cluster.relocate(one, own).await });

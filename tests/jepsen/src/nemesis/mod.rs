@@ -50,6 +50,8 @@ pub(crate) enum Kind {
     Damage,
     /// Another node is made to lead, and one of the two killed meanwhile
     HandOver,
+    /// A replica is promoted and a voter demoted, perhaps killed right after; needs `--replicas`
+    Roles,
     /// A node goes on at another address, perhaps killed as it starts
     Move,
     /// All nodes go from the program named by `--before` to the one that is tested, killed as they start

@@ -1,0 +1,115 @@
+//! Telling the other members that a device is connected here, so that its older session ends. Best effort.
+//!
+//! Each peer has one call under way, and the claims that come meanwhile make the next one. So a wave of reconnects costs
+//! few calls, and a peer that is slow or gone costs one task and a bounded queue.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use roost_raft::{NodeId, host};
+use roost_storage::model::{DeviceId, UserId};
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use crate::ClaimTime;
+use crate::forward::Route;
+use crate::presence::others;
+use crate::transport::PEER_VERSION;
+use crate::wire::Call;
+
+/// How long a call may take.
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
+/// Claims in one call, at most.
+const MAX_PER_CALL: usize = 1_000;
+/// Claims that wait for one peer, at most; past that the oldest are dropped.
+const MAX_WAITING: usize = 32 * MAX_PER_CALL;
+
+/// A device is connected at the calling node since this time.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Claim {
+    pub(crate) user: UserId,
+    pub(crate) device: DeviceId,
+    pub(crate) time: ClaimTime,
+}
+
+/// What waits for each peer. A peer has an entry exactly while a task sends to it.
+#[derive(Default)]
+pub(crate) struct Claims(Mutex<BTreeMap<NodeId, VecDeque<Claim>>>);
+
+impl Claims {
+    /// Queues a claim; whether a task must be started for that peer.
+    fn add(&self, peer: NodeId, claim: Claim) -> bool {
+        let mut peers = self.0.lock();
+        let is_first = !peers.contains_key(&peer);
+        let waiting = peers.entry(peer).or_default();
+        if waiting.len() >= MAX_WAITING {
+            waiting.pop_front();
+        }
+        waiting.push_back(claim);
+        is_first
+    }
+
+    /// The next call's claims; after `None` the task must end.
+    fn next(&self, peer: NodeId) -> Option<Vec<Claim>> {
+        let mut peers = self.0.lock();
+        let waiting = peers.get_mut(&peer)?;
+        if waiting.is_empty() {
+            peers.remove(&peer);
+            return None;
+        }
+        Some(waiting.drain(..waiting.len().min(MAX_PER_CALL)).collect())
+    }
+}
+
+/// Tells every other member.
+pub(crate) fn tell(route: &Arc<Route>, claim: &Claim) {
+    for (peer, _) in others(route) {
+        if route.claims.add(peer, claim.clone()) {
+            host::spawn(send(route.clone(), peer));
+        }
+    }
+}
+
+async fn send(route: Arc<Route>, peer: NodeId) {
+    while let Some(claims) = route.claims.next(peer) {
+        let Some(member) = route.replica.members().remove(&peer) else { continue };
+        let deadline = Instant::now() + CLAIM_TIMEOUT;
+        let calls = match route.transport.version(peer, &member, deadline).await {
+            // A peer that cannot be reached serves no device that anybody could use.
+            None => continue,
+            Some(version) if version >= PEER_VERSION => vec![Call::Claims(claims)],
+            Some(_) => {
+                let single = |Claim { user, device, time }| Call::Claim { user, device, time };
+                claims.into_iter().map(single).collect()
+            }
+        };
+        join_all(
+            calls.iter().map(|call| route.transport.call(peer, Some(&member), call, deadline)),
+        )
+        .await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn claims_for_a_busy_peer_share_calls_and_the_oldest_make_room() {
+        let claims = Claims::default();
+        let (user, device) = (UserId::new("bob").unwrap(), DeviceId::new("web").unwrap());
+        let add = |count| {
+            let time = ClaimTime { term: 1, count };
+            claims.add(2, Claim { user: user.clone(), device: device.clone(), time })
+        };
+        assert!(add(0));
+        assert_eq!(claims.next(2).unwrap().len(), 1);
+        assert!(!(1..=MAX_WAITING as u64 + 5).any(add), "its task is still sending");
+        let calls: Vec<_> = std::iter::from_fn(|| claims.next(2)).collect();
+        assert_eq!((calls.len(), calls[0][0].time.count), (MAX_WAITING / MAX_PER_CALL, 6));
+        assert!(add(0), "its task has ended");
+    }
+}

@@ -1,0 +1,216 @@
+//! Voters and replicas: adding a replica, promoting and demoting, and how many members there may be.
+//!
+//! A replica is a member that never votes. It applies the log and serves clients like any other, but nothing that the
+//! voters do waits for it: when it cannot keep up, it [stops serving](crate::fitness) instead.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use roost_raft::{MemberNode, NodeId};
+use roost_storage::Gather as _;
+use tokio::time::Instant;
+
+use crate::forward::Route;
+use crate::nodes::{ask_leader, hand_over, leaves_majority, meet, newest_number};
+use crate::room::Room;
+use crate::wire::{Answer, Call};
+use crate::{Cluster, NodeChange, NodeChangeError, NodeChanged};
+
+/// The most members of a cluster, voters and replicas together. A replacement may exceed it until the old node has left.
+pub const MAX_NODES: usize = 16;
+/// The state machine version from which on all members know about replicas.
+const RULES: u32 = 7;
+/// Time for a node to say how it stands before it is promoted.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+
+fn refused<T>(why: String) -> Result<T, NodeChangeError> {
+    Err(NodeChangeError::Refused(why))
+}
+
+/// Refuses what a leader of an older build would not understand.
+pub(crate) fn check_version(route: &Route) -> Result<(), NodeChangeError> {
+    if route.replica.store().rules() >= RULES {
+        return Ok(());
+    }
+    refused(format!(
+        "this requires state machine version {RULES}: upgrade all nodes first (roost upgrade check)"
+    ))
+}
+
+/// Refuses one more member if there are as many as there may be, not counting the one that it replaces.
+pub(crate) fn check_size(
+    members: &BTreeMap<NodeId, MemberNode>,
+    replaces: Option<NodeId>,
+) -> Result<(), NodeChangeError> {
+    let is_replacement = replaces.is_some_and(|old| members.contains_key(&old));
+    if members.len() < MAX_NODES + usize::from(is_replacement) {
+        return Ok(());
+    }
+    refused(format!(
+        "a cluster has at most {MAX_NODES} nodes, voters and replicas together, and this one has {}: \
+         remove a node first",
+        members.len()
+    ))
+}
+
+/// Adds a node, if this one leads. A member keeps its role: a repeated request must not undo a later change.
+pub(crate) async fn join(
+    route: &Route,
+    (node, peer_addr): (NodeId, String),
+    replica: bool,
+    replaces: Option<NodeId>,
+    deadline: Instant,
+) -> Result<NodeChanged, NodeChangeError> {
+    let has_room = || match route.replica.members() {
+        members if members.contains_key(&node) => Ok(()),
+        members => check_size(&members, replaces),
+    };
+    has_room()?;
+    let member = meet(route, node, peer_addr, deadline).await?;
+    // Again: another node may have joined during the wait.
+    has_room()?;
+    match route.replica.members().get(&node).map(|known| known.replica) {
+        Some(true) if !replica => refused(format!(
+            "node {node} is a replica; to make it a voter: roost node promote {node}"
+        )),
+        Some(false) if replica => refused(format!(
+            "node {node} joined as a voter; to make it a replica: roost node demote {node}"
+        )),
+        _ if replica => {
+            // Also if it is known already: only this shows that it is committed.
+            route.replica.add_learner(node, MemberNode { replica, ..member }, deadline).await?;
+            Ok(NodeChanged::Done)
+        }
+        _ => Ok(changed(route.replica.add_node(node, member, deadline).await?)),
+    }
+}
+
+fn changed(votes: bool) -> NodeChanged {
+    if votes { NodeChanged::Done } else { NodeChanged::CatchingUp }
+}
+
+/// A member that is not being removed, if this node leads.
+async fn staying(
+    route: &Route,
+    node: NodeId,
+    deadline: Instant,
+) -> Result<MemberNode, NodeChangeError> {
+    // It waits until this node has applied what earlier leaders wrote.
+    newest_number(route, deadline).await?;
+    let member = route.replica.members().remove(&node).ok_or(NodeChangeError::NotFound(node))?;
+    if route.replica.store().retired_nodes().contains(&node) {
+        return refused(format!("node {node} is being removed; repeat the removal to finish it"));
+    }
+    Ok(member)
+}
+
+/// Makes a member a voter, if this node leads and that one is fit for it.
+pub(crate) async fn promote(
+    route: &Route,
+    node: NodeId,
+    deadline: Instant,
+) -> Result<NodeChanged, NodeChangeError> {
+    let member = staying(route, node, deadline).await?;
+    if node != route.node_id && !route.replica.has_vote(node) {
+        let call = Call::Standing { shard: route.shard };
+        let until = deadline.min(Instant::now() + ANSWER_TIMEOUT);
+        let why = match route.transport.call(node, Some(&member), &call, until).await {
+            Ok(Answer::Standing(it)) if it.rules < route.replica.store().rules() => {
+                Some("it runs an older build; upgrade it first")
+            }
+            Ok(Answer::Standing(it)) => it
+                .room
+                .is_some_and(Room::is_full)
+                .then_some("its disk is full, which would stop all sends"),
+            _ => Some("it does not respond; start it first"),
+        };
+        if let Some(why) = why {
+            return refused(format!("node {node} cannot become a voter: {why}"));
+        }
+    }
+    Ok(changed(route.replica.promote(node, deadline).await?))
+}
+
+/// Makes a member a replica, if this node leads. To demote itself, it has another voter lead and do that.
+pub(crate) async fn demote(
+    route: &Route,
+    node: NodeId,
+    deadline: Instant,
+) -> Result<NodeChanged, NodeChangeError> {
+    staying(route, node, deadline).await?;
+    if node == route.node_id {
+        let successor = hand_over(route, deadline).await?;
+        return ask_leader(route, successor, NodeChange::Demote { node }, deadline).await;
+    }
+    leaves_majority(route, node).await?;
+    route.replica.demote(node, deadline).await?;
+    Ok(NodeChanged::Done)
+}
+
+/// Whether every member that the cluster waits for knows a state machine version. `known` is what each one answered.
+pub(crate) fn all_know(
+    mut members: impl Iterator<Item = (NodeId, bool)>,
+    known: impl Fn(NodeId) -> Option<u32>,
+    version: u32,
+) -> bool {
+    members.all(|(id, is_replica)| is_replica || known(id) >= Some(version))
+}
+
+impl Cluster {
+    /// Whether a member is a replica: one that never votes.
+    pub fn is_replica(&self, node: NodeId) -> bool {
+        self.inner.route.replica.is_replica(node)
+    }
+
+    /// Checks, by what this node knows, that one more node may join.
+    ///
+    /// # Errors
+    /// [`NodeChangeError::Refused`] if the cluster is too large, or has nodes that are too old for a replica.
+    pub fn check_join(
+        &self,
+        replica: bool,
+        replaces: Option<NodeId>,
+    ) -> Result<(), NodeChangeError> {
+        let route = &self.inner.route;
+        if replica {
+            check_version(route)?;
+        }
+        check_size(&route.replica.members(), replaces)
+    }
+
+    /// The members that a step of the whole cluster waits for. The leader leaves out replicas that do not take its log:
+    /// those that it cannot reach, and those whose disk is full.
+    pub fn awaited_members(&self) -> BTreeSet<NodeId> {
+        let route = &self.inner.route;
+        let (leads, peers) = (route.replica.leader() == Some(route.node_id), route.upkeep.peers());
+        let is_stalled = |id: NodeId| {
+            peers.get(&id).is_some_and(|peer| !peer.reached)
+                || route.upkeep.rooms.of_any(id).is_some_and(Room::is_full)
+        };
+        let members = route.replica.members().into_keys();
+        members.filter(|id| !(leads && self.is_replica(*id) && is_stalled(*id))).gather()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_old_or_silent_replica_does_not_delay_a_new_version() {
+        let known = |id| [Some(8), Some(7), None][usize::try_from(id).unwrap()];
+        assert!(all_know([(0, false), (1, true), (2, true)].into_iter(), known, 8));
+        assert!(!all_know([(0, false), (1, false)].into_iter(), known, 8));
+        assert!(!all_know([(0, false), (2, false)].into_iter(), known, 8));
+    }
+
+    #[test]
+    fn only_one_replacement_may_exceed_the_largest_size() {
+        let of = |count: usize| (1..=count as u64).map(|id| (id, MemberNode::default())).collect();
+        assert!(check_size(&of(MAX_NODES - 1), None).is_ok());
+        assert!(check_size(&of(MAX_NODES), None).is_err());
+        assert!(check_size(&of(MAX_NODES), Some(3)).is_ok());
+        assert!(check_size(&of(MAX_NODES), Some(99)).is_err());
+        assert!(check_size(&of(MAX_NODES + 1), Some(3)).is_err());
+    }
+}

@@ -1,0 +1,161 @@
+//! Replicas: their role lasts, changes on request, and never holds back the voters.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use roost_cluster::{Cluster, MAX_NODES, NodeChange, NodeId, Unfit};
+use roost_storage::command::Command;
+use roost_storage::store::NEWEST_RULES;
+
+use crate::common::{Place, Town, send, soon, until};
+use crate::membership::{End, Net, change};
+
+/// Nodes on a network that can be cut. The first ones are voters, and node 1 leads.
+struct Site {
+    town: Town,
+    net: Arc<Net>,
+    nodes: Vec<(Cluster, Place)>,
+}
+
+impl Site {
+    async fn new(voters: u64) -> Self {
+        let mut site = Self { town: Town::new(voters), net: Arc::default(), nodes: Vec::new() };
+        for id in 1..=voters {
+            site.start(id, Place::new(id * 10)).await;
+        }
+        until("the newest rules hold", || site.node(1).store().rules() == NEWEST_RULES).await;
+        change(site.node(1), NodeChange::Lead { node: 1 }).await.unwrap();
+        site
+    }
+
+    fn node(&self, id: NodeId) -> &Cluster {
+        &self.nodes[id as usize - 1].0
+    }
+
+    async fn start(&mut self, id: NodeId, place: Place) {
+        self.town.peers.entry(id).or_insert_with(|| format!("127.0.0.1:{id}"));
+        let link = Arc::new(End(self.net.clone(), id));
+        let (node, _) = self.town.start_on(id, &place, Some(link)).await;
+        until("it listens", || self.net.servers.lock().contains_key(&id)).await;
+        self.nodes.push((node, place));
+    }
+
+    async fn join(&mut self, place: Place, replaces: Option<NodeId>) -> Result<NodeId, String> {
+        let node = self.nodes.len() as u64 + 1;
+        self.start(node, place).await;
+        let peer_addr = self.town.peers[&node].clone();
+        change(self.node(1), NodeChange::Join { node, peer_addr, replica: true, replaces }).await?;
+        Ok(node)
+    }
+
+    async fn add_replica(&mut self) -> NodeId {
+        let node = self.join(Place::new(7), None).await.unwrap();
+        until("it knows its role", || self.node(node).status().role == "replica").await;
+        node
+    }
+
+    /// The voters, as a node knows them once it is up to date.
+    async fn voters(&self, at: NodeId) -> Vec<NodeId> {
+        self.node(at).read_barrier(soon()).await.unwrap();
+        let nodes = self.node(at).status().nodes;
+        assert!(nodes.values().all(|node| node.voter != node.replica), "{nodes:?}");
+        nodes.into_iter().filter(|(_, node)| node.voter).map(|(id, _)| id).collect()
+    }
+
+    async fn write(&self, at: NodeId, name: &str) {
+        self.node(at).submit(send("alice", "bob", name), soon()).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_voter_is_demoted_only_after_a_replica_was_promoted() {
+    let mut site = Site::new(1).await;
+    site.add_replica().await;
+    site.write(2, "forwarded").await;
+    let peer_addr = site.town.peers[&2].clone();
+    for (wish, reason) in [
+        (NodeChange::Demote { node: 1 }, "only voting node"),
+        (NodeChange::Remove { node: 1 }, "only voting node"),
+        (NodeChange::Lead { node: 2 }, "cannot lead"),
+        (NodeChange::Add { node: 2, peer_addr }, "roost node promote 2"),
+    ] {
+        let refused = change(site.node(1), wish).await.unwrap_err();
+        assert!(refused.contains(reason), "{refused}");
+    }
+    assert_eq!(site.voters(2).await, [1]);
+
+    for wish in [NodeChange::Promote { node: 2 }, NodeChange::Demote { node: 1 }] {
+        change(site.node(2), wish.clone()).await.unwrap();
+        change(site.node(1), wish).await.unwrap();
+    }
+    assert_eq!(site.voters(1).await, [2]);
+    assert_eq!(site.node(1).status().role, "replica");
+    site.write(1, "at the former leader").await;
+    site.node(1).shutdown(Duration::ZERO).await;
+    site.write(2, "alone").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_stops_hands_over_to_a_voter() {
+    let mut site = Site::new(3).await;
+    site.add_replica().await;
+    site.node(1).shutdown(Duration::from_secs(20)).await;
+    assert!(matches!(site.node(1).status().leader, Some(2 | 3)));
+    site.write(4, "m").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_misses_the_log_or_all_voters_is_not_ready_and_is_not_promoted() {
+    let mut site = Site::new(3).await;
+    let (behind, alone) = (site.add_replica().await, site.add_replica().await);
+    site.net.cut.lock().extend([(1, behind), (1, alone), (2, alone), (3, alone)]);
+    let refused = change(site.node(2), NodeChange::Promote { node: alone }).await.unwrap_err();
+    assert!(refused.contains("does not respond"), "{refused}");
+    site.write(2, "m").await;
+    until("it is behind", || site.node(behind).unfit() == Some(Unfit::Behind)).await;
+    until("it is cut off", || site.node(alone).unfit() == Some(Unfit::CutOff)).await;
+    assert!(!site.node(behind).is_ready() && !site.node(alone).is_ready());
+    until("nothing waits for them", || site.node(1).awaited_members() == [1, 2, 3].into()).await;
+    site.net.cut.lock().clear();
+    until("they serve", || site.node(behind).is_ready() && site.node(alone).is_ready()).await;
+    assert_eq!(site.voters(alone).await, [1, 2, 3]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_replica_stops_no_send_and_evicts_nothing() {
+    let mut site = Site::new(1).await;
+    let evict = Command::SetEviction { enabled: Some(true), min_age_ms: None };
+    site.node(1).submit(evict, soon()).await.unwrap();
+    let place = Place::new(7);
+    let space = place.space.clone();
+    (space.lock().store, space.lock().limit) = (850_000, 1_000_000);
+    site.join(place, None).await.unwrap();
+    until("it knows its role", || site.node(2).status().role == "replica").await;
+    space.lock().store = 1_000_000;
+    until("it is full", || site.node(2).unfit() == Some(Unfit::DiskFull)).await;
+    until("the leader knows", || !site.node(1).awaited_members().contains(&2)).await;
+
+    site.write(1, "m").await;
+    let refused = change(site.node(1), NodeChange::Promote { node: 2 }).await.unwrap_err();
+    assert!(refused.contains("disk is full"), "{refused}");
+    assert_eq!(site.node(2).store().counts().messages, 0, "it takes no more of the log");
+    assert_eq!(site.node(2).would_evict(0).await.unwrap(), Ok(None));
+    assert_eq!(site.node(2).status().eviction_blocked, None, "it did not try to evict");
+    space.lock().limit = u64::MAX;
+    until("it serves", || site.node(2).is_ready()).await;
+    assert_eq!(site.node(2).store().counts().messages, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_of_the_largest_size_takes_a_replacement_but_no_further_node() {
+    let mut site = Site::new(1).await;
+    for _ in 1..MAX_NODES {
+        site.join(Place::new(7), None).await.unwrap();
+    }
+    let refused = site.join(Place::new(7), None).await.unwrap_err();
+    assert!(refused.contains("at most 16 nodes"), "{refused}");
+    let new = site.join(Place::new(7), Some(2)).await.unwrap();
+    change(site.node(1), NodeChange::Remove { node: 2 }).await.unwrap();
+    site.write(new, "m").await;
+    assert_eq!(site.node(1).status().nodes.len(), MAX_NODES);
+}

@@ -1,0 +1,85 @@
+//! Members that never vote, and changing whether a member does.
+//!
+//! Operators call such a member a *replica*. To openraft it is a learner; [`MemberNode::replica`] tells it from a learner
+//! that is about to get its vote. The mark and the vote change in the same entry.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
+
+use futures_util::future::BoxFuture;
+use openraft::ChangeMembers;
+use openraft::async_runtime::WatchReceiver;
+use tokio::time::Instant;
+
+use super::nodes::written;
+use super::{MembershipError, Replica};
+use crate::types::{MemberNode, NodeId, is_replica};
+
+impl Replica {
+    /// Whether a node is a permanent non-voting member, in the newest membership known here.
+    pub fn is_replica(&self, id: NodeId) -> bool {
+        let metrics = self.raft.server_metrics();
+        is_replica(metrics.borrow_watched().membership_config.membership(), id)
+    }
+
+    /// Says whether this node's disk is nearly full. It then keeps no extra log for non-voting members.
+    pub fn note_scarce_disk(&self, is_scarce: bool) {
+        self.is_scarce.store(is_scarce, Ordering::Relaxed);
+    }
+
+    /// Makes a member a voter, once it has caught up: `false` if it has not by the deadline, and nothing has changed.
+    ///
+    /// # Errors
+    /// [`MembershipError`] if the members did not change, or nobody knows. The same call finishes the change.
+    pub fn promote(
+        &self,
+        id: NodeId,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<bool, MembershipError>> {
+        Box::pin(async move {
+            if !self.catches_up(id, deadline).await {
+                return Ok(false);
+            }
+            self.set_role(id, false, deadline).await.map(|()| true)
+        })
+    }
+
+    /// Makes a member a permanent non-voting one. It must not be this node: openraft lets a learner go on leading.
+    ///
+    /// # Errors
+    /// [`MembershipError`] if the members did not change, or nobody knows. The same call finishes the change.
+    pub fn demote(
+        &self,
+        id: NodeId,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<(), MembershipError>> {
+        Box::pin(self.set_role(id, true, deadline))
+    }
+
+    async fn set_role(
+        &self,
+        id: NodeId,
+        replica: bool,
+        deadline: Instant,
+    ) -> Result<(), MembershipError> {
+        let gone = || MembershipError::Refused(format!("node {id} is not a member"));
+        let node = MemberNode { replica, ..self.members().remove(&id).ok_or_else(gone)? };
+        let vote = match replica {
+            true => ChangeMembers::RemoveVoters(BTreeSet::from([id])),
+            false => ChangeMembers::AddVoterIds(BTreeSet::from([id])),
+        };
+        let mark = ChangeMembers::SetNodes(BTreeMap::from([(id, node)]));
+        written(self.raft.change_membership(ChangeMembers::Batch(vec![mark, vote]), true), deadline)
+            .await
+    }
+
+    /// Finishes a demotion that a leader left half done. A removal would else drop that node too, as a former voter.
+    pub(super) async fn finish_demotion(&self, deadline: Instant) -> Result<(), MembershipError> {
+        let status = self.status();
+        if !status.voters.iter().any(|id| status.members.get(id).is_some_and(|it| it.replica)) {
+            return Ok(());
+        }
+        let nothing = ChangeMembers::AddVoterIds(BTreeSet::new());
+        written(self.raft.change_membership(nothing, true), deadline).await
+    }
+}

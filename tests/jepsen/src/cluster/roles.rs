@@ -1,0 +1,85 @@
+//! Voters and replicas: making the first replicas, and swapping roles while clients talk.
+
+use anyhow::bail;
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom as _, SliceRandom as _};
+use reqwest::Method;
+use serde_json::Value;
+use tokio::time::{Instant, sleep};
+
+use super::{Cluster, PATIENCE, POLL};
+
+impl Cluster {
+    /// Makes the last `count` nodes replicas.
+    pub(crate) async fn demote_last(&self, count: u64) -> anyhow::Result<()> {
+        for node in self.numbers().into_iter().rev().take(count as usize) {
+            self.change_role(node, "demote").await?;
+        }
+        Ok(())
+    }
+
+    /// A replica becomes a voter and a voter a replica, in either order. Each may be killed right after its change.
+    pub(crate) async fn swap_roles(&self, mut rng: StdRng) -> anyhow::Result<()> {
+        let _alone = self.replacing.lock().await;
+        let replicas = self.replicas().await?;
+        let mut voters = self.numbers();
+        voters.retain(|node| !replicas.contains(node));
+        let (Some(&replica), Some(&voter)) = (replicas.choose(&mut rng), voters.choose(&mut rng))
+        else {
+            return Ok(());
+        };
+        let mut changes = [(replica, "promote"), (voter, "demote")];
+        if voters.len() > 1 {
+            changes.shuffle(&mut rng);
+        }
+        for (node, change) in changes {
+            self.change_role(node, change).await?;
+            self.perhaps_kill(node, &mut rng).await?;
+        }
+        Ok(())
+    }
+
+    /// The places of the replicas.
+    pub(crate) async fn replicas(&self) -> anyhow::Result<Vec<u64>> {
+        let status = self.leaders_status().await?.1;
+        let is_replica = |node: &u64| {
+            self.member_at(&status, *node).is_some_and(|(_, member)| member["replica"] == true)
+        };
+        Ok(self.numbers().into_iter().filter(is_replica).collect())
+    }
+
+    /// The leader's place, and what it says of the cluster.
+    async fn leaders_status(&self) -> anyhow::Result<(u64, Value)> {
+        let deadline = Instant::now() + PATIENCE;
+        while Instant::now() < deadline {
+            if let Some(leader) = self.leader().await
+                && let Some(status) = self.status(leader).await
+            {
+                return Ok((leader, status));
+            }
+            sleep(POLL).await;
+        }
+        bail!("nobody leads: {}", self.stand().await)
+    }
+
+    /// The member in a place, with its node ID.
+    fn member_at<'a>(&self, status: &'a Value, node: u64) -> Option<(&'a String, &'a Value)> {
+        let there = self.peer_address(node);
+        status["nodes"].as_object()?.iter().find(|(_, member)| member["peer_addr"] == *there)
+    }
+
+    /// Asks until it is done: other faults may be in the way for a while.
+    async fn change_role(&self, node: u64, change: &str) -> anyhow::Result<()> {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            let (leader, status) = self.leaders_status().await?;
+            let id = self.member_at(&status, node).map_or("0", |(id, _)| id);
+            let path = format!("/v1/cluster/nodes/{id}/{change}");
+            match self.request(leader, Method::POST, &path, None).await {
+                Ok((status, _)) if status.as_u16() == 200 => return Ok(()),
+                last if Instant::now() > deadline => bail!("cannot {change} node {node}: {last:?}"),
+                _ => sleep(POLL).await,
+            }
+        }
+    }
+}
