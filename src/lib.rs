@@ -1,19 +1,12 @@
-//! The Roost server: the edge over the replicated store, its configuration and its command line.
+//! The `roost` program: its command line ([`cli`]), and the server's crates under their public paths.
 //!
-//! Reading order: [`config`] and [`keys`] (what a node is told and owns), [`auth`] (tokens),
-//! [`edge`] (listeners, sessions, HTTP), [`node`] (how it is all put together), [`cli`].
+//! Reading order: [`config`], [`keys`] and [`auth`] (what a node is told and owns), [`roost_service`] (every operation),
+//! [`edge`] (listeners, sessions, HTTP), [`node`] (how it is all put together).
 
-pub mod config;
-pub mod keys;
-pub mod joined;
-mod successor;
-pub mod auth;
-pub mod open_files;
-mod backups;
-mod disk;
-mod log_lines;
-pub mod edge;
-pub mod node;
 pub mod cli;
-#[cfg(test)]
-mod reference;
+mod log_lines;
+
+pub use roost_config as config;
+pub use roost_config::{auth, joined, keys, open_files};
+pub use roost_edge as edge;
+pub use roost_node as node;

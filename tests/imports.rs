@@ -1,5 +1,5 @@
-//! Who may import whom, as the design says it: `storage ← raft ← cluster ← src`, with `protocol`
-//! and `client` beside them, and one owner for each outside engine.
+//! Who may import whom, as the design says it: `storage ← raft ← cluster ← config ← service ← edge ← node`,
+//! with `protocol`, `client` and the tools beside them, and one owner for each outside engine.
 //!
 //! Both the manifests and the sources are read: a manifest shows what a crate could use, a source
 //! which file really does. The last tests show that a breach of each kind is noticed.
@@ -22,7 +22,7 @@ struct Package {
     must_not_use: &'static [&'static str],
 }
 
-const PACKAGES: [Package; 11] = [
+const PACKAGES: [Package; 19] = [
     Package {
         name: "roost-storage",
         folder: "storage/",
@@ -54,6 +54,89 @@ const PACKAGES: [Package; 11] = [
         name: "roost-client",
         folder: "client/",
         may_import: &["roost-protocol"],
+        must_not_use: &[],
+    },
+    Package {
+        name: "roost-config",
+        folder: "src/config/",
+        may_import: &["roost-storage", "roost-cluster", "roost-protocol"],
+        must_not_use: &["axum"],
+    },
+    Package {
+        name: "roost-backups",
+        folder: "src/backups/",
+        may_import: &["roost-storage", "roost-cluster", "roost-config"],
+        must_not_use: &["axum"],
+    },
+    Package {
+        name: "roost-api",
+        folder: "src/api/",
+        may_import: &["roost-protocol"],
+        must_not_use: &["axum", "tokio"],
+    },
+    Package {
+        name: "roost-service",
+        folder: "src/service/",
+        // It knows no interface.
+        may_import: &[
+            "roost-storage",
+            "roost-cluster",
+            "roost-protocol",
+            "roost-config",
+            "roost-backups",
+            "roost-api",
+            "roost-reference",
+        ],
+        must_not_use: &["axum", "hyper", "tokio-tungstenite"],
+    },
+    Package {
+        name: "roost-edge",
+        folder: "src/edge/",
+        may_import: &[
+            "roost-storage",
+            "roost-cluster",
+            "roost-protocol",
+            "roost-config",
+            "roost-backups",
+            "roost-api",
+            "roost-service",
+            "roost-reference",
+        ],
+        must_not_use: &[],
+    },
+    Package {
+        name: "roost-node",
+        folder: "src/node/",
+        may_import: &[
+            "roost-storage",
+            "roost-cluster",
+            "roost-config",
+            "roost-backups",
+            "roost-service",
+            "roost-edge",
+        ],
+        must_not_use: &["axum"],
+    },
+    Package {
+        name: "roost-tools",
+        folder: "src/tools/",
+        // They know the server by its interfaces only.
+        may_import: &[
+            "roost-storage",
+            "roost-cluster",
+            "roost-protocol",
+            "roost-client",
+            "roost-config",
+            "roost-backups",
+            "roost-api",
+            "roost-jepsen",
+        ],
+        must_not_use: &["axum"],
+    },
+    Package {
+        name: "roost-reference",
+        folder: "tests/reference/",
+        may_import: &[],
         must_not_use: &[],
     },
     Package {
@@ -107,8 +190,14 @@ const PACKAGES: [Package; 11] = [
             "roost-cluster",
             "roost-protocol",
             "roost-client",
-            // `roost prove`.
-            "roost-jepsen",
+            "roost-config",
+            "roost-backups",
+            "roost-api",
+            "roost-service",
+            "roost-edge",
+            "roost-node",
+            "roost-tools",
+            "roost-reference",
         ],
         must_not_use: &[],
     },
@@ -129,14 +218,14 @@ const OWNED: [Owned; 6] = [
     Owned { name: "fjall", manifests: &["roost-storage"], files: &["storage/src/engine/fjall.rs"] },
     Owned {
         name: "quinn",
-        manifests: &["roost-client", "roost"],
+        manifests: &["roost-client", "roost-edge", "roost"],
         // The client, the QUIC listener, and the tests that speak to it raw.
-        files: &["client/", "src/edge/listeners/quic", "tests/"],
+        files: &["client/", "src/edge/src/listeners/quic", "tests/"],
     },
     Owned {
         name: "tokio-rustls",
-        manifests: &["roost-cluster", "roost"],
-        files: &["cluster/src/transport", "src/edge/listeners"],
+        manifests: &["roost-cluster", "roost-service", "roost-edge"],
+        files: &["cluster/src/transport", "src/service/src/tls.rs", "src/edge/src/listeners"],
     },
 ];
 
@@ -319,6 +408,9 @@ fn a_breach_in_a_manifest_is_noticed() {
     assert_eq!(breaches("roost-client", "[dev-dependencies]\nroost-storage = { path = \"x\" }"), 1);
     assert_eq!(breaches("roost-cluster", "[dependencies]\nraft = { package = \"openraft\" }"), 1);
     assert_eq!(breaches("roost", "[target.'cfg(unix)'.dependencies]\nsled = \"0.34\""), 1);
+    assert_eq!(breaches("roost-edge", "[dependencies]\nroost-node.workspace = true"), 1);
+    assert_eq!(breaches("roost-tools", "[dependencies]\nroost-service.workspace = true"), 1);
+    assert_eq!(breaches("roost-service", "[dependencies]\naxum.workspace = true"), 1);
     assert_eq!(breaches("roost-storage", "[dependencies]\ntokio.workspace = true"), 1);
     assert_eq!(
         breaches("roost-raft", "[dependencies]\nroost-storage = \"1\"\nopenraft = \"1\""),

@@ -93,6 +93,7 @@ fn each_rule_is_noticed_when_broken() {
 
 #[test]
 fn what_cargo_run_hands_on_looks_like_no_setting() {
-    let named: Vec<&str> = include_str!("../build.rs").split("rustc-env=").skip(1).collect();
+    let named: Vec<&str> =
+        include_str!("../src/config/build.rs").split("rustc-env=").skip(1).collect();
     assert!(!named.is_empty() && named.iter().all(|name| !name.starts_with("ROOST_")), "{named:?}");
 }

@@ -8,23 +8,23 @@ use std::pin::pin;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
+use roost_backups::{
+    Key, Origin, Place, Scratch, Source, Writer, check_backup, check_part, is_cluster_id,
+    name_of_keys, seal_keys,
+};
 use roost_cluster::host::{self, unix_ms};
+use roost_config::path_parser;
 use roost_storage::store::Lineage;
+use roost_tools::api::ApiError;
+use roost_tools::exit::{Cause, Failure};
+use roost_tools::output::{note, number, say, time};
+use roost_tools::schedule::Schedule;
+use roost_tools::target::Target;
 use serde::Deserialize;
 use tokio::signal::unix::{SignalKind, signal};
 
 use self::list::List;
-use super::api::ApiError;
-use super::exit::{Cause, Failure};
-use super::output::{note, number, say, time};
 use super::restore::chosen::{self, Chosen, fetch};
-use super::schedule::Schedule;
-use super::target::Target;
-use crate::backups::{
-    Key, Origin, Place, Scratch, Source, Writer, is_cluster_id, name_of_keys, seal_keys,
-};
-use crate::config::path_parser;
-use crate::node::{check_backup, check_part};
 
 /// Words that are never taken for a folder, wherever they stand.
 const COMMANDS: [&str; 4] = ["list", "verify", "schedule", "help"];

@@ -6,15 +6,14 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::Args;
 use reqwest::Method;
+use roost_node::StoppedNode;
 use roost_storage::store::{Inspection, Share};
+use roost_tools::exit::{Cause, Failure};
+use roost_tools::output::{aligned, name, number, pretty_json, say};
+use roost_tools::target::Target;
+use roost_tools::webhook::ask;
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
-
-use super::exit::{Cause, Failure};
-use super::output::{aligned, name, number, pretty_json, say};
-use super::target::Target;
-use super::webhook::ask;
-use crate::node::StoppedNode;
 
 /// Between two questions whether the node is done.
 const PAUSE: Duration = Duration::from_millis(100);

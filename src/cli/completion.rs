@@ -2,9 +2,9 @@
 
 use clap::{Args, CommandFactory as _};
 use clap_complete::{Shell, generate};
+use roost_tools::output::say;
 
 use super::Cli;
-use super::output::say;
 
 /// Print a shell's completion script
 #[derive(Debug, Args)]

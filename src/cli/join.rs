@@ -4,34 +4,28 @@
 //! to before it says the secret, and gets its certificate for that. Then it runs, and asks for its place until it votes.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::Path;
-use std::str::FromStr;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use clap::Args;
 use reqwest::Method;
+use roost_config::joined::{Joined, Pending};
+use roost_config::keys::{ClusterKeys, Newcomer, from_pem, to_pem};
+use roost_config::{DEFAULT_DATA, DEFAULT_LISTEN, DEFAULT_PEER_LISTEN, NodeConfig, Settings};
+use roost_node::IDENTITY_FILE;
+use roost_tools::access::Access;
+use roost_tools::api::{Api, ApiError};
+use roost_tools::invitation::{Invitation, digest};
+use roost_tools::output::note;
 use rustls::pki_types::CertificateDer;
 use serde::Deserialize;
 use serde_json::json;
-use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep};
 
-use super::access::Access;
-use super::api::{Api, ApiError};
-use super::output::note;
 use super::serve::Serve;
-use crate::config::{
-    DEFAULT_DATA, DEFAULT_LISTEN, DEFAULT_PEER_LISTEN, NodeConfig, Settings, host_of,
-};
-use crate::joined::{Joined, Pending};
-use crate::keys::{ClusterKeys, Newcomer, from_pem, to_pem};
-use crate::node::IDENTITY_FILE;
 
 /// Time for the node that invited to answer.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -57,44 +51,6 @@ pub(crate) struct Join {
     no_start: bool,
     #[command(flatten)]
     node: Serve,
-}
-
-/// What a new node is given.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Invitation {
-    /// The client address of the node that certifies, `host:port`.
-    pub(super) address: String,
-    pub(super) secret: String,
-    /// The SHA-256 of the authority's certificate.
-    pub(super) authority: String,
-}
-
-impl fmt::Display for Invitation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}/{}", self.address, self.secret, self.authority)
-    }
-}
-
-impl FromStr for Invitation {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let mut parts = text.trim().split('/').map(str::to_owned);
-        let parts = (parts.next(), parts.next(), parts.next(), parts.next());
-        match parts {
-            (Some(address), Some(secret), Some(authority), None)
-                if host_of(&address).is_some() && !secret.is_empty() && !authority.is_empty() =>
-            {
-                Ok(Self { address, secret, authority })
-            }
-            _ => Err("invalid invitation; `roost node invite` prints one".to_owned()),
-        }
-    }
-}
-
-/// The digest by which an invitation names the authority.
-pub(super) fn digest(authority: &CertificateDer<'_>) -> String {
-    URL_SAFE_NO_PAD.encode(Sha256::digest(authority))
 }
 
 #[derive(Deserialize)]

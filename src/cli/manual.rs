@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::{Args, CommandFactory as _};
+use roost_config::path_parser;
+use roost_tools::output::say;
 
 use super::Cli;
-use super::output::say;
-use crate::config::path_parser;
 
 /// Write the man pages: roost.1, and one for each command
 #[derive(Debug, Args)]

@@ -1,10 +1,6 @@
 //! The command line: what `roost` understands, and how it ends.
 //!
-//! One file a command, each with its arguments and what they do. What several need is in [`output`]
-//! (printing), [`exit`] (exit codes), [`folder`] (what a data folder says of its
-//! cluster), [`target`] (which nodes a client command speaks to, and as whom), [`connect`] (doing
-//! so), [`access`] (whom they believe), [`reader`] (what was read of stdout), [`api`] (the administrators' HTTP)
-//! and [`survey`] (what all nodes say of themselves).
+//! The commands here run a node or open its files; all others are in [`roost_tools`].
 //!
 //! A command that fails says why in one line on stderr.
 
@@ -13,57 +9,25 @@ use std::{env, thread};
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use futures_util::future::LocalBoxFuture;
+use roost_config::variables::without_empty;
+use roost_tools::{
+    bench, dev, disk, exit, filter, group, health, history, keys, node, open, output, policy,
+    prove, queue, replay, send, status, tail, token, upgrade, user, wait, webhook,
+};
 
-mod output;
-mod exit;
 mod owner;
-mod folder;
-mod target;
-mod connect;
-mod access;
-mod reader;
-mod api;
-mod survey;
 mod serve;
-mod dev;
-mod open;
-mod webhook;
-mod filter;
-mod policy;
-mod setting;
-mod queue;
-mod disk;
-mod user;
 mod check;
 mod backup;
-mod rotate_ca;
-mod schedule;
-mod token;
-mod keys;
-mod send;
-mod tail;
-mod history;
-mod group;
-mod replay;
-mod status;
-mod watch;
-mod upgrade;
-mod wait;
-mod health;
-mod node;
 mod join;
 mod completion;
 mod manual;
 mod recover;
-mod bench;
-mod prove;
 mod restore;
-
-use crate::config::variables::without_empty;
 
 /// An instant-messaging store and server in one binary.
 #[derive(Debug, Parser)]
-#[command(name = "roost", version = env!("BUILD_VERSION"), about, max_term_width = 100)]
+#[command(name = "roost", version = roost_config::BUILD_VERSION, about, max_term_width = 100)]
 #[command(after_help = FIRST_STEPS, after_long_help = format!("{FIRST_STEPS}\n\n{}", exit::CODES))]
 struct Cli {
     #[command(subcommand)]

@@ -10,10 +10,9 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::ArgMatches;
 use clap::parser::ValueSource;
-
-use super::target::Folders;
-use crate::config::{DEFAULT_DATA, Settings};
-use crate::node::IDENTITY_FILE;
+use roost_config::{DEFAULT_DATA, Settings};
+use roost_node::IDENTITY_FILE;
+use roost_tools::target::Folders;
 
 /// The commands that may write into a data folder or a key folder.
 const WRITERS: [&str; 9] =

@@ -8,13 +8,12 @@ use anyhow::bail;
 use clap::Args;
 use futures_util::future::join_all;
 use roost_cluster::recovery::Survey;
+use roost_config::path_parser;
+use roost_node::StoppedNode;
+use roost_tools::output::{announce as say, number, time};
+use roost_tools::target::Folders;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-
-use super::output::{announce as say, number, time};
-use super::target::Folders;
-use crate::config::path_parser;
-use crate::node::StoppedNode;
 
 /// What must be typed to go on.
 const CONSENT: &str = "yes";

@@ -3,15 +3,18 @@
 //! clap's own help output is not used: it depends on the terminal's width and shows the values of
 //! environment variables.
 
+mod errors;
+
 use std::collections::BTreeSet;
 
 use clap::{Arg, ArgAction, Args as _, Command, CommandFactory as _};
+use roost_config::Settings;
 use roost_protocol::ErrorCode;
+use roost_reference::{check, code_block, code_list, prose, sentence, table};
+use roost_tools::exit;
+use roost_tools::exit::{Cause, Failure};
 
 use super::Cli;
-use super::exit::{self, Cause, Failure};
-use crate::config::Settings;
-use crate::reference::{check, code_block, code_list, prose, sentence, table};
 
 const COMMANDS: &str = "\
 # Command reference

@@ -7,14 +7,14 @@ use std::time::UNIX_EPOCH;
 
 use anyhow::Context as _;
 use clap::Args;
+use roost_backups::{KEY_FILE, name_of_keys, open_keys, write_keys};
+use roost_config::path_parser;
+use roost_node::{Restored, check_empty};
+use roost_tools::output::{note, number, say, time};
 
 use self::chosen::{Chosen, fetch};
 use super::backup::interruption;
-use super::output::{note, number, say, time};
 use super::serve::Serve;
-use crate::backups::{KEY_FILE, name_of_keys, open_keys, write_keys};
-use crate::config::path_parser;
-use crate::node::{Restored, check_empty};
 
 /// Restore a backup as a new single-node cluster
 ///
@@ -96,7 +96,7 @@ impl Restore {
         if let Some(old_keys) = &old_keys {
             write_keys(old_keys, &keys)?;
         }
-        super::keys::after_restore(&config, self.with_keys, &token_keys)?;
+        roost_tools::keys::after_restore(&config, self.with_keys, &token_keys)?;
         let (messages, users) = (number(counts.messages), number(counts.users));
         say!(
             "{data} has {messages} messages of {users} users now. Start it: roost serve --data {data}"

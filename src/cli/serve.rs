@@ -1,6 +1,6 @@
 //! `roost serve`: one node, until it is told to stop.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,6 +9,18 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::{Args, CommandFactory as _};
 use roost_cluster::host;
+use roost_config::disk::{DiskLimits, is_full_disk};
+use roost_config::{
+    LogFormat, NodeConfig, PlainHttp, Settings, open_files, path_parser, unknown_parts, variables,
+};
+use roost_edge::{EdgeOptions, Supervisor};
+use roost_node::{self as node, MetDamage, Node, Renumbered, is_mending_due};
+use roost_service::warnings::SET_ISSUERS;
+use roost_tools::dev::{KILL, READY};
+use roost_tools::folder::{Description, NODE_FILE, NodeEntry, refuse_cluster_folder};
+use roost_tools::open::invite;
+use roost_tools::output::{announce, data_flag, invocation, note};
+use roost_tools::target::reachable;
 use sd_notify::NotifyState;
 use tokio::io::AsyncReadExt as _;
 use tokio::signal::unix::{SignalKind, signal};
@@ -17,26 +29,11 @@ use tokio::time::{Instant, sleep};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::JsonFields;
 
-use super::folder::{Description, NODE_FILE, NodeEntry, refuse_cluster_folder};
 use super::join;
-use super::open::invite;
-use super::output::{announce, invocation, note};
-use super::target::reachable;
-use crate::config::{
-    LogFormat, NodeConfig, PlainHttp, Settings, path_parser, unknown_parts, variables,
-};
-use crate::disk::{DiskLimits, is_full_disk};
-use crate::edge::{EdgeOptions, SET_ISSUERS, Supervisor};
 use crate::log_lines::{Counted, Journal, Objects};
-use crate::node::{self, MetDamage, Node, Renumbered, is_mending_due};
-use crate::open_files;
 
 mod check;
 
-/// What a node of `roost dev` says on stdout once it is ready.
-pub(super) const READY: &str = "ready";
-/// What it says there, before a node's number, when its chat page wants that node killed.
-pub(super) const KILL: &str = "kill ";
 /// A limit of open files that is worth a warning.
 const FEW_FILES: usize = 16_384;
 /// How often a starting node looks whether it knows a leader.
@@ -234,7 +231,7 @@ async fn is_ready(node: &Node) -> bool {
 /// Sends log lines to stderr; the settings have checked the filter.
 fn start_logging(config: &NodeConfig, node: Arc<AtomicU64>) {
     let log = tracing_subscriber::fmt()
-        .with_env_filter(EnvFilter::new(&config.log))
+        .with_env_filter(EnvFilter::new(roost_config::with_crate_names(&config.log)))
         .with_writer(std::io::stderr);
     match config.log_format {
         LogFormat::Text if is_journal() => {
@@ -313,7 +310,7 @@ fn describe(config: &NodeConfig, node: &Node) -> anyhow::Result<()> {
 /// Says where the node is and what to try next.
 async fn welcome(config: &NodeConfig, node: &Node) {
     let address = reachable(node.client_addr());
-    announce!("roost {} is ready: node {}", env!("BUILD_VERSION"), config.node_id);
+    announce!("roost {} is ready: node {}", roost_config::BUILD_VERSION, config.node_id);
     announce!(
         "  clients  http://{address} and ws://{address}/v1/ws (TCP), QUIC on {address} (UDP)"
     );
@@ -338,32 +335,5 @@ async fn welcome(config: &NodeConfig, node: &Node) {
             "note: unencrypted clients are still accepted; once all use https:// and wss://, set \
              plain_http = \"loopback\" to refuse them"
         );
-    }
-}
-
-/// `--data DIR` for the hints, where it is needed.
-pub(crate) fn data_flag(data: &Path) -> String {
-    let default = std::path::absolute(crate::config::DEFAULT_DATA).ok();
-    if std::path::absolute(data).ok() == default {
-        return String::new();
-    }
-    let text = data.display().to_string();
-    let plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte));
-    if plain {
-        format!(" --data {text}")
-    } else {
-        format!(" --data '{}'", text.replace('\'', r"'\''"))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn hints_name_the_data_folder_only_where_it_is_needed() {
-        assert_eq!(data_flag(Path::new("./roost-data")), "");
-        assert_eq!(data_flag(Path::new("/srv/roost")), " --data /srv/roost");
-        assert_eq!(data_flag(Path::new("/a b's")), r" --data '/a b'\''s'");
     }
 }

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 
-const OPENAPI: &str = include_str!("../../src/edge/http/openapi.json");
+const OPENAPI: &str = include_str!("../../src/edge/src/http/openapi.json");
 
 /// Checks a call of a route that there is. What was asked counts only where it was granted: tests ask nonsense too.
 pub(crate) fn check(method: &str, path: &str, asked: Option<&Value>, status: u16, answer: &Value) {

@@ -2,11 +2,11 @@
 
 use anyhow::{Context as _, bail};
 use clap::Args;
+use roost_backups::{NO_CLUSTER, Place, Span};
+use roost_tools::output::{aligned, note, pretty_json, say, time};
+use roost_tools::target::Target;
 
 use super::ask_schedule;
-use crate::backups::{NO_CLUSTER, Place, Span};
-use crate::cli::output::{aligned, note, pretty_json, say, time};
-use crate::cli::target::Target;
 
 /// List the backups in a directory or bucket, and the times they can restore to
 ///

@@ -3,11 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
+use roost_backups::{Chain, Key, NO_CLUSTER, Name, Place, Scratch, Source, is_cluster_id, up_to};
 use roost_cluster::host;
-
-use crate::backups::{Chain, Key, NO_CLUSTER, Name, Place, Scratch, Source, is_cluster_id, up_to};
-use crate::config::{NodeConfig, Settings};
-use crate::node::{Restored, Saved, restore};
+use roost_config::{NodeConfig, Settings};
+use roost_node::{Restored, Saved, restore};
 
 /// Finds the key file; it is asked only for encrypted files.
 pub(in crate::cli) type KeyFile<'a> = &'a dyn Fn() -> anyhow::Result<PathBuf>;

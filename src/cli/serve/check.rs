@@ -7,15 +7,13 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 
 use anyhow::{Context as _, Error, anyhow};
-
-use crate::auth::Verifier;
-use crate::cli::exit::{Cause, Failure};
-use crate::cli::folder::refuse_cluster_folder;
-use crate::cli::output::{name, note, say};
-use crate::config::{NodeConfig, PlainHttp};
-use crate::edge;
-use crate::keys::{ClusterKeys, KeyError};
-use crate::node::{check_founding, check_identity};
+use roost_config::auth::Verifier;
+use roost_config::keys::{ClusterKeys, KeyError};
+use roost_config::{NodeConfig, PlainHttp};
+use roost_node::{check_founding, check_identity};
+use roost_tools::exit::{Cause, Failure};
+use roost_tools::folder::refuse_cluster_folder;
+use roost_tools::output::{name, note, say};
 
 /// Says what the settings are, if a node can use them.
 pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
@@ -66,7 +64,7 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
         say!("  {setting:<20} {value}");
     }
     if let Some(open) = config.unchecked_issuer() {
-        note!("warning: {open}. {}", edge::SET_ISSUERS);
+        note!("warning: {open}. {}", roost_service::warnings::SET_ISSUERS);
     }
     Ok(())
 }
@@ -87,9 +85,9 @@ fn tried(config: &NodeConfig) -> anyhow::Result<()> {
     for file in &config.token_secrets {
         verifier.accept_secret_file(file).context("token-secrets")?;
     }
-    edge::accept_key_files(&verifier, &config.token_jwks).map_err(Error::msg)?;
+    roost_service::providers::accept_files(&verifier, &config.token_jwks).map_err(Error::msg)?;
     if let Some(files) = &config.tls() {
-        let rejected = edge::check_certificate(files);
+        let rejected = roost_service::tls::check(files);
         if let Some(why) = rejected.map_err(|why| anyhow!("tls-certificate: {why}"))? {
             note!("warning: tls-certificate: clients will reject it: {why}");
         }

@@ -1,0 +1,24 @@
+//! Warnings for operators, in `GET /v1/cluster`.
+
+use serde::{Deserialize, Serialize};
+
+/// Something that an operator should know.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Warning {
+    /// Its kind, for programs.
+    pub code: String,
+    /// What is wrong.
+    pub message: String,
+    /// What to do about it.
+    pub action: String,
+    /// Whether something already fails because of it.
+    pub unhealthy: bool,
+}
+
+impl Warning {
+    /// A warning of the kind `code`.
+    pub fn new(code: &str, message: String, action: &str, unhealthy: bool) -> Self {
+        Self { code: code.to_owned(), message, action: action.to_owned(), unhealthy }
+    }
+}

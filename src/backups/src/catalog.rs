@@ -1,0 +1,385 @@
+//! The files of a destination as chains: a full backup, and the log parts that continue it.
+//!
+//! All of it goes by [names](super::name). A restore checks the contents again.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context as _, bail};
+use roost_storage::store::Mark;
+use serde::Serialize;
+
+use super::name::{NO_CLUSTER, Name, Origin, are_related, backup_of_keys, name_of_keys};
+
+/// How far ahead another cluster's newest file may be dated for a new file to be dated after it.
+const AHEAD_MS: u64 = 10_000;
+
+/// What a destination holds.
+#[derive(Debug)]
+pub struct Catalog {
+    /// Full backups and log parts, the oldest first.
+    files: Vec<Name>,
+    others: Vec<String>,
+}
+
+/// A full backup, and the log parts after it in their order.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Chain<'a> {
+    pub full: &'a Name,
+    pub parts: Vec<&'a Name>,
+}
+
+/// The times to which a chain restores.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub struct Span<'a> {
+    pub cluster: &'a str,
+    pub backup: &'a str,
+    pub from_ms: u64,
+    pub until_ms: u64,
+    pub log_parts: usize,
+    pub(crate) encrypted: bool,
+    /// The first part that cannot be restored, since the one before it is missing.
+    pub gap_before: Option<&'a str>,
+}
+
+impl<'a> Chain<'a> {
+    /// How many parts follow the full backup without a gap.
+    fn linked(&self) -> usize {
+        let mut reached = self.full.end();
+        let follows = |part: &&&Name| {
+            let start = part.origin.as_ref().and_then(|origin| origin.start);
+            let follows = start.is_none_or(|start| start <= reached);
+            reached = reached.max(part.end());
+            follows
+        };
+        self.parts.iter().take_while(follows).count()
+    }
+
+    /// The file that reaches furthest, unless there is a gap.
+    pub fn last(&self) -> Option<&'a Name> {
+        let last = self.files().max_by_key(|file| file.end());
+        last.filter(|_| self.linked() == self.parts.len())
+    }
+
+    /// The full backup, then the parts.
+    pub fn files(&self) -> impl Iterator<Item = &'a Name> {
+        std::iter::once(self.full).chain(self.parts.iter().copied())
+    }
+}
+
+impl Catalog {
+    /// Sorts the names of a destination.
+    pub(crate) fn new(names: Vec<String>) -> Self {
+        let (mut files, mut others) = (Vec::new(), Vec::new());
+        for name in names {
+            match Name::parse(&name) {
+                Some(name) => files.push(name),
+                None => others.push(name),
+            }
+        }
+        files.sort_by_key(Name::order);
+        Self { files, others }
+    }
+
+    /// Full backups and log parts, the oldest first.
+    pub fn files(&self) -> &[Name] {
+        &self.files
+    }
+
+    /// The names of all other files.
+    pub fn others(&self) -> &[String] {
+        &self.others
+    }
+
+    /// The full backups, the oldest first.
+    pub fn fulls(&self) -> impl DoubleEndedIterator<Item = &Name> {
+        self.files.iter().filter(|file| !file.is_part)
+    }
+
+    /// Names a new file. It sorts after the cluster's other files, whatever their writers' clocks said.
+    pub fn next_name(&self, now_ms: u64, origin: Option<Origin>, is_sealed: bool) -> Name {
+        let new = Name::new(now_ms, origin, is_sealed);
+        let earliest = self.files.iter().filter_map(|file| match file.cluster() == new.cluster() {
+            // Two parts without commands would have the same name.
+            true if new.is_part && !(file.is_part && file.end() == new.end()) => Some(file.time_ms),
+            false if file.time_ms > now_ms + AHEAD_MS => None,
+            _ => Some(file.time_ms + 1_000),
+        });
+        Name::new(earliest.fold(now_ms, u64::max), new.origin, is_sealed)
+    }
+
+    /// A full backup with all of its cluster's later parts, also those past the next full backup.
+    pub fn chain<'a>(&'a self, full: &'a Name) -> Chain<'a> {
+        let life = |file: &Name| file.origin.as_ref().map(|origin| origin.mark.life);
+        let continues = |part: &&Name| match part.order() > full.order() {
+            true => part.end() >= full.end(),
+            // Saved while the full backup was being written.
+            false => part.end() > full.end() && life(part) == life(full),
+        };
+        let parts = self.files.iter().filter(|it| it.is_part && it.cluster() == full.cluster());
+        Chain { full, parts: parts.filter(continues).collect() }
+    }
+
+    /// The newest chain of a cluster.
+    pub fn newest(&self, cluster: &str) -> Option<Chain<'_>> {
+        self.fulls().rfind(|full| full.cluster() == cluster).map(|full| self.chain(full))
+    }
+
+    /// The full backup of the same cluster that comes next.
+    fn after(&self, full: &Name) -> Option<&Name> {
+        self.fulls().find(|next| next.cluster() == full.cluster() && next.order() > full.order())
+    }
+
+    /// A chain up to the next full backup, with the part that spans that one if there is no gap before it.
+    pub fn section<'a>(&'a self, full: &'a Name) -> Chain<'a> {
+        let mut chain = self.chain(full);
+        if let Some(next) = self.after(full) {
+            let before = chain.parts.partition_point(|part| part.order() < next.order());
+            chain.parts.truncate(before + usize::from(chain.linked() > before));
+        }
+        chain
+    }
+
+    /// What can be restored, the oldest first.
+    pub fn spans(&self) -> Vec<Span<'_>> {
+        let span = |full| {
+            let chain = self.section(full);
+            let (linked, rest) = chain.parts.split_at(chain.linked());
+            let until_ms = linked.iter().map(|part| part.time_ms).fold(full.time_ms, u64::max);
+            Span {
+                cluster: chain.full.cluster(),
+                backup: &chain.full.text,
+                from_ms: full.time_ms,
+                until_ms: self.after(full).map_or(until_ms, |next| until_ms.min(next.time_ms)),
+                log_parts: linked.len(),
+                encrypted: chain.files().any(|file| file.is_sealed),
+                gap_before: rest.first().map(|part| part.text.as_str()),
+            }
+        };
+        self.fulls().map(span).collect()
+    }
+
+    /// The newest chain that begins by `until_ms`, with the parts up to that time.
+    ///
+    /// # Errors
+    /// There is none; or no `cluster` is named, and the files are not those of one cluster and its successors.
+    pub fn choose(&self, cluster: Option<&str>, until_ms: u64) -> anyhow::Result<Chain<'_>> {
+        if cluster.is_none() {
+            self.refuse_mixed()?;
+        }
+        let wanted = |full: &&Name| cluster.is_none_or(|cluster| full.cluster() == cluster);
+        let oldest = self.fulls().find(wanted).with_context(|| match cluster {
+            Some(cluster) => format!("it has no full backup of cluster {cluster}"),
+            None => "it has no full backup".to_owned(),
+        })?;
+        let full = self.fulls().filter(wanted).rfind(|full| full.time_ms <= until_ms);
+        let full = full.with_context(|| {
+            format!("it has no backup from before that time; the oldest is {}", oldest.text)
+        })?;
+        let mut chain = self.section(full);
+        if let Some(last) = self.files.iter().rfind(|file| file.cluster() == full.cluster())
+            && cluster.is_none()
+            && self.fulls().next_back() == Some(full)
+        {
+            // During an upgrade, a leader of the earlier release may have continued the chain.
+            let untagged = self.files.iter().filter(|file| file.is_part && file.origin.is_none());
+            chain.parts.extend(untagged.filter(|part| part.time_ms > last.time_ms));
+        }
+        Ok(up_to(chain, until_ms))
+    }
+
+    /// Refuses files of clusters that are unrelated, or that ran at the same time.
+    fn refuse_mixed(&self) -> anyhow::Result<()> {
+        let mut periods = BTreeMap::<&str, (u64, u64)>::new();
+        for file in self.files.iter().filter(|file| !file.is_part || file.origin.is_some()) {
+            periods.entry(file.cluster()).or_insert((file.time_ms, 0)).1 = file.time_ms;
+        }
+        let Some((newest, (began, _))) = periods.iter().max_by_key(|(_, (_, last))| *last) else {
+            return Ok(());
+        };
+        let is_succeeded = |(other, (_, last)): (&&str, &(u64, u64))| {
+            other == newest || are_related(other, newest) && last <= began
+        };
+        if !periods.iter().all(is_succeeded) {
+            let ids = periods.keys().copied().collect::<Vec<_>>().join(", ");
+            bail!(
+                "it has backups of several clusters ({ids}): name one with --cluster; `roost backup list` shows them"
+            );
+        }
+        Ok(())
+    }
+
+    /// The file with the keys for a full backup: its own, else the newest that its cluster saved.
+    pub fn keys(&self, backup: &str) -> Option<&str> {
+        let own = self.others.iter().find(|name| **name == name_of_keys(backup));
+        let newest = || {
+            let backup = Name::parse(backup).filter(|name| name.cluster() != NO_CLUSTER)?;
+            let is_own = |name: &&String| {
+                backup_of_keys(name).is_some_and(|of| of.cluster() == backup.cluster())
+            };
+            self.others.iter().filter(is_own).max()
+        };
+        own.or_else(newest).map(String::as_str)
+    }
+
+    /// The files of a cluster's chains that are older than its newest `keep`. Only files whose mark `is_own` count.
+    /// Parts come first, the newest first, so that an interrupted removal leaves no gap.
+    pub fn expired(&self, cluster: &str, is_own: impl Fn(Mark) -> bool, keep: usize) -> Vec<&Name> {
+        let own = self.files.iter().filter(|file| {
+            file.origin.as_ref().is_some_and(|it| it.cluster == cluster && is_own(it.mark))
+        });
+        let (parts, fulls): (Vec<_>, Vec<_>) = own.partition(|file| file.is_part);
+        let (old, kept) = fulls.split_at(fulls.len().saturating_sub(keep.max(1)));
+        let is_needed = |part: &Name| {
+            kept.is_empty()
+                || kept.iter().any(|full| part.order() > full.order() || part.end() > full.end())
+        };
+        parts.into_iter().rev().filter(|part| !is_needed(part)).chain(old.iter().copied()).collect()
+    }
+}
+
+/// A chain without the parts that have nothing up to this time.
+pub fn up_to(mut chain: Chain<'_>, until_ms: u64) -> Chain<'_> {
+    let through = |time_ms: u64| {
+        let last = chain.parts.iter().position(|part| part.time_ms >= time_ms);
+        last.map_or(chain.parts.len(), |last| last + 1)
+    };
+    // Names are rounded up: a part may end up to a second before its time, and the next ones have the rest.
+    let rest = through(until_ms.saturating_add(1_000)).min(chain.linked());
+    let count = through(until_ms).max(rest);
+    chain.parts.truncate(count);
+    chain
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const A: &str = "aaaa00000001";
+    const RESTORED: &str = "aaaa00000002";
+    const OTHER: &str = "bbbb00000001";
+
+    fn file(cluster: &str, second: u64, start: Option<u64>, end: u64) -> String {
+        let origin = Origin { cluster: cluster.to_owned(), mark: Mark { life: 1, at: end }, start };
+        Name::new(second * 1_000, Some(origin), false).text
+    }
+
+    fn full(cluster: &str, second: u64, end: u64) -> String {
+        file(cluster, second, None, end)
+    }
+
+    fn part(cluster: &str, second: u64, start: u64, end: u64) -> String {
+        file(cluster, second, Some(start), end)
+    }
+
+    fn untagged(second: u64, kind: &str) -> String {
+        format!("roost-1970-01-01T0000{second:02}Z.{kind}")
+    }
+
+    fn chosen(files: &[String], cluster: Option<&str>, until_s: u64) -> Vec<String> {
+        let catalog = Catalog::new(files.to_vec());
+        let chain = catalog.choose(cluster, until_s * 1_000).unwrap();
+        chain.files().map(|file| file.text.clone()).collect()
+    }
+
+    /// Two chains; the second part spans the second full backup.
+    fn two_chains() -> Vec<String> {
+        let parts = [part(A, 20, 10, 20), part(A, 40, 20, 40), part(A, 50, 40, 50)];
+        let [first, second, third] = parts;
+        vec![full(A, 10, 10), first, full(A, 30, 30), second, third]
+    }
+
+    #[test]
+    fn the_newest_backup_before_a_time_is_taken_with_the_log_up_to_there() {
+        let tagged = two_chains();
+        let kinds = [(10, "backup"), (20, "log"), (30, "backup"), (40, "log.sealed"), (50, "log")];
+        for files in [tagged, kinds.map(|(second, kind)| untagged(second, kind)).to_vec()] {
+            assert_eq!(chosen(&files, None, 99), files[2..]);
+            assert_eq!(chosen(&files, None, 35), files[2..4]);
+            assert_eq!(chosen(&files, None, 19), files[..2]);
+            assert_eq!(chosen(&files, None, 25), [&*files[0], &*files[1], &*files[3]]);
+            assert!(Catalog::new(files).choose(None, 9_000).is_err());
+        }
+    }
+
+    #[test]
+    fn parts_of_one_second_are_all_taken_in_their_order() {
+        let files = [
+            full(A, 10, 6),
+            part(A, 20, 6, 9),
+            part(A, 20, 9, 9),
+            part(A, 20, 9, 12),
+            part(A, 21, 12, 15),
+        ];
+        let reversed: Vec<_> = files.iter().rev().cloned().collect();
+        assert_eq!(chosen(&reversed, None, 20), files);
+        let with_gap = [&files[..3], &files[4..]].concat();
+        assert_eq!(chosen(&with_gap, None, 20), files[..3]);
+
+        let empty = Name::parse(&files[2]).unwrap();
+        let next = Catalog::new(files[..3].to_vec()).next_name(20_000, empty.origin, false);
+        assert_eq!(next.text, part(A, 21, 9, 9), "it replaces no other part");
+    }
+
+    #[test]
+    fn a_list_ends_at_a_gap() {
+        let times = |files: Vec<String>| -> Vec<_> {
+            let catalog = Catalog::new(files);
+            let spans = catalog.spans().into_iter();
+            spans
+                .map(|it| (it.from_ms / 1_000, it.until_ms / 1_000, it.gap_before.is_some()))
+                .collect()
+        };
+        let mut files = two_chains();
+        assert_eq!(times(files.clone()), [(10, 30, false), (30, 50, false)]);
+        files.remove(3);
+        assert_eq!(Catalog::new(files.clone()).newest(A).unwrap().last(), None);
+        assert_eq!(times(files), [(10, 20, false), (30, 30, true)]);
+    }
+
+    #[test]
+    fn parts_that_were_saved_during_a_full_backup_belong_to_it() {
+        let files = [full(A, 30, 15), part(A, 20, 10, 20), part(A, 40, 20, 40)];
+        assert_eq!(chosen(&files, None, 99), files);
+        assert!(Catalog::new(files.to_vec()).expired(A, |_| true, 1).is_empty());
+    }
+
+    #[test]
+    fn a_successor_is_taken_and_other_clusters_are_never_guessed() {
+        let with = |more: &[String]| [&two_chains()[..], more].concat();
+        let successor = [full(RESTORED, 55, 31)];
+        assert_eq!(chosen(&with(&successor), None, 99), successor);
+        assert_eq!(chosen(&with(&successor), None, 54), two_chains()[2..]);
+        for mixed in [full(OTHER, 55, 5), full(RESTORED, 45, 31), untagged(45, "backup")] {
+            let files = with(&[mixed]);
+            let why = Catalog::new(files.clone()).choose(None, u64::MAX).unwrap_err();
+            assert!(why.to_string().contains("--cluster"), "{why}");
+            assert_eq!(chosen(&files, Some(A), 99), two_chains()[2..]);
+        }
+        let upgraded = with(&[untagged(5, "backup"), untagged(6, "log"), untagged(55, "log")]);
+        assert_eq!(chosen(&upgraded, None, 99)[1..], [&upgraded[3..5], &upgraded[7..]].concat());
+    }
+
+    #[test]
+    fn only_the_clusters_own_older_chains_expire() {
+        let foreign =
+            [full(OTHER, 1, 1), full(RESTORED, 58, 1), untagged(2, "backup"), untagged(3, "log")];
+        let files = [&two_chains()[..], &foreign].concat();
+        let catalog = Catalog::new(files.clone());
+        let expired = |is_own: fn(Mark) -> bool, keep| -> Vec<&str> {
+            catalog.expired(A, is_own, keep).into_iter().map(|it| it.text.as_str()).collect()
+        };
+        assert_eq!(expired(|_| true, 1), [&files[1], &files[0]]);
+        assert!(expired(|_| true, 2).is_empty());
+        assert!(expired(|mark| mark.at < 30, 1).is_empty(), "the newer one has another history");
+        assert!(expired(|mark| mark.at == 20, 1).is_empty(), "no full backup is left");
+    }
+
+    #[test]
+    fn a_new_file_sorts_last_although_the_clock_is_behind() {
+        let catalog = Catalog::new(two_chains());
+        let origin =
+            |start| Origin { cluster: A.to_owned(), mark: Mark { life: 1, at: 60 }, start };
+        assert_eq!(catalog.next_name(5_000, Some(origin(Some(50))), false).time_ms, 50_000);
+        assert_eq!(catalog.next_name(5_000, Some(origin(None)), false).time_ms, 51_000);
+    }
+}

@@ -1,0 +1,35 @@
+//! Reading backup files to their end, which checks every checksum.
+
+use std::path::Path;
+
+use anyhow::Context as _;
+use roost_storage::log::{PartEnds, read_part, read_part_history};
+use roost_storage::model::ShardId;
+use roost_storage::store::Lineage;
+
+use crate::Source;
+
+/// The only shard of this version.
+const SHARD: ShardId = ShardId(0);
+
+/// Reads a backup to its end.
+///
+/// # Errors
+/// What is wrong with it.
+pub fn check_backup(file: &Source) -> anyhow::Result<Lineage> {
+    Lineage::of_snapshot_file(file, Path::new("it"), SHARD)
+        .with_context(|| format!("{} can't be restored", file.address))
+}
+
+/// Reads a part of the log to its end; gives the lineage of its last entry too, unless an earlier release wrote it.
+///
+/// # Errors
+/// What is wrong with it.
+pub fn check_part(file: &Source) -> anyhow::Result<(PartEnds, Option<Lineage>)> {
+    let read = || -> anyhow::Result<_> {
+        let history = read_part_history(&mut file.reader()?)?;
+        let ends = read_part(file.reader()?, |_| Ok(true))?;
+        Ok((ends, history.as_deref().map(Lineage::decode).transpose()?))
+    };
+    read().with_context(|| format!("{} can't be restored", file.address))
+}

@@ -1,0 +1,202 @@
+//! Backups: files with all that a cluster holds, in a folder or a bucket.
+//!
+//! A file's [name] says when it was made and by which cluster, and the [catalog] of a [place] groups files into chains. Beside
+//! a sealed backup may lie the keys of its cluster, sealed as well.
+
+mod name;
+mod catalog;
+mod place;
+mod bucket;
+mod sealed;
+mod source;
+mod scratch;
+mod check;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{self, Write as _};
+use std::path::Path;
+
+use anyhow::{Context as _, bail};
+use roost_storage::model::{LogPosition, SettingId};
+use roost_storage::note::About;
+use roost_storage::store::Lineage;
+use serde::{Deserialize, Serialize};
+
+pub use bucket::ABORT_GRACE;
+pub use catalog::{Catalog, Chain, Span, up_to};
+pub use check::{check_backup, check_part};
+pub use name::{NO_CLUSTER, Name, Origin, descendant, is_cluster_id, name_of_keys};
+pub use place::{DRAFT, Place};
+pub use scratch::Scratch;
+pub use sealed::{KEY_FILE, Key, Writer};
+pub use source::Source;
+
+/// How the cluster makes backups by itself; it keeps this as a setting.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Schedule {
+    /// Where: a folder on each node, or `s3://bucket/prefix`. Without it there are none.
+    pub to: Option<String>,
+    /// From one to the next, in milliseconds.
+    pub every_ms: u64,
+    /// How many stay.
+    pub keep: u32,
+    /// From one part of the log to the next, in milliseconds. Without it only whole backups are made.
+    pub log_ms: Option<u64>,
+    /// Whether they are sealed with the key in the key folder.
+    pub encrypt: bool,
+    /// Why there are none for now.
+    pub paused: Option<String>,
+}
+
+/// What came of the last one that was tried; the cluster keeps this too.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outcome {
+    /// When, in milliseconds since the Unix epoch.
+    pub at_ms: u64,
+    /// By which node.
+    pub node: u64,
+    /// Where to.
+    pub to: String,
+    /// The file, if there is one.
+    pub name: Option<String>,
+    /// Why there is none, or why older ones were not removed.
+    pub error: Option<String>,
+    /// The last entry that it has.
+    #[serde(default)]
+    pub upto: Option<LogPosition>,
+}
+
+impl Schedule {
+    /// Where the cluster keeps it.
+    pub fn about() -> About {
+        About::Setting(SettingId::new("backups").expect("a short name"))
+    }
+}
+
+impl Outcome {
+    /// Where the cluster keeps it.
+    pub fn about() -> About {
+        About::Setting(SettingId::new("last-backup").expect("a short name"))
+    }
+
+    /// Where it keeps that of the last part of the log.
+    pub fn about_part() -> About {
+        About::Setting(SettingId::new("last-backup-log").expect("a short name"))
+    }
+}
+
+/// What the cluster remembers of its backups across leaders.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Record {
+    /// The id in its files' names, once the schedule has used one or a restore has drawn one.
+    pub cluster: Option<String>,
+    /// The fingerprint of the key that scheduled backups are encrypted with.
+    pub key: Option<String>,
+    /// The file that the next log part continues.
+    pub tip: Option<Tip>,
+    /// When the last successful full backup began, in milliseconds since the Unix epoch.
+    pub full_ms: Option<u64>,
+}
+
+/// The end of what the schedule has saved.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tip {
+    /// The file.
+    pub name: String,
+    /// Its last entry.
+    pub upto: LogPosition,
+    /// The fingerprint of its key.
+    pub key: Option<String>,
+}
+
+impl Record {
+    /// Where the cluster keeps it.
+    pub fn about() -> About {
+        About::Setting(SettingId::new("backup-record").expect("a short name"))
+    }
+
+    /// The cluster's id; `None` under the log rules of the first release.
+    pub fn cluster(&self, lineage: &Lineage) -> Option<String> {
+        self.cluster.clone().or_else(|| lineage.first_life().map(name::cluster_id))
+    }
+}
+
+/// How a schedule is doing, as `GET /v1/cluster` reports it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Health {
+    pub state: State,
+    /// When the last successful full backup began, in milliseconds since the Unix epoch.
+    pub last_ms: Option<u64>,
+    /// Why it is failing or paused.
+    pub reason: Option<String>,
+}
+
+/// The states of a schedule.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum State {
+    Ok,
+    /// The destination has not received its first backup yet.
+    Pending,
+    Paused,
+    /// Also stands for states of later releases.
+    #[serde(other)]
+    Failing,
+}
+
+/// Seals the files of a key folder into one, but for the key that seals.
+pub fn seal_keys(folder: &Path, key: &Key, to: &Path) -> anyhow::Result<()> {
+    let mut files = BTreeMap::new();
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if !name.starts_with('.') && name != KEY_FILE && entry.path().is_file() {
+            files.insert(name, fs::read_to_string(entry.path())?);
+        }
+    }
+    let mut file = Writer::create(to, Some(key))?;
+    file.write_all(toml::to_string(&files)?.as_bytes())?;
+    Ok(file.finish()?)
+}
+
+/// Reads saved keys, if the key folder has room for them: it holds nothing, or only the key that seals.
+pub fn open_keys(from: &Source, folder: &Path) -> anyhow::Result<BTreeMap<String, String>> {
+    if fs::read_dir(folder).into_iter().flatten().flatten().any(|it| it.file_name() != KEY_FILE) {
+        bail!("{} already contains keys", folder.display());
+    }
+    Ok(toml::from_str(&io::read_to_string(from.reader()?)?)?)
+}
+
+/// Puts them into the key folder.
+pub fn write_keys(files: &BTreeMap<String, String>, folder: &Path) -> anyhow::Result<()> {
+    fs::create_dir_all(folder)?;
+    for (name, content) in files {
+        let name = Path::new(name).file_name().context("a key without a name")?;
+        roost_config::keys::replace(&folder.join(name), content.as_bytes())?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_come_back_as_they_were_and_over_no_others() {
+        let folder = tempfile::tempdir().unwrap();
+        let (keys, back) = (folder.path().join("keys"), folder.path().join("back"));
+        fs::create_dir(&keys).unwrap();
+        fs::write(keys.join("ca.key"), "secret\n").unwrap();
+        let key = Key::open_or_make(&keys).unwrap();
+        let file = folder.path().join("keys.sealed");
+        seal_keys(&keys, &key, &file).unwrap();
+        let file = Source::new("keys", &file, || Ok(key)).unwrap();
+        write_keys(&open_keys(&file, &back).unwrap(), &back).unwrap();
+        assert_eq!(fs::read_to_string(back.join("ca.key")).unwrap(), "secret\n");
+        assert_eq!(fs::read_dir(&back).unwrap().count(), 1, "the key that seals stays away");
+        assert!(open_keys(&file, &back).is_err());
+    }
+}

@@ -1,0 +1,181 @@
+//! Where backups are kept: a folder, or a bucket of an S3-like store.
+
+use std::fs::{self, File};
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context as _, bail};
+use roost_cluster::host;
+
+use super::bucket::Bucket;
+use super::{Catalog, Scratch};
+
+/// How a bucket's address begins.
+const BUCKET: &str = "s3://";
+/// The ending that a file has until all of it is there.
+pub const DRAFT: &str = ".part";
+
+/// A folder or a bucket.
+#[derive(Debug, Clone)]
+pub struct Place {
+    address: String,
+    bucket: Option<Arc<Bucket>>,
+}
+
+impl Place {
+    /// Reads a folder's path, or `s3://bucket/prefix`.
+    pub fn parse(text: &str) -> anyhow::Result<Self> {
+        let text = text.trim();
+        let bucket = match text.split_at_checked(BUCKET.len()) {
+            Some((scheme, rest)) if scheme.eq_ignore_ascii_case(BUCKET) => {
+                Some(Arc::new(Bucket::new(rest)?))
+            }
+            _ if text.is_empty()
+                || text.contains("://")
+                || text.to_lowercase().starts_with("s3:") =>
+            {
+                bail!("{text:?} is neither a directory nor s3://BUCKET/PREFIX")
+            }
+            _ => None,
+        };
+        Ok(Self { address: text.to_owned(), bucket })
+    }
+
+    /// Splits a backup's address into its place and its name.
+    pub fn of_file(text: &str) -> anyhow::Result<(Self, String)> {
+        let (place, name) = text.rsplit_once('/').unwrap_or((".", text));
+        let place = if place.is_empty() { "/" } else { place };
+        Ok((Self::parse(place)?, name.to_owned()))
+    }
+
+    /// Its path, unless it is a bucket.
+    pub fn folder(&self) -> Option<&Path> {
+        self.bucket.is_none().then(|| Path::new(&self.address))
+    }
+
+    /// The address of one of its files.
+    pub fn address(&self, name: &str) -> String {
+        format!("{}/{name}", self.address.trim_end_matches('/'))
+    }
+
+    /// Moves a file there; it has its name once it is complete. An upload ends early with the error that `stop` gives.
+    pub async fn put(
+        &self,
+        file: &Path,
+        name: &str,
+        stop: impl Future<Output = anyhow::Error>,
+    ) -> anyhow::Result<()> {
+        let Some(bucket) = &self.bucket else {
+            let (folder, file, name) = (self.address.clone(), file.to_owned(), name.to_owned());
+            return host::apart(move || move_into(folder.as_ref(), &file, &name)).await?;
+        };
+        let stored = bucket.put(file, name, stop).await;
+        stored.with_context(|| format!("{} can't be stored", self.address(name)))
+    }
+
+    /// Checks that files can be listed and written there, and leaves none.
+    pub async fn probe(&self) -> anyhow::Result<()> {
+        self.catalog().await?;
+        let Some(bucket) = &self.bucket else {
+            let folder = PathBuf::from(&self.address);
+            return host::apart(move || Scratch::new(&folder).map(drop)).await?;
+        };
+        let name = ".roost-probe";
+        let stored = bucket.put_bytes(name, "probe".into()).await;
+        stored.with_context(|| format!("{} can't be written", self.address))?;
+        // A policy that forbids deleting does not prevent backups; pruning reports it.
+        let _ = bucket.remove(name).await;
+        Ok(())
+    }
+
+    /// The files directly in it.
+    pub async fn catalog(&self) -> anyhow::Result<Catalog> {
+        let names = match &self.bucket {
+            Some(bucket) => bucket.names().await,
+            None => {
+                let folder = PathBuf::from(&self.address);
+                host::apart(move || names_in(&folder)).await?.map_err(Into::into)
+            }
+        };
+        names.map(Catalog::new).with_context(|| format!("{} can't be listed", self.address))
+    }
+
+    /// A local path of one of its files. A download goes into `scratch`, which is made in `near` if there is none yet.
+    pub async fn fetch(
+        &self,
+        name: &str,
+        scratch: &mut Option<Scratch>,
+        near: &Path,
+    ) -> anyhow::Result<PathBuf> {
+        let Some(bucket) = &self.bucket else { return Ok(Path::new(&self.address).join(name)) };
+        let file = match scratch {
+            Some(scratch) => scratch.file(name),
+            None => scratch.insert(Scratch::new(near)?).file(name),
+        };
+        let fetched = bucket.get(name, &file).await;
+        fetched.with_context(|| format!("{} can't be read", self.address(name)))?;
+        Ok(file)
+    }
+
+    /// Removes a file; one that is gone is no matter.
+    pub async fn remove(&self, name: &str) -> anyhow::Result<()> {
+        let removed = match &self.bucket {
+            Some(bucket) => bucket.remove(name).await,
+            None => {
+                let file = Path::new(&self.address).join(name);
+                match host::apart(move || fs::remove_file(file)).await? {
+                    Err(error) if error.kind() != ErrorKind::NotFound => Err(error.into()),
+                    _ => Ok(()),
+                }
+            }
+        };
+        removed.with_context(|| format!("{} can't be removed", self.address(name)))
+    }
+}
+
+fn names_in(folder: &Path) -> std::io::Result<Vec<String>> {
+    match fs::read_dir(folder) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        files => files?.map(|file| Ok(file?.file_name().to_string_lossy().into_owned())).collect(),
+    }
+}
+
+fn move_into(folder: &Path, file: &Path, name: &str) -> anyhow::Result<()> {
+    let (to, draft) = (folder.join(name), folder.join(format!("{name}{DRAFT}")));
+    let moved = || {
+        fs::create_dir_all(folder)?;
+        match fs::rename(file, &to) {
+            Err(error) if error.kind() == ErrorKind::CrossesDevices => {
+                // With the permissions of the first one.
+                fs::copy(file, &draft)?;
+                File::open(&draft)?.sync_all()?;
+                fs::rename(&draft, &to)?;
+                fs::remove_file(file)?;
+            }
+            renamed => renamed?,
+        }
+        File::open(folder)?.sync_all()
+    };
+    moved().with_context(|| {
+        // What there is of it helps nobody.
+        let _ = fs::remove_file(&draft);
+        format!("{} can't be written", to.display())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_that_is_no_place_is_named() {
+        assert_eq!(Place::parse(" /mnt/backups ").unwrap().folder(), Some("/mnt/backups".as_ref()));
+        for wrong in ["", "s3://", "s3:/chat/x", "S3:chat", "ftp://a/b"] {
+            assert!(Place::parse(wrong).is_err(), "{wrong}");
+        }
+        let (place, name) = Place::of_file("/mnt/a.backup").unwrap();
+        assert_eq!((place.address.as_str(), name.as_str()), ("/mnt", "a.backup"));
+        assert_eq!(Place::of_file("a.backup").unwrap().0.address, ".");
+    }
+}

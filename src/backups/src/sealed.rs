@@ -1,0 +1,298 @@
+//! Sealed backups: nobody reads them without the key, and a changed or cut one is refused.
+//!
+//! ```text
+//! file    "ROOSTENC" | version u8 (1) | nonce (19 bytes) | part | part | …
+//! part    64 KiB of the backup, the last one less, by XChaCha20-Poly1305 in the STREAM construction (32-bit counter,
+//!         big-endian): 16 bytes more
+//! ```
+
+use std::fmt;
+use std::fs::File;
+use std::io::{self, BufWriter, ErrorKind, Write};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::path::Path;
+
+use anyhow::{Context as _, bail};
+use chacha20poly1305::aead::stream::{NewStream as _, StreamBE32, StreamPrimitive as _};
+use chacha20poly1305::{KeyInit as _, XChaCha20Poly1305};
+use parking_lot::Mutex;
+use sha2::{Digest as _, Sha256};
+use zeroize::Zeroizing;
+
+const MAGIC: &[u8; 8] = b"ROOSTENC";
+const VERSION: u8 = 1;
+/// The nonce without the counter and the mark of the last part.
+const NONCE_BYTES: usize = 19;
+const PART_BYTES: usize = 64 * 1024;
+const TAG_BYTES: usize = 16;
+const HEAD_BYTES: usize = MAGIC.len() + 1 + NONCE_BYTES;
+
+/// The key's name in the key folder.
+pub const KEY_FILE: &str = "backup.key";
+
+/// What backups are sealed with: 32 bytes, in a file as hexadecimal digits.
+#[derive(Clone)]
+pub struct Key(Zeroizing<[u8; 32]>);
+
+impl fmt::Debug for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.fingerprint())
+    }
+}
+
+impl Key {
+    /// Reads a file.
+    pub fn read(file: &Path) -> anyhow::Result<Self> {
+        let text = Zeroizing::new(
+            roost_config::read_text(file)
+                .with_context(|| format!("{} can't be read", file.display()))?,
+        );
+        let digits = text.trim();
+        let mut key = Zeroizing::new([0; 32]);
+        let is_whole = digits.len() == 64 && digits.is_ascii();
+        let read = is_whole
+            && key.iter_mut().enumerate().all(|(place, byte)| {
+                let pair = &digits[2 * place..2 * place + 2];
+                u8::from_str_radix(pair, 16).map(|read| *byte = read).is_ok()
+            });
+        if !read {
+            bail!("{} is not a backup key: expected 64 hexadecimal digits", file.display());
+        }
+        Ok(Self(key))
+    }
+
+    /// That of a key folder, which is made if there is none.
+    pub fn open_or_make(folder: &Path) -> anyhow::Result<Self> {
+        let file = folder.join(KEY_FILE);
+        if !file.try_exists()? {
+            let key: [u8; 32] = rand::random();
+            let digits: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
+            roost_config::keys::replace(&file, format!("{digits}\n").as_bytes())?;
+        }
+        Self::read(&file)
+    }
+
+    /// Tells keys apart without revealing them.
+    pub fn fingerprint(&self) -> String {
+        let digest = Sha256::new().chain_update(MAGIC).chain_update(self.0.as_slice()).finalize();
+        digest[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+
+    fn stream(&self, nonce: &[u8]) -> StreamBE32<XChaCha20Poly1305> {
+        StreamBE32::from_aead(XChaCha20Poly1305::new(self.0.as_slice().into()), nonce.into())
+    }
+}
+
+/// Whether a file is sealed, by its first bytes.
+pub(crate) fn is_sealed(file: &Path) -> anyhow::Result<bool> {
+    let mut first = [0; MAGIC.len()];
+    match File::open(file).and_then(|file| file.read_exact_at(&mut first, 0)) {
+        Ok(()) => Ok(first == *MAGIC),
+        Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(false),
+        Err(error) => Err(error).with_context(|| format!("{} can't be read", file.display())),
+    }
+}
+
+/// Writes a new file. With a key, only encrypted bytes reach the disk.
+pub struct Writer {
+    file: BufWriter<File>,
+    stream: Option<StreamBE32<XChaCha20Poly1305>>,
+    /// The part that is being filled, and its number.
+    part: Vec<u8>,
+    number: u32,
+}
+
+impl Writer {
+    /// Makes the file.
+    pub fn create(path: &Path, key: Option<&Key>) -> anyhow::Result<Self> {
+        Self::with_nonce(path, key, rand::random())
+    }
+
+    fn with_nonce(
+        path: &Path,
+        key: Option<&Key>,
+        nonce: [u8; NONCE_BYTES],
+    ) -> anyhow::Result<Self> {
+        let mut file = BufWriter::new(create(path)?);
+        if key.is_some() {
+            file.write_all(&[&MAGIC[..], &[VERSION], &nonce].concat())?;
+        }
+        Ok(Self { file, stream: key.map(|key| key.stream(&nonce)), part: Vec::new(), number: 0 })
+    }
+
+    fn write_part(&mut self, is_last: bool) -> io::Result<()> {
+        let Some(stream) = &self.stream else { return Ok(()) };
+        let too_long = || io::Error::other("it is too long to be encrypted");
+        stream
+            .encrypt_in_place(self.number, is_last, &[], &mut self.part)
+            .map_err(|_| too_long())?;
+        self.number = self.number.checked_add(1).ok_or_else(too_long)?;
+        let written = self.file.write_all(&self.part);
+        self.part.clear();
+        written
+    }
+
+    /// Ends the file, and makes it durable.
+    pub fn finish(mut self) -> io::Result<()> {
+        self.write_part(true)?;
+        self.file.into_inner()?.sync_all()
+    }
+}
+
+impl Write for Writer {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.stream.is_none() {
+            return self.file.write(bytes);
+        }
+        let taken = bytes.len().min(PART_BYTES - self.part.len());
+        self.part.extend_from_slice(&bytes[..taken]);
+        if self.part.len() == PART_BYTES {
+            self.write_part(false)?;
+        }
+        Ok(taken)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+/// Reads a sealed file at any offset.
+pub(crate) struct Opener {
+    file: File,
+    stream: StreamBE32<XChaCha20Poly1305>,
+    /// The length of the plaintext.
+    pub(crate) len: u64,
+    /// The part that was read last, with its number.
+    cached: Mutex<(u64, Vec<u8>)>,
+}
+
+impl fmt::Debug for Opener {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Opener").field("file", &self.file).finish_non_exhaustive()
+    }
+}
+
+impl Opener {
+    /// Checks the key, and that the file's end is there.
+    pub(crate) fn new(key: &Key, file: File) -> io::Result<Self> {
+        const SEALED_PART: u64 = (PART_BYTES + TAG_BYTES) as u64;
+        let cut = || io::Error::other("the encrypted file is truncated");
+        let body = file.metadata()?.len().checked_sub(HEAD_BYTES as u64).ok_or_else(cut)?;
+        let mut head = [0; HEAD_BYTES];
+        file.read_exact_at(&mut head, 0)?;
+        let (version, nonce) = (head[MAGIC.len()], &head[MAGIC.len() + 1..]);
+        if version != VERSION {
+            let why = format!(
+                "it uses encryption format version {version}, but this build supports version {VERSION}"
+            );
+            return Err(io::Error::other(why));
+        }
+        let last = (body % SEALED_PART).checked_sub(TAG_BYTES as u64).ok_or_else(cut)?;
+        let len = body / SEALED_PART * PART_BYTES as u64 + last;
+        let mut opener = Self { file, stream: key.stream(nonce), len, cached: Mutex::default() };
+        opener.cached = Mutex::new((0, opener.part(0)?));
+        opener.part(len / PART_BYTES as u64)?;
+        Ok(opener)
+    }
+
+    fn part(&self, number: u64) -> io::Result<Vec<u8>> {
+        let len = (self.len - number * PART_BYTES as u64).min(PART_BYTES as u64) as usize;
+        let mut part = vec![0; len + TAG_BYTES];
+        let offset = HEAD_BYTES as u64 + number * (PART_BYTES + TAG_BYTES) as u64;
+        self.file.read_exact_at(&mut part, offset)?;
+        let why = match number {
+            0 => "cannot decrypt backup: wrong key or corrupt file",
+            _ => "cannot decrypt backup: the file is corrupt or truncated",
+        };
+        let number = u32::try_from(number).map_err(io::Error::other)?;
+        let opened = self.stream.decrypt_in_place(number, len < PART_BYTES, &[], &mut part);
+        opened.map(|()| part).map_err(|_| io::Error::other(why))
+    }
+
+    /// Fills the buffer with the plaintext at an offset.
+    pub(crate) fn read_at(&self, mut offset: u64, mut buffer: &mut [u8]) -> io::Result<()> {
+        if offset.saturating_add(buffer.len() as u64) > self.len {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
+        let mut cached = self.cached.lock();
+        while !buffer.is_empty() {
+            let number = offset / PART_BYTES as u64;
+            if cached.0 != number {
+                *cached = (number, self.part(number)?);
+            }
+            offset += buffer.write(&cached.1[(offset % PART_BYTES as u64) as usize..])? as u64;
+        }
+        Ok(())
+    }
+}
+
+/// A new file that only its owner can read: a backup holds all that people wrote, and secrets of webhooks.
+pub(crate) fn create(path: &Path) -> anyhow::Result<File> {
+    let mut options = File::options();
+    let file = options.write(true).create(true).truncate(true).mode(0o600).open(path);
+    file.with_context(|| format!("{} can't be written", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    fn seal(key: &Key, plain: &[u8], to: &Path) {
+        let mut writer = Writer::with_nonce(to, Some(key), [2; 19]).unwrap();
+        plain.chunks(50_000).for_each(|piece| writer.write_all(piece).unwrap());
+        writer.finish().unwrap();
+    }
+
+    fn open(key: &Key, from: &Path) -> io::Result<Vec<u8>> {
+        let opener = Opener::new(key, File::open(from)?)?;
+        let mut plain = vec![0; opener.len as usize];
+        opener.read_at(0, &mut plain).map(|()| plain)
+    }
+
+    #[test]
+    fn what_was_sealed_opens_whole_or_not_at_all() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = |name: &str| folder.path().join(name);
+        let key = Key::open_or_make(folder.path()).unwrap();
+        for len in [0, 1, PART_BYTES - 1, PART_BYTES, 3 * PART_BYTES + 7] {
+            let plain: Vec<u8> = (0..len).map(|place| (place % 251) as u8).collect();
+            fs::write(file("plain"), &plain).unwrap();
+            seal(&key, &plain, &file("sealed"));
+            assert!(is_sealed(&file("sealed")).unwrap() && !is_sealed(&file("plain")).unwrap());
+            assert_eq!(open(&key, &file("sealed")).unwrap(), plain);
+
+            let sealed = fs::read(file("sealed")).unwrap();
+            let mut changed = sealed.clone();
+            *changed.last_mut().unwrap() ^= 1;
+            let cut_at_a_part = sealed.len().min(28 + PART_BYTES + TAG_BYTES);
+            let mut broken =
+                vec![changed, sealed[..sealed.len() - 1].to_vec(), sealed[..20].to_vec()];
+            if cut_at_a_part < sealed.len() {
+                broken.push(sealed[..cut_at_a_part].to_vec());
+            }
+            for broken in broken {
+                fs::write(file("broken"), broken).unwrap();
+                assert!(open(&key, &file("broken")).is_err());
+            }
+        }
+        let other = Key(Zeroizing::new([7; 32]));
+        let why = open(&other, &file("sealed")).unwrap_err().to_string();
+        assert!(why.contains("wrong key"), "{why}");
+    }
+
+    #[test]
+    fn the_format_stays() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = |name: &str| folder.path().join(name);
+        seal(&Key(Zeroizing::new([1; 32])), b"hi", &file("sealed"));
+        let sealed = fs::read(file("sealed")).unwrap();
+        let hex: String = sealed.iter().map(|byte| format!("{byte:02x}")).collect();
+        assert_eq!(hex, GOLDEN);
+    }
+
+    const GOLDEN: &str = "524f4f5354454e430102020202020202020202020202020202020202\
+                          ef3e52f94a08935232e4d476fc983ef3db79";
+}

@@ -1,0 +1,65 @@
+//! Finds out which commit is being built, for `roost --version`.
+//!
+//! A packager may say it (`ROOST_COMMIT`); `git archive` writes it into `.commit`; a clone is asked.
+//! Where nobody knows, the version stands alone; so it does in debug builds, which would compile the crates anew after
+//! each commit.
+
+#![allow(clippy::print_stdout, reason = "this is how a build script speaks to Cargo")]
+
+use std::path::Path;
+use std::process::Command;
+use std::{env, fs};
+
+/// As many digits of a commit as tell it from all others.
+const DIGITS: usize = 10;
+/// The repository's root, from this crate's folder.
+const ROOT: &str = "../..";
+
+fn main() {
+    println!("cargo::rerun-if-env-changed=ROOST_COMMIT");
+    println!("cargo::rerun-if-changed={ROOT}/.commit");
+    let said = env::var("ROOST_COMMIT").ok().filter(|commit| !commit.is_empty());
+    let version = env::var("CARGO_PKG_VERSION").unwrap_or_default();
+    let is_debug = env::var("PROFILE").is_ok_and(|profile| profile == "debug");
+    let asked = || if is_debug { None } else { cloned() };
+    let version = match said.or_else(archived).or_else(asked) {
+        Some(commit) => format!("{version} ({commit})"),
+        None => version,
+    };
+    // `cargo run` hands this on to `roost`, which warns of a `ROOST_` variable that it does not know.
+    println!("cargo::rustc-env=BUILD_VERSION={version}");
+}
+
+/// What `git archive` has filled in.
+fn archived() -> Option<String> {
+    let text = fs::read_to_string(Path::new(ROOT).join(".commit")).ok()?;
+    let commit = text.trim().get(..DIGITS)?;
+    commit.bytes().all(|byte| byte.is_ascii_hexdigit()).then(|| commit.to_owned())
+}
+
+/// The commit of the clone that this folder is, marked if files differ from it.
+fn cloned() -> Option<String> {
+    // Sources that were unpacked inside another repository are none of its commits.
+    let top = git(&["rev-parse", "--show-toplevel"])?;
+    if fs::canonicalize(top).ok()? != fs::canonicalize(ROOT).ok()? {
+        return None;
+    }
+    // What changes with a commit, and the sources, which are compiled anyway when they change.
+    let of_git = ["HEAD", "logs/HEAD"].map(|name| git(&["rev-parse", "--git-path", name]));
+    let sources = ["Cargo.lock", "client", "cluster", "protocol", "raft", "src", "storage"];
+    for path in of_git.iter().flatten().map(String::as_str).chain(sources) {
+        // A missing one would have this run at each build.
+        let path = Path::new(ROOT).join(path);
+        if path.exists() {
+            println!("cargo::rerun-if-changed={}", path.display());
+        }
+    }
+    let abbrev = format!("--abbrev={DIGITS}");
+    git(&["describe", "--always", "--exclude=*", &abbrev, "--dirty=-modified"])
+}
+
+fn git(arguments: &[&str]) -> Option<String> {
+    let output = Command::new("git").current_dir(ROOT).args(arguments).output().ok()?;
+    let text = String::from_utf8(output.stdout).ok()?;
+    (output.status.success() && !text.trim().is_empty()).then(|| text.trim().to_owned())
+}

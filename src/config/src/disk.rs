@@ -1,0 +1,144 @@
+//! How much a data folder takes of its disk, and how much it may take.
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use roost_cluster::{DiskUsage, Room};
+use roost_storage::store::Store;
+use rustix::fs::statvfs;
+use rustix::io::Errno;
+
+use crate::NodeConfig;
+
+/// What `st_blocks` counts in.
+const BLOCK_BYTES: u64 = 512;
+/// Unless said otherwise, so much of a disk stays free; of a small one, a twentieth.
+const MIN_FREE: u64 = 512 << 20;
+
+/// What was said of a node's disk.
+#[derive(Debug, Clone)]
+pub struct DiskLimits {
+    /// The data folder.
+    pub data: PathBuf,
+    /// What it may take, if that is limited.
+    pub(crate) max_disk: Option<u64>,
+    /// What stays free on its disk.
+    pub(crate) min_free: Option<u64>,
+}
+
+impl From<&NodeConfig> for DiskLimits {
+    fn from(config: &NodeConfig) -> Self {
+        let NodeConfig { data, max_disk, min_free, .. } = config;
+        Self { data: data.clone(), max_disk: *max_disk, min_free: *min_free }
+    }
+}
+
+impl DiskLimits {
+    /// Whether the folder may grow.
+    pub fn room(&self) -> Room {
+        self.measure().room()
+    }
+
+    /// What takes the space on the disk, with the log in this subfolder. Files that the engine has replaced or is
+    /// still writing are not the store's.
+    pub fn usage(&self, store: &Store, log: &Path) -> DiskUsage {
+        let all = self.measure();
+        let log = allocated_bytes(&self.data.join(log)).min(all.other);
+        let store = store.tier_stats().cold_bytes.min(all.other - log);
+        DiskUsage { store, log, other: all.other - log - store, ..all }
+    }
+
+    /// Measures the folder as a whole. A tenth of what it may take is left for what frees space.
+    fn measure(&self) -> DiskUsage {
+        let other = allocated_bytes(&self.data);
+        let limit = self.max_disk.map_or(u64::MAX, |most| most - most / 10);
+        // A disk that can't be asked says so when it is written to.
+        let (capacity, foreign) = statvfs(&self.data).map_or((u64::MAX, 0), |disk| {
+            let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
+            let taken = bytes(disk.f_blocks.saturating_sub(disk.f_bfree)).max(other);
+            let stays = self.min_free.unwrap_or_else(|| MIN_FREE.min(bytes(disk.f_blocks) / 20));
+            (taken.saturating_add(bytes(disk.f_bavail)).saturating_sub(stays), taken - other)
+        });
+        DiskUsage { store: 0, log: 0, other, foreign, capacity, limit }
+    }
+}
+
+/// Whether a node failed since nothing more could be written: others' files may fill its disk too.
+pub fn is_full_disk(failure: &anyhow::Error) -> bool {
+    let said = format!("{failure:#}");
+    let full = [Errno::NOSPC, Errno::DQUOT].map(|errno| io::Error::from(errno).to_string());
+    // Engines pass on the system's words, and not its number in the same way.
+    full.iter().filter_map(|full| full.split(" (").next()).any(|full| said.contains(full))
+}
+
+/// Removes a folder with all that is in it; one that is not there is no matter.
+pub fn remove_folder(folder: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(folder) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// The space that a folder takes. What vanishes meanwhile counts as nothing.
+pub fn allocated_bytes(folder: &Path) -> u64 {
+    let Ok(entries) = fs::read_dir(folder) else { return 0 };
+    let entries = entries.flatten().filter_map(|entry| Some((entry.metadata().ok()?, entry)));
+    entries
+        .map(|(metadata, entry)| match metadata.is_dir() {
+            true => allocated_bytes(&entry.path()),
+            false => metadata.blocks() * BLOCK_BYTES,
+        })
+        .sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use roost_storage::engine::memory::MemoryEngine;
+    use roost_storage::fs::sim::SimDisk;
+    use roost_storage::store::StoreOptions;
+
+    use super::*;
+
+    #[test]
+    fn a_full_disk_is_known_by_what_the_system_says() {
+        let full = io::Error::from(Errno::NOSPC);
+        for said in [format!("write a segment: {full}"), format!("FjallError: Io({full:?})")] {
+            assert!(is_full_disk(&anyhow::anyhow!("the node stopped: {said}")), "{said}");
+        }
+        assert!(!is_full_disk(&anyhow::anyhow!("the node stopped: its clock is wrong")));
+    }
+
+    #[test]
+    fn only_the_store_and_the_log_count_as_the_nodes_own_data() {
+        let folder = tempfile::tempdir().unwrap();
+        for (name, bytes) in [("log", 100_000), ("backup.tmp", 900_000)] {
+            fs::create_dir(folder.path().join(name)).unwrap();
+            fs::write(folder.path().join(name).join("file"), vec![7; bytes]).unwrap();
+        }
+        let (disk, engine) = (Arc::new(SimDisk::new()), Arc::new(MemoryEngine::new()));
+        let store = Store::open(disk, Path::new("state"), engine, StoreOptions::default()).unwrap();
+        let limits = DiskLimits { data: folder.path().to_owned(), max_disk: None, min_free: None };
+        let usage = limits.usage(&store, Path::new("log"));
+        assert!((100_000..120_000).contains(&(usage.store + usage.log)), "{usage:?}");
+        assert!(usage.other >= 900_000 && usage.room().used == limits.room().used, "{usage:?}");
+    }
+
+    #[test]
+    fn the_lower_of_both_limits_holds() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("file"), vec![7; 100_000]).unwrap();
+        let limits = |max_disk, min_free| {
+            DiskLimits { data: folder.path().to_owned(), max_disk, min_free }.room()
+        };
+        let Room { used, most } = limits(Some(1_000_000), Some(0));
+        assert!((100_000..120_000).contains(&used), "{used}");
+        assert_eq!(most, 900_000);
+        assert!(limits(Some(100_000), Some(0)).is_full());
+        assert!(limits(None, Some(u64::MAX)).is_full());
+        assert!(limits(None, Some(0)).most > used);
+    }
+}

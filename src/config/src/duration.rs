@@ -1,0 +1,36 @@
+//! Durations in flags, settings and requests, which may be typed in any case.
+
+use std::time::Duration;
+
+use anyhow::{anyhow, bail};
+
+/// Reads one. `M` means months to some and minutes to others, so it is refused.
+pub fn parse(text: &str) -> anyhow::Result<Duration> {
+    let text = text.trim();
+    if text.split(|letter: char| !letter.is_alphabetic()).any(|unit| unit == "M") {
+        let [minutes, months] = ["min", "month"].map(|unit| text.replace('M', unit));
+        bail!("{text} is ambiguous: write {minutes} for minutes, or {months} for months");
+    }
+    let time = humantime::parse_duration(&text.to_lowercase());
+    time.map_err(|why| anyhow!("write a duration such as 90d or 12h ({why})"))
+}
+
+/// The same in milliseconds.
+pub fn millis(text: &str) -> anyhow::Result<u64> {
+    u64::try_from(parse(text)?.as_millis()).map_err(|_| anyhow!("{} is too long", text.trim()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_capital_m_alone_is_refused_with_both_spellings() {
+        for text in ["1M", " 1 M ", "1d 1M", "1M2d"] {
+            let why = millis(text).unwrap_err().to_string();
+            assert!(why.contains("min") && why.contains("month"), "{why}");
+        }
+        let read = ["1m", "1MIN", "1MS", "2H", "1Month"].map(|text| millis(text).unwrap());
+        assert_eq!(read, [60_000, 60_000, 1, 7_200_000, 2_630_016_000]);
+    }
+}

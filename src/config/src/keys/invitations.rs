@@ -1,0 +1,326 @@
+//! Invitations: secrets that new nodes exchange for a certificate, each for one node.
+//!
+//! They lie beside `ca.key`, since only who has that key can let a node in. A node takes two steps: it *claims* the
+//! invitation with a key pair of its own, which it may repeat, and is *admitted* once it votes. One node at a time is
+//! between the two, because numbers only grow: whoever comes second with a lower one would be refused.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use rand::RngCore as _;
+use rcgen::SubjectPublicKeyInfo;
+use roost_cluster::host::unix_ms;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use zeroize::Zeroizing;
+
+use super::{ClusterKeys, KeyError, lock, malformed, node_host_names, read_text, replace};
+
+pub const FILE: &str = "invitations.toml";
+/// How long a node that claimed its invitation keeps others waiting, and may repeat its claim after the invitation
+/// has expired.
+const CLAIM_LASTS: Duration = Duration::from_secs(10 * 60);
+/// How long a node has from its claim until it votes: it may have a large store to copy.
+const JOIN_LASTS: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_INVITATIONS: usize = 100;
+
+/// Why nobody is let in.
+#[derive(Debug, thiserror::Error)]
+pub enum InvitationError {
+    /// The secret is none, or was exchanged, or is too old.
+    #[error(
+        "this invitation is not valid or has expired; create a new one with `roost node invite`"
+    )]
+    Unknown,
+    /// Another node has it.
+    #[error("another node has used this invitation; create a new one with `roost node invite`")]
+    Used,
+    /// Another node is joining.
+    #[error("node {0} is joining; only one node can join at a time")]
+    Busy(u64),
+    /// What is to be signed is no public key.
+    #[error("not a public key in PEM format")]
+    NoKey,
+    /// The key folder.
+    #[error(transparent)]
+    Keys(#[from] KeyError),
+}
+
+#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Invitations {
+    #[serde(default)]
+    invitation: Vec<Invitation>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Invitation {
+    /// The secret's SHA-256.
+    secret: String,
+    expires_ms: u64,
+    /// The node whose place the new one takes.
+    #[serde(default)]
+    replaces: Option<u64>,
+    /// Whether that node's token keys are retired when it leaves.
+    #[serde(default)]
+    retires_keys: bool,
+    claim: Option<Claim>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Claim {
+    /// The SHA-256 of the node's public key.
+    key: String,
+    node: u64,
+    at_ms: u64,
+}
+
+impl Invitation {
+    /// When it is good for nothing any more, in milliseconds since the Unix epoch.
+    fn ends_ms(&self) -> u64 {
+        self.claim.as_ref().map_or(self.expires_ms, |claim| after(claim.at_ms, JOIN_LASTS))
+    }
+}
+
+fn after(at_ms: u64, time: Duration) -> u64 {
+    at_ms.saturating_add(u64::try_from(time.as_millis()).unwrap_or(u64::MAX))
+}
+
+/// What a new node gets.
+#[derive(Debug)]
+pub struct Claimed {
+    /// Its number.
+    pub node: u64,
+    /// Its certificate, in PEM.
+    pub certificate: String,
+}
+
+/// Who is to be let in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Admission {
+    /// Its number.
+    pub node: u64,
+    /// The node that leaves for it.
+    pub replaces: Option<u64>,
+}
+
+fn digest(text: &str) -> String {
+    URL_SAFE_NO_PAD.encode(Sha256::digest(text))
+}
+
+impl ClusterKeys {
+    /// Makes an invitation, also in place of a node, and returns its secret.
+    ///
+    /// # Errors
+    /// [`KeyError::NoInvitations`] without `ca.key`.
+    pub fn invite(
+        &self,
+        lasts: Duration,
+        replaces: Option<u64>,
+    ) -> Result<Zeroizing<String>, KeyError> {
+        if !self.can_sign() {
+            return Err(KeyError::NoInvitations { folder: self.folder.clone() });
+        }
+        let mut secret = Zeroizing::new([0; 16]);
+        rand::rng().fill_bytes(&mut *secret);
+        let secret = Zeroizing::new(URL_SAFE_NO_PAD.encode(*secret));
+        let expires_ms = unix_ms() + u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX / 2);
+        self.change_invitations(|all| {
+            let secret = digest(&secret);
+            all.push(Invitation { secret, expires_ms, replaces, retires_keys: false, claim: None });
+            let surplus = all.len().saturating_sub(MAX_INVITATIONS);
+            all.drain(..surplus);
+        })?;
+        Ok(secret)
+    }
+
+    /// Has the token keys of the node that an invitation replaces retired when that node leaves.
+    pub fn retire_keys_with(&self, secret: &str) -> Result<(), KeyError> {
+        let secret = digest(secret);
+        self.change_invitations(|all| {
+            all.iter_mut()
+                .filter(|one| one.secret == secret)
+                .for_each(|one| one.retires_keys = true);
+        })
+    }
+
+    /// Whether [`ClusterKeys::retire_keys_with`] was called for an invitation.
+    pub fn retires_keys(&self, secret: &str) -> Result<bool, KeyError> {
+        let secret = digest(secret);
+        self.change_invitations(|all| {
+            all.iter().any(|one| one.secret == secret && one.retires_keys)
+        })
+    }
+
+    /// Exchanges a secret for a certificate of a node's public key. `next` is the lowest number that may be given to
+    /// a new node, above those of all `members`. The same key gets the same again.
+    ///
+    /// # Errors
+    /// [`InvitationError`].
+    pub fn claim(
+        &self,
+        secret: &str,
+        public_pem: &str,
+        hosts: &[String],
+        (members, next): (&BTreeSet<u64>, u64),
+    ) -> Result<Claimed, InvitationError> {
+        let public =
+            SubjectPublicKeyInfo::from_pem(public_pem).map_err(|_| InvitationError::NoKey)?;
+        let (secret, key, now_ms) = (digest(secret), digest(public_pem), unix_ms());
+        let node = self.change_invitations(|all| {
+            let others = all.iter().filter(|one| one.secret != secret);
+            let under_way = others
+                .filter_map(|one| one.claim.as_ref())
+                .find(|claim| claim.node >= next && after(claim.at_ms, CLAIM_LASTS) > now_ms)
+                .map(|claim| claim.node);
+            let mine = all.iter_mut().find(|one| one.secret == secret);
+            let mine = mine.filter(|mine| after(mine.expires_ms, CLAIM_LASTS) > now_ms);
+            let mine = mine.ok_or(InvitationError::Unknown)?;
+            match &mine.claim {
+                Some(claim) if claim.key != key => return Err(InvitationError::Used),
+                Some(claim) if claim.node >= next || members.contains(&claim.node) => {
+                    return Ok(claim.node);
+                }
+                None if mine.expires_ms <= now_ms => return Err(InvitationError::Unknown),
+                _ => {}
+            }
+            if let Some(node) = under_way {
+                return Err(InvitationError::Busy(node));
+            }
+            mine.claim = Some(Claim { key, node: next, at_ms: now_ms });
+            Ok(next)
+        })??;
+        let certificate = self.certify(node, node_host_names(node, hosts)?, &public)?;
+        Ok(Claimed { node, certificate })
+    }
+
+    /// Who was promised a place for a secret and this key.
+    ///
+    /// # Errors
+    /// [`InvitationError`].
+    pub fn claimed(&self, secret: &str, public_pem: &str) -> Result<Admission, InvitationError> {
+        let (secret, key) = (digest(secret), digest(public_pem));
+        self.change_invitations(|all| {
+            let mine = all.iter().find(|one| one.secret == secret);
+            let known = mine.and_then(|one| Some((one.claim.as_ref()?, one.replaces)));
+            match known.ok_or(InvitationError::Unknown)? {
+                (claim, _) if claim.key != key => Err(InvitationError::Used),
+                (claim, replaces) => Ok(Admission { node: claim.node, replaces }),
+            }
+        })?
+    }
+
+    /// The node that a secret belongs to is a member: it has served.
+    ///
+    /// # Errors
+    /// [`KeyError::Io`].
+    pub fn admitted(&self, secret: &str) -> Result<(), KeyError> {
+        let secret = digest(secret);
+        self.change_invitations(|all| all.retain(|one| one.secret != secret))
+    }
+
+    /// Forgets what is too old, lets the rest be changed, and writes it down.
+    fn change_invitations<T>(
+        &self,
+        change: impl FnOnce(&mut Vec<Invitation>) -> T,
+    ) -> Result<T, KeyError> {
+        let _lock = lock(&self.writable)?;
+        let path: PathBuf = self.writable.join(FILE);
+        let mut found: Invitations = match path.exists() {
+            true => toml::from_str(&read_text(&path)?).map_err(|_| {
+                malformed(&path, "valid invitations; remove it and create new ones")
+            })?,
+            false => Invitations::default(),
+        };
+        let (before, now_ms) = (found.clone(), unix_ms());
+        found.invitation.retain(|one| one.ends_ms() > now_ms);
+        let changed = change(&mut found.invitation);
+        // A node that joins asks every second.
+        if found != before {
+            let text =
+                toml::to_string(&found).map_err(|_| malformed(&path, "serializable data"))?;
+            replace(&path, text.as_bytes())?;
+        }
+        Ok(changed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::KeyPair;
+
+    use super::*;
+
+    const HOUR: Duration = Duration::from_secs(3_600);
+
+    #[test]
+    fn an_invitation_lets_one_node_in() {
+        let folder = tempfile::tempdir().unwrap();
+        let keys = ClusterKeys::open_or_create(folder.path()).unwrap();
+        let [first, second] = [(); 2].map(|()| KeyPair::generate().unwrap().public_key_pem());
+        let secret = keys.invite(HOUR, None).unwrap();
+        // The members are the numbers below.
+        let claim = |secret: &str, key: &str, next| {
+            keys.claim(secret, key, &[], (&(1..next).collect(), next))
+        };
+        assert!(matches!(claim("guess", &first, 2), Err(InvitationError::Unknown)));
+        assert!(matches!(claim(&secret, "no key", 2), Err(InvitationError::NoKey)));
+        assert_eq!(claim(&secret, &first, 2).unwrap().node, 2);
+        assert_eq!(claim(&secret, &first, 2).unwrap().node, 2, "again, as after a crash");
+        assert_eq!(claim(&secret, &first, 9).unwrap().node, 2, "a member that does not know it");
+        assert_eq!(keys.claimed(&secret, &first).unwrap(), Admission { node: 2, replaces: None });
+        assert!(matches!(claim(&secret, &second, 2), Err(InvitationError::Used)));
+
+        let other = keys.invite(HOUR, Some(1)).unwrap();
+        assert!(matches!(claim(&other, &second, 2), Err(InvitationError::Busy(2))));
+        assert_eq!(claim(&other, &second, 3).unwrap().node, 3, "the first one is a member");
+        assert_eq!(
+            keys.claimed(&other, &second).unwrap(),
+            Admission { node: 3, replaces: Some(1) }
+        );
+        keys.admitted(&secret).unwrap();
+        assert!(matches!(claim(&secret, &first, 4), Err(InvitationError::Unknown)));
+    }
+
+    #[test]
+    fn a_claim_ends() {
+        let folder = tempfile::tempdir().unwrap();
+        let keys = ClusterKeys::open_or_create(folder.path()).unwrap();
+        let key = KeyPair::generate().unwrap().public_key_pem();
+        let secret = keys.invite(HOUR, None).unwrap();
+        let claim = |next| keys.claim(&secret, &key, &[], (&BTreeSet::from([1]), next));
+        let pass = |time: Duration| {
+            let aged = keys.change_invitations(|all| {
+                all[0].expires_ms -= time.as_millis() as u64;
+                all[0].claim.as_mut().unwrap().at_ms -= time.as_millis() as u64;
+            });
+            aged.unwrap();
+        };
+        claim(2).unwrap();
+        pass(HOUR);
+        assert_eq!(claim(2).unwrap().node, 2, "a claim at the last moment may be repeated");
+        pass(CLAIM_LASTS);
+        for next in [2, 5] {
+            assert!(matches!(claim(next), Err(InvitationError::Unknown)), "no more certificates");
+        }
+        assert_eq!(keys.claimed(&secret, &key).unwrap().node, 2, "it may still be catching up");
+        pass(JOIN_LASTS);
+        assert!(matches!(keys.claimed(&secret, &key), Err(InvitationError::Unknown)));
+    }
+
+    #[test]
+    fn one_that_is_too_old_or_made_without_the_authority_is_none() {
+        let folder = tempfile::tempdir().unwrap();
+        let keys = ClusterKeys::open_or_create(folder.path()).unwrap();
+        let key = KeyPair::generate().unwrap().public_key_pem();
+        let secret = keys.invite(Duration::ZERO, None).unwrap();
+        assert!(matches!(
+            keys.claim(&secret, &key, &[], (&BTreeSet::from([1]), 2)),
+            Err(InvitationError::Unknown)
+        ));
+        std::fs::remove_file(folder.path().join("ca.key")).unwrap();
+        assert!(matches!(keys.invite(HOUR, None), Err(KeyError::NoInvitations { .. })));
+    }
+}

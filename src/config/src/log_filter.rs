@@ -1,0 +1,116 @@
+//! Which log lines are written, and words in it that would silence the node without saying so.
+
+use tracing_subscriber::EnvFilter;
+
+use super::values::plain;
+
+const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
+/// The crates that write log lines; of Roost's own, whatever begins with its name.
+const PARTS: [&str; 14] = [
+    "axum",
+    "fjall",
+    "h2",
+    "hyper",
+    "hyper_util",
+    "lsm_tree",
+    "mio",
+    "openraft",
+    "quinn",
+    "quinn_proto",
+    "quinn_udp",
+    "reqwest",
+    "rustls",
+    "sled",
+];
+
+/// Modules of the `roost` crate that filters may name, and the log targets that they stand for.
+const ALIASES: [(&str, &[&str]); 8] = [
+    ("roost::edge", &["roost_edge", "roost_service"]),
+    ("roost::node", &["roost_node"]),
+    ("roost::cli", &["roost_tools"]),
+    ("roost::backups", &["roost_backups"]),
+    ("roost::config", &["roost_config"]),
+    ("roost::auth", &["roost_config::auth"]),
+    ("roost::keys", &["roost_config::keys"]),
+    ("roost::open_files", &["roost_config::open_files"]),
+];
+
+/// The filter, extended so that a directive such as `roost::edge=debug` covers the crates behind that module.
+pub fn with_crate_names(filter: &str) -> String {
+    let mut directives = Vec::new();
+    for directive in filter.split(',') {
+        for (module, targets) in ALIASES {
+            if let Some(rest) = directive.strip_prefix(module) {
+                directives.extend(targets.iter().map(|target| format!("{target}{rest}")));
+            }
+        }
+        directives.push(directive.to_owned());
+    }
+    directives.join(",")
+}
+
+/// The filter without what people write around it.
+///
+/// # Errors
+/// What is no filter, and a single word that is no level: it would be taken for a part of the program, and
+/// everything else would be silent.
+pub(crate) fn filter(text: &str) -> Result<String, String> {
+    let directives: Vec<&str> =
+        plain(text).split(',').map(str::trim).filter(|directive| !directive.is_empty()).collect();
+    for word in &directives {
+        let is_level = word.parse::<u8>().is_ok_and(|level| level <= 5)
+            || LEVELS.iter().any(|level| word.eq_ignore_ascii_case(level));
+        if !is_level && !word.contains(['=', '[']) && !is_part(word) {
+            return Err(format!("{word:?} is not a log level; use one of {}", LEVELS.join(", ")));
+        }
+    }
+    let filter = directives.join(",");
+    match EnvFilter::try_new(&filter) {
+        Ok(_) => Ok(filter),
+        Err(_) => Err(format!("{filter:?} is not a log filter; write info, or warn,roost=debug")),
+    }
+}
+
+/// Parts that a filter names and that write no lines, for a word in the log.
+pub fn unknown_parts(filter: &str) -> impl Iterator<Item = &str> {
+    let named = filter.split(',').filter_map(|directive| directive.split_once('='));
+    named.map(|(part, _)| part).filter(|part| !part.contains('[') && !is_part(part))
+}
+
+fn is_part(target: &str) -> bool {
+    let name = target.split("::").next().unwrap_or_default();
+    name == "roost" || name.starts_with("roost_") || PARTS.contains(&name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn released_module_names_select_their_crates() {
+        assert_eq!(
+            with_crate_names("warn,roost::edge::events=debug,roost::node"),
+            "warn,roost_edge::events=debug,roost_service::events=debug,roost::edge::events=debug,roost_node,roost::node"
+        );
+        assert_eq!(with_crate_names("info,roost::audit=off"), "info,roost::audit=off");
+    }
+
+    #[test]
+    fn a_misspelt_level_is_refused_and_a_misspelt_part_is_noted() {
+        for wrong in ["inof", "wrn", "warning", "info,debgu", "roost=debgu", "verbose"] {
+            assert!(filter(wrong).is_err(), "{wrong}");
+        }
+        for (written, meant) in [
+            ("Info", "Info"),
+            ("info, roost=debug", "info,roost=debug"),
+            ("roost", "roost"),
+            ("off", "off"),
+            ("warn,roost::edge=trace,openraft=error", "warn,roost::edge=trace,openraft=error"),
+            (" 'debug' ", "debug"),
+        ] {
+            assert_eq!(filter(written).as_deref(), Ok(meant));
+        }
+        assert_eq!(unknown_parts("info,rost=debug,roost=warn").collect::<Vec<_>>(), ["rost"]);
+        assert_eq!(unknown_parts(super::super::DEFAULT_LOG).count(), 0);
+    }
+}

@@ -1,0 +1,198 @@
+//! A node's configuration once all sources are merged, and what of it must fit together.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use ipnet::IpNet;
+use roost_storage::engine::EngineKind;
+use url::Url;
+
+use super::memory::{MIN_BUDGET, MIN_DIRTY_BYTES};
+use super::{ConfigError, LogFormat, MemoryBudget, Otlp, PlainHttp, TlsFiles, host_of};
+use crate::auth::Rights;
+
+/// A smaller limit of the disk would leave no room for messages: the log alone keeps a quarter of this.
+const LEAST_DISK: u64 = 512 << 20;
+
+/// Everything that `roost serve` needs, with all sources merged.
+#[derive(Debug, Clone)]
+pub struct NodeConfig {
+    /// The data folder.
+    pub data: PathBuf,
+    /// This node's number in its cluster.
+    pub node_id: u64,
+    /// Where clients connect: HTTP and WebSocket on TCP, QUIC on UDP, the same port.
+    pub listen: SocketAddr,
+    /// Where peers connect (TCP, mutual TLS).
+    pub peer_listen: SocketAddr,
+    /// The client address that others are told, `host:port`; the listen address by default.
+    pub advertise: Option<String>,
+    /// The PEM file with the certificate for HTTPS; without it, clients see the one that the cluster's authority signed.
+    pub tls_certificate: Option<PathBuf>,
+    /// The PEM file with its key; by default, that is in the same file.
+    pub tls_key: Option<PathBuf>,
+    /// Names for which the cluster gets a certificate itself.
+    pub acme_domains: Vec<String>,
+    /// The directory of the authority that gives it.
+    pub acme_directory: String,
+    /// From where HTTP and WebSocket may come without TLS.
+    pub plain_http: PlainHttp,
+    /// The voters at the first start, id → peer address `host:port`, this node among them. Empty: a
+    /// cluster of this node alone.
+    pub peers: BTreeMap<u64, String>,
+    /// Whether a node without data may found a new cluster.
+    pub found_cluster: bool,
+    /// Whether a node without data replaces the member at its peer address.
+    pub rejoin: bool,
+    /// The folder with the cluster's shared keys (certificate authority, token key); inside the data
+    /// folder by default.
+    pub keys: Option<PathBuf>,
+    /// The cold tier's engine; unless said, the one that the folder has, fjall for a new one.
+    pub engine: Option<EngineKind>,
+    /// Whether the store is counted anew before it serves; unless said, where the engine may have lost
+    /// something since the last start.
+    pub verify_store: Option<bool>,
+    /// The memory that the node should stay within.
+    pub memory: MemoryBudget,
+    /// Dirty state that the hot tier may hold, in bytes.
+    pub dirty_bytes: usize,
+    /// Log entries kept behind the newest checkpoint, for followers that were away.
+    pub log_keep_entries: u64,
+    /// Bytes that the data folder may take.
+    pub max_disk: Option<u64>,
+    /// Bytes of its disk that stay free.
+    pub min_free: Option<u64>,
+    /// PEM files with further Ed25519 public keys whose tokens are accepted.
+    pub token_public_keys: Vec<PathBuf>,
+    /// Files with secrets whose HS256 tokens are accepted.
+    pub token_secrets: Vec<PathBuf>,
+    /// Files and addresses with sets of keys (JWKS) whose tokens are accepted.
+    pub token_jwks: Vec<String>,
+    /// The accepted `iss` values of tokens signed by those key sets; empty if it is not checked.
+    pub token_issuers: Vec<String>,
+    /// The most that tokens signed by those key sets may do.
+    pub token_provider_rights: Rights,
+    /// What else than `roost` a token's `aud` may name.
+    pub token_audiences: Vec<String>,
+    /// The most that tokens of the application's own keys may do.
+    pub token_rights: Rights,
+    /// Origins that a browser may connect from, besides the node's own, as browsers send them; `*` for any.
+    pub allowed_origins: Vec<String>,
+    /// Networks that webhooks may be called in; empty for all but link-local ones.
+    pub webhook_networks: Vec<IpNet>,
+    /// PEM files with authorities for the certificates of webhooks' receivers, besides the system's.
+    pub webhook_authorities: Vec<PathBuf>,
+    /// The HTTP proxy for requests to the ACME directory and to identity providers.
+    pub outbound_proxy: Option<Url>,
+    /// Which log lines are written, as a `tracing` filter: `info`, `warn,roost=debug`.
+    pub log: String,
+    /// How they are written.
+    pub log_format: LogFormat,
+    /// Where traces go, if anywhere.
+    pub otlp: Option<Otlp>,
+}
+
+impl NodeConfig {
+    /// Where the keys are.
+    pub fn keys_folder(&self) -> PathBuf {
+        self.keys.clone().unwrap_or_else(|| self.data.join("keys"))
+    }
+
+    /// The client address that others are told, `host:port`.
+    pub fn client_address(&self) -> String {
+        self.advertise.clone().unwrap_or_else(|| self.listen.to_string())
+    }
+
+    /// The peer address that others are told: as they were configured, else where it listens.
+    pub fn peer_address(&self) -> String {
+        self.peers.get(&self.node_id).cloned().unwrap_or_else(|| self.peer_listen.to_string())
+    }
+
+    /// The certificate for HTTPS, if there is one.
+    pub fn tls(&self) -> Option<TlsFiles> {
+        let certificate = self.tls_certificate.clone()?;
+        let key = self.tls_key.clone().unwrap_or_else(|| certificate.clone());
+        Some(TlsFiles { certificate, key })
+    }
+
+    /// What these settings leave open, if they accept a provider's tokens without checking the issuer.
+    pub fn unchecked_issuer(&self) -> Option<String> {
+        let rights = match self.token_provider_rights {
+            Rights::User => "",
+            Rights::Backend => {
+                ", and one with the claim `backend` or `admin` can read and write every user's messages"
+            }
+            Rights::Admin => {
+                ", and one with the claim `admin` can download every message and administer the cluster \
+                 (with `backend`: read and write every user's messages)"
+            }
+        };
+        (!self.token_jwks.is_empty() && self.token_issuers.is_empty()).then(|| {
+            format!(
+                "token_jwks is set without token_issuers: a token of any issuer or tenant that shares the \
+                 provider's keys can log in as any user that it names{rights}"
+            )
+        })
+    }
+
+    /// The hosts by which this node is reached, for its certificate.
+    pub fn hosts(&self) -> Vec<String> {
+        let advertised = self.advertise.as_deref().and_then(host_of);
+        let as_peer = self.peers.get(&self.node_id).and_then(|address| host_of(address));
+        let mut hosts = vec![self.listen.ip().to_string(), self.peer_listen.ip().to_string()];
+        hosts.extend(advertised.into_iter().chain(as_peer).map(str::to_owned));
+        hosts
+    }
+}
+
+pub(crate) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
+    let invalid = |message: String| Err(ConfigError::Invalid(message));
+    if config.node_id == 0 {
+        return invalid("node-id: node IDs start at 1".into());
+    }
+    if !config.peers.is_empty() && !config.peers.contains_key(&config.node_id) {
+        return invalid(format!(
+            "peers: the list must include this node, {} (node-id)",
+            config.node_id
+        ));
+    }
+    if config.listen == config.peer_listen && config.listen.port() != 0 {
+        return invalid(format!("peer-listen: {} is already the client address", config.listen));
+    }
+    if let Some(address) = &config.advertise
+        && host_of(address).is_none()
+    {
+        return invalid(format!("advertise: {address:?} is not host:port"));
+    }
+    if config.tls_key.is_some() && config.tls_certificate.is_none() {
+        return invalid("tls-key: requires tls-certificate, which is not set".into());
+    }
+    if config.tls_certificate.is_some() && !config.acme_domains.is_empty() {
+        return invalid("acme-domains: cannot be combined with tls-certificate".into());
+    }
+    let directory = &config.acme_directory;
+    if !config.acme_domains.is_empty()
+        && !Url::parse(directory).is_ok_and(|url| matches!(url.scheme(), "http" | "https"))
+    {
+        return invalid(format!("acme-directory: {directory:?} is not an https:// URL"));
+    }
+    if config.token_jwks.is_empty() && !config.token_issuers.is_empty() {
+        return invalid(
+            "token-issuers: it applies only to the keys of token-jwks, which is not set".into(),
+        );
+    }
+    if config.memory.0.is_some_and(|budget| budget < MIN_BUDGET) {
+        return invalid(format!("memory: at least {}MiB are needed", MIN_BUDGET >> 20));
+    }
+    if config.dirty_bytes < MIN_DIRTY_BYTES {
+        return invalid(format!("dirty-bytes: at least {MIN_DIRTY_BYTES} are needed"));
+    }
+    if config.dirty_bytes > config.memory.max_dirty_bytes() {
+        return invalid("dirty-bytes: at most an eighth of memory; unset it to derive it".into());
+    }
+    if config.max_disk.is_some_and(|most| most < LEAST_DISK) {
+        return invalid(format!("max-disk: at least {LEAST_DISK} are needed"));
+    }
+    Ok(())
+}

@@ -1,0 +1,69 @@
+//! Origins of web pages, as people write them: as the address bar shows them, or only the host.
+
+use url::Url;
+
+use super::values::plain;
+
+/// An origin as browsers send it (RFC 6454): lower case, no port that the scheme has anyway, no slash at the end. A
+/// host without a scheme stands for both, `http` and `https`.
+///
+/// # Errors
+/// What to write in its place, for what no browser sends.
+pub(crate) fn origins(text: &str) -> Result<Vec<String>, String> {
+    let text = plain(text);
+    if text == "*" || text.eq_ignore_ascii_case("null") {
+        return Ok(vec![text.to_lowercase()]);
+    }
+    if text.contains('*') {
+        return Err(format!("{text:?}: name each origin, or `*` alone for all"));
+    }
+    match text.split_once("://") {
+        None => Ok(vec![origin("http", text)?, origin("https", text)?]),
+        Some((scheme, rest)) => match scheme.to_lowercase().as_str() {
+            "https" | "wss" => origin("https", rest).map(|one| vec![one]),
+            "http" | "ws" => origin("http", rest).map(|one| vec![one]),
+            // An app's own scheme, which has no default port.
+            other => Ok(vec![format!("{other}://{}", rest.trim_end_matches('/').to_lowercase())]),
+        },
+    }
+}
+
+fn origin(scheme: &str, rest: &str) -> Result<String, String> {
+    let wrong = || format!("{rest:?} is not an origin; write https://chat.example.org");
+    let url = Url::parse(&format!("{scheme}://{rest}")).map_err(|_| wrong())?;
+    let origin = url.origin().ascii_serialization();
+    // A path, a query or a user would be ignored.
+    if url.as_str().trim_end_matches('/') == origin { Ok(origin) } else { Err(wrong()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_origin_is_what_a_browser_sends() {
+        for written in [
+            "https://chat.example.org",
+            "https://chat.example.org/",
+            " https://chat.example.org:443 ",
+            "HTTPS://Chat.Example.org",
+            "wss://chat.example.org",
+            "\"https://chat.example.org\"",
+        ] {
+            assert_eq!(origins(written).unwrap(), ["https://chat.example.org"], "{written}");
+        }
+        assert_eq!(origins("localhost:3000").unwrap().len(), 2);
+        assert_eq!(origins("chat.example.org").unwrap()[1], "https://chat.example.org");
+        assert_eq!(origins("https://bücher.example").unwrap(), ["https://xn--bcher-kva.example"]);
+        assert_eq!(origins("capacitor://localhost/").unwrap(), ["capacitor://localhost"]);
+        assert_eq!(origins("*").unwrap(), ["*"]);
+        assert_eq!(origins("null").unwrap(), ["null"]);
+    }
+
+    #[test]
+    fn what_no_browser_sends_is_refused() {
+        for wrong in ["https://a.example/app", "https://*.example.org", "https://", "a b", "?"] {
+            assert!(origins(wrong).is_err(), "{wrong}");
+        }
+    }
+}

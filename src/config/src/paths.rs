@@ -1,0 +1,85 @@
+//! Paths as people write them: `~` where no shell has replaced it, and what `.env` files leave around them.
+
+use std::path::{Path, PathBuf};
+
+use clap::builder::{PathBufValueParser, TypedValueParser};
+use serde::{Deserialize, Deserializer};
+
+use super::values::plain;
+
+/// Reads a path from a flag or a variable, by the rules of [`path`].
+pub fn path_parser() -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().try_map(path)
+}
+
+/// The path that was meant: `~/x` is in the home of whoever runs this. A file or folder that has just this name
+/// is itself.
+///
+/// # Errors
+/// Another user's home, or one that is not known: what to write in its place.
+pub fn path(written: PathBuf) -> Result<PathBuf, String> {
+    if written.exists() {
+        return Ok(written);
+    }
+    resolve(written, std::env::home_dir().as_deref())
+}
+
+fn resolve(written: PathBuf, home: Option<&Path>) -> Result<PathBuf, String> {
+    let Some(text) = written.to_str().map(plain) else { return Ok(written) };
+    if text.starts_with('$') {
+        return Err(format!("{text:?}: no shell has expanded this; write the full path"));
+    }
+    let Some(rest) = text.strip_prefix('~') else { return Ok(text.into()) };
+    let home = home.filter(|home| home.is_absolute());
+    match (rest.strip_prefix('/'), home) {
+        (Some(inside), Some(home)) => Ok(home.join(inside.trim_start_matches('/'))),
+        (None, Some(home)) if rest.is_empty() => Ok(home.to_owned()),
+        (None, _) if !rest.is_empty() => Err(format!(
+            "{text:?}: only ~/ (the current user's home directory) is expanded; write the \
+                 full path"
+        )),
+        (_, _) => Err(format!("{text:?}: HOME is not set; write the full path")),
+    }
+}
+
+/// [`path`] for a value in the file; one that is set to nothing is not set.
+pub(crate) fn in_file<'de, D: Deserializer<'de>>(file: D) -> Result<Option<PathBuf>, D::Error> {
+    let written = PathBuf::deserialize(file)?;
+    if written.as_os_str().is_empty() {
+        return Ok(None);
+    }
+    path(written).map(Some).map_err(serde::de::Error::custom)
+}
+
+/// [`path`] for a list of them in the file.
+pub(crate) fn all_in_file<'de, D: Deserializer<'de>>(
+    file: D,
+) -> Result<Option<Vec<PathBuf>>, D::Error> {
+    let written = Vec::<PathBuf>::deserialize(file)?;
+    let paths = written.into_iter().map(path).collect::<Result<_, _>>();
+    paths.map(Some).map_err(serde::de::Error::custom)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_home_is_found_and_nothing_else_is_guessed() {
+        let home = Some(Path::new("/home/ops"));
+        let at = |text: &str, home| resolve(text.into(), home).ok();
+        for (written, meant) in [
+            ("~", "/home/ops"),
+            ("~/roost", "/home/ops/roost"),
+            ("~//roost", "/home/ops/roost"),
+            (" \"/srv/a b\" ", "/srv/a b"),
+            ("./~", "./~"),
+            ("/srv/~x", "/srv/~x"),
+        ] {
+            assert_eq!(at(written, home), Some(meant.into()), "{written}");
+        }
+        assert_eq!(at("~alice/roost", home), None);
+        assert_eq!(at("$HOME/roost", home), None);
+        assert_eq!(at("~/roost", None), None);
+    }
+}

@@ -1,0 +1,89 @@
+//! How many bytes wait for clients to take them over, on the whole node.
+//!
+//! Each connection may leave some unsent: that is what a slow reader costs. Many slow readers at
+//! once would add up, so past a bound for the node each gets little, until the others have taken
+//! theirs over or were closed as too slow.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use crate::session::machine::MAX_QUEUED_BYTES;
+
+/// Unsent bytes of one connection while the node has too many.
+const TIGHT_BYTES: usize = 4 * 1024;
+
+/// The node's unsent bytes.
+#[derive(Debug)]
+pub(crate) struct Unsent(Arc<Total>);
+
+#[derive(Debug)]
+struct Total {
+    bytes: AtomicUsize,
+    /// Past this, each connection may leave only [`TIGHT_BYTES`].
+    max: usize,
+}
+
+impl Unsent {
+    /// None yet, of `max` for all connections together.
+    pub(crate) fn within(max: usize) -> Self {
+        Self(Arc::new(Total { bytes: AtomicUsize::new(0), max }))
+    }
+
+    /// One connection's part.
+    pub(crate) fn share(&self) -> UnsentBytes {
+        UnsentBytes { all: Arc::clone(&self.0), own: 0 }
+    }
+}
+
+/// The unsent bytes of one connection; they count no more when it is dropped.
+#[derive(Debug)]
+pub(crate) struct UnsentBytes {
+    all: Arc<Total>,
+    own: usize,
+}
+
+impl UnsentBytes {
+    /// So many more wait.
+    pub(crate) fn add(&mut self, bytes: usize) {
+        self.own += bytes;
+        self.all.bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// So many were taken over.
+    pub(crate) fn remove(&mut self, bytes: usize) {
+        self.own -= bytes;
+        self.all.bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
+    /// How many this connection may leave unsent now.
+    pub(crate) fn room(&self) -> usize {
+        match self.all.bytes.load(Ordering::Relaxed) < self.all.max {
+            true => MAX_QUEUED_BYTES,
+            false => TIGHT_BYTES,
+        }
+    }
+}
+
+impl Drop for UnsentBytes {
+    fn drop(&mut self) {
+        self.remove(self.own);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn room_is_tight_while_others_leave_too_much() {
+        let unsent = Unsent::within(1_000);
+        let (mut greedy, other) = (unsent.share(), unsent.share());
+        greedy.add(1_000);
+        assert_eq!(other.room(), TIGHT_BYTES);
+        greedy.remove(1);
+        assert_eq!(other.room(), MAX_QUEUED_BYTES);
+        greedy.add(1);
+        drop(greedy);
+        assert_eq!(other.room(), MAX_QUEUED_BYTES);
+    }
+}

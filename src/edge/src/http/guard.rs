@@ -1,0 +1,157 @@
+//! What stands before the handlers: the token and its rights, the time that a request has, and the
+//! count of what was answered.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{MatchedPath, Request, State};
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, ETAG, IF_MATCH};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, Method};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+use roost_config::auth::{Identity, Rights};
+use roost_protocol::ErrorCode;
+use roost_service::events::MAX_WAIT;
+use tokio::time::timeout;
+use tower_http::cors::{AllowMethods, AllowOrigin, CorsLayer};
+use tracing::Instrument as _;
+
+use super::{ApiError, EVENTS_PATH};
+use crate::Context;
+use crate::listeners::origin;
+
+/// How long a browser may remember that a page of another node may ask.
+const PREFLIGHT: Duration = Duration::from_secs(600);
+
+/// Names a request, in both directions.
+const REQUEST_ID: &str = "x-request-id";
+/// A longer name is replaced.
+const MAX_REQUEST_ID: usize = 64;
+
+/// Lets those through whose token has the rights that the route needs, and tells the handler whose it is.
+pub(super) async fn require(
+    State((context, needed)): State<(Arc<Context>, Rights)>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    match check(&context, needed, request.headers()).await {
+        Ok(by) => {
+            let change = (needed == Rights::Admin && request.method() != Method::GET).then(|| {
+                (request.method().clone(), request.uri().path().to_owned(), by.user.clone())
+            });
+            let rights = by.rights;
+            request.extensions_mut().insert(by);
+            let response = super::trace::answer(&context, rights, request, next).await;
+            if let Some((method, path, by)) = change {
+                let status = response.status().as_u16();
+                tracing::info!(target: "roost::audit", %by, %method, path, status, "administrative change");
+            }
+            response
+        }
+        Err(error) => error.into_response(),
+    }
+}
+
+async fn check(
+    context: &Context,
+    needed: Rights,
+    headers: &HeaderMap,
+) -> Result<Identity, ApiError> {
+    let unauthorized = |message: String| ApiError::new(ErrorCode::Unauthorized, message);
+    let token =
+        headers
+            .get(AUTHORIZATION)
+            .and_then(|value| value.to_str().ok())
+            .and_then(bearer)
+            .ok_or_else(|| unauthorized(format!("{} Bearer token is required", whose(needed))))?;
+    Ok(context.authenticate(token, needed).await?)
+}
+
+fn whose(rights: Rights) -> &'static str {
+    match rights {
+        Rights::User => "a",
+        Rights::Backend | Rights::Admin => "an administrator's",
+    }
+}
+
+/// The token of a `Bearer` authorization. The scheme's case does not matter.
+fn bearer(value: &str) -> Option<&str> {
+    let (scheme, token) = value.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
+/// Lets web pages speak to this node that came from another one, or from where the settings allow.
+pub(super) fn pages_of_other_nodes(context: &Arc<Context>) -> CorsLayer {
+    let context = Arc::clone(context);
+    let is_allowed =
+        move |_: &HeaderValue, request: &Parts| origin::may_speak(&request.headers, &context);
+    CorsLayer::new()
+        .allow_origin(AllowOrigin::predicate(is_allowed))
+        .allow_methods(AllowMethods::mirror_request())
+        .allow_headers([AUTHORIZATION, CONTENT_TYPE, IF_MATCH])
+        .expose_headers([ETAG])
+        .max_age(PREFLIGHT)
+}
+
+/// Ends a request that takes too long, its body included.
+pub(super) async fn in_time(
+    State(context): State<Arc<Context>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    // More than a command's own time, so that its answer comes first.
+    let waits = request.uri().path() == EVENTS_PATH;
+    let patience =
+        context.options.request_timeout * 3 / 2 + if waits { MAX_WAIT } else { Duration::ZERO };
+    timeout(patience, next.run(request)).await.unwrap_or_else(|_| {
+        ApiError::new(ErrorCode::DeadlineExceeded, "the request timed out; the outcome is unknown")
+            .into_response()
+    })
+}
+
+/// What a request is called in the log and in its answer: as its client or a proxy says, else a new name.
+fn request_id(request: &Request) -> HeaderValue {
+    let given = request.headers().get(REQUEST_ID).filter(|id| {
+        let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.".contains(byte);
+        (1..=MAX_REQUEST_ID).contains(&id.len()) && id.as_bytes().iter().all(is_plain)
+    });
+    let new = || HeaderValue::try_from(format!("{:016x}", rand::random::<u64>()));
+    given.cloned().or_else(|| new().ok()).unwrap_or(HeaderValue::from_static("-"))
+}
+
+/// Counts the answer, and gives the request its name.
+pub(super) async fn count(
+    State(context): State<Arc<Context>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let route = request
+        .extensions()
+        .get::<MatchedPath>()
+        .map_or_else(|| "none".to_owned(), |path| path.as_str().to_owned());
+    // Any text may be a method: those that no route has share a label.
+    let method = match request.method().as_str() {
+        known @ ("GET" | "HEAD" | "POST" | "PUT" | "DELETE") => known.to_owned(),
+        _ => "other".to_owned(),
+    };
+    let id = request_id(&request);
+    let span = tracing::info_span!("request", id = id.to_str().unwrap_or_default());
+    let mut response = next.run(request).instrument(span).await;
+    response.headers_mut().insert(REQUEST_ID, id);
+    context.metrics.http_answered(&method, &route, response.status().as_u16());
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_bearer_tokens_are_taken() {
+        assert_eq!(bearer("Bearer abc"), Some("abc"));
+        assert_eq!(bearer("bearer  abc "), Some("abc"));
+        assert_eq!(bearer("Basic abc"), None);
+        assert_eq!(bearer("abc"), None);
+    }
+}

@@ -1,0 +1,148 @@
+//! What a request says: JSON bodies and query parameters, with errors that name the field and quote nothing of it.
+
+use axum::extract::rejection::BytesRejection;
+use axum::extract::{FromRequest, FromRequestParts, Request};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use bytes::Bytes;
+use roost_protocol::{ErrorBody, ErrorCode};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_path_to_error::{Path, Track};
+
+use super::ApiError;
+use super::unknown::Unknown;
+
+/// A JSON body.
+pub(crate) struct JsonBody<T>(pub(crate) T);
+
+impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for JsonBody<T> {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
+        let unknown = Unknown::of(request.extensions());
+        let bytes = Bytes::from_request(request, state).await.map_err(|why| unread(&why))?;
+        parse(&bytes, &unknown).map(Self)
+    }
+}
+
+fn parse<T: DeserializeOwned>(bytes: &[u8], unknown: &Unknown) -> Result<T, ApiError> {
+    let mut json = serde_json::Deserializer::from_slice(bytes);
+    let mut track = Track::new();
+    let tracked = serde_path_to_error::Deserializer::new(&mut json, &mut track);
+    let read = serde_ignored::deserialize(tracked, noting(unknown));
+    let body = read.map_err(|why| unusable(&why, &track.path()))?;
+    json.end().map(|()| body).map_err(|_| {
+        ApiError::new(
+            ErrorCode::BadRequest,
+            "the request body has trailing data after the JSON value",
+        )
+    })
+}
+
+/// One closure for all kinds of input, which so share the code that reads their fields.
+fn noting(unknown: &Unknown) -> impl FnMut(serde_ignored::Path<'_>) {
+    |path| unknown.note(&path.to_string())
+}
+
+fn unread(why: &BytesRejection) -> ApiError {
+    if why.status() == StatusCode::PAYLOAD_TOO_LARGE {
+        ApiError::new(ErrorCode::TooLarge, "the request body is too long")
+    } else {
+        ApiError::new(ErrorCode::BadRequest, "the request body ended early")
+    }
+}
+
+/// Says which field of a body is wrong.
+fn unusable(why: &serde_json::Error, path: &Path) -> ApiError {
+    let text = why.to_string();
+    let text = text.split(" at line ").next().unwrap_or_default();
+    let message = match (path.iter().next(), text.rsplit_once(", expected ")) {
+        _ if !why.is_data() => {
+            format!(
+                "the request body is not valid JSON (line {}, column {})",
+                why.line(),
+                why.column()
+            )
+        }
+        _ if text.starts_with("missing field") => text.to_owned(),
+        (None, _) => "the request body is not a JSON object".to_owned(),
+        // What comes before may quote the value.
+        (_, Some((_, "u16" | "u32" | "u64"))) => {
+            format!("`{path}` is not a non-negative integer")
+        }
+        (_, Some((_, expected))) => format!("`{path}` is not {expected}"),
+        (_, None) => format!("`{path}` has a wrong type or value"),
+    };
+    ApiError::new(ErrorCode::BadRequest, message)
+}
+
+/// Has an error about a value name the field that it stands in.
+pub(super) fn field<T>(name: &str, read: Result<T, ErrorBody>) -> Result<T, ApiError> {
+    read.map_err(|why| ErrorBody { message: format!("`{name}`: {}", why.message), ..why }.into())
+}
+
+/// Query parameters.
+pub(super) struct Params<T>(pub(super) T);
+
+impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Params<T> {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
+        let unknown = Unknown::of(&parts.extensions);
+        unknown.query_read();
+        let pairs = url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
+        let query = serde_urlencoded::Deserializer::new(pairs);
+        let mut track = Track::new();
+        let query = serde_path_to_error::Deserializer::new(query, &mut track);
+        let read = serde_ignored::deserialize(query, noting(&unknown));
+        read.map(Self).map_err(|_| {
+            let message = format!("the parameter `{}` is invalid", track.path());
+            ApiError::new(ErrorCode::BadRequest, message)
+        })
+    }
+}
+
+/// Whether a read may be answered from what this node has, however old that is.
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct Freshness {
+    /// True to do without asking the others.
+    #[serde(default)]
+    pub(super) local: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(Debug, Deserialize)]
+    #[expect(dead_code, reason = "only read by the deserializer")]
+    struct Sample {
+        secret: u64,
+        kind: Option<Kind>,
+    }
+
+    #[derive(Debug, Deserialize)]
+    #[serde(rename_all = "snake_case")]
+    enum Kind {
+        Group,
+        Channel,
+    }
+
+    #[test]
+    fn an_unusable_body_is_never_quoted_and_its_field_is_named() {
+        for (json, named) in [
+            ("{}", "missing field `secret`"),
+            (r#"{"secret": "hunter2"}"#, "`secret` is not a non-negative integer"),
+            (r#"{"secret": 1, "kind": "hunter2"}"#, "`kind` is not `group` or `channel`"),
+            (r#"{"secret": -2}"#, "`secret` is not a non-negative integer"),
+            ("[\"hunter2\"]", "`[0]` is not a non-negative integer"),
+            ("\"hunter2\"", "not a JSON object"),
+            ("{hunter2}", "not valid JSON (line 1, column 2)"),
+            (r#"{"secret": 1} hunter2"#, "trailing data"),
+        ] {
+            let said = format!("{:?}", parse::<Sample>(json.as_bytes(), &Unknown::default()));
+            assert!(said.contains(named) && !said.contains("hunter2"), "{json}: {said}");
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! The feed over a WebSocket: the answers that a back end would get by asking again and again.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::Request;
+use axum::response::{IntoResponse as _, Response};
+use futures_util::stream::{SplitSink, SplitStream};
+use futures_util::{SinkExt as _, StreamExt as _};
+use roost_cluster::host;
+use roost_protocol::ErrorBody;
+use roost_service::events::{Page, Place, Question, next, shown};
+use serde_json::json;
+use tokio::time::timeout;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::{Bytes, Error, Message};
+
+use crate::Context;
+use crate::http::ApiError;
+use crate::listeners::wire::Wire;
+use crate::listeners::ws::{shake_hands, taken_over};
+
+/// How long nothing may come before it is said where the feed is.
+const SIGN_OF_LIFE: Duration = Duration::from_secs(20);
+/// The back end has nothing to say but that it is there.
+const MAX_HEARD_BYTES: usize = 4 * 1024;
+/// Time for the last words.
+const FAREWELL: Duration = Duration::from_secs(1);
+
+type Socket = WebSocketStream<Wire>;
+
+/// Answers a handshake, and sends all that comes after a place from then on. What is wrong with the question is
+/// answered instead.
+pub(crate) async fn follow(
+    context: Arc<Context>,
+    mut request: Request,
+    question: Question,
+) -> Result<Response, ApiError> {
+    let (response, places) = match shake_hands(&context, &request) {
+        Ok(begun) => begun,
+        Err(refusal) => return Ok(refusal.into_response()),
+    };
+    let first = next(&context, question.clone(), Duration::ZERO).await?;
+    let upgraded = hyper::upgrade::on(&mut request);
+    host::spawn(async move {
+        if let Some((stream, read)) = taken_over(&context, upgraded).await {
+            serve(&context, stream, read.into(), first, question).await;
+        }
+        drop(places);
+    });
+    Ok(response)
+}
+
+async fn serve(context: &Context, stream: Wire, read: Vec<u8>, first: Page, question: Question) {
+    let config = WebSocketConfig::default()
+        .max_message_size(Some(MAX_HEARD_BYTES))
+        .max_frame_size(Some(MAX_HEARD_BYTES));
+    let socket = Socket::from_partially_read(stream, read, Role::Server, Some(config)).await;
+    let (mut to, mut from) = socket.split();
+    let goodbye = tokio::select! {
+        why = tell(context, &mut to, first, question) => why.ok(),
+        () = listen(&mut from, context.options.idle_timeout) => None,
+        () = context.stopping() => Some(close(CloseCode::Away, "this node is shutting down")),
+    };
+    if let Some(goodbye) = goodbye {
+        // Who closes before the other side has read all may take the last words back.
+        let last = async {
+            to.send(Message::Close(Some(goodbye))).await?;
+            while from.next().await.transpose()?.is_some() {}
+            Ok::<_, Error>(())
+        };
+        let _ = timeout(FAREWELL, last).await;
+    }
+}
+
+/// Sends page after page, until there is none any more; returns why.
+async fn tell(
+    context: &Context,
+    to: &mut SplitSink<Socket, Message>,
+    first: Page,
+    question: Question,
+) -> Result<CloseFrame, Error> {
+    let mut page = first;
+    loop {
+        let after: Option<Place> = Some(page.place);
+        to.feed(Message::text(shown(page).to_string())).await?;
+        // Its answer shows that somebody is there.
+        to.send(Message::Ping(Bytes::new())).await?;
+        let wait = SIGN_OF_LIFE.min(context.options.idle_timeout / 3);
+        page = match next(context, Question { after, ..question.clone() }, wait).await {
+            Ok(page) => page,
+            Err(why) => return refuse(to, &why).await,
+        };
+    }
+}
+
+async fn refuse(to: &mut SplitSink<Socket, Message>, why: &ErrorBody) -> Result<CloseFrame, Error> {
+    to.send(Message::text(json!({ "error": why }).to_string())).await?;
+    let code = if why.retry { CloseCode::Again } else { CloseCode::Policy };
+    Ok(close(code, why.code.as_str()))
+}
+
+fn close(code: CloseCode, reason: &'static str) -> CloseFrame {
+    CloseFrame { code, reason: reason.into() }
+}
+
+/// Hears whether the back end is there, until it is not.
+async fn listen(from: &mut SplitStream<Socket>, patience: Duration) {
+    while let Ok(Some(Ok(heard))) = timeout(patience, from.next()).await {
+        if heard.is_close() {
+            return;
+        }
+    }
+}

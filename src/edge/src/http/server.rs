@@ -1,0 +1,111 @@
+//! The TCP listener: HTTP/1.1, with a bound on connections and on how long each may take for
+//! whatever it does.
+
+use std::future::{Future as _, poll_fn};
+use std::net::IpAddr;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use hyper_util::service::TowerToHyperService;
+use roost_config::PlainHttp;
+use roost_service::tls::TlsAcceptor;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::sleep;
+use tracing::Instrument as _;
+
+use super::pace::{Pace, Paced};
+use super::router;
+use super::visit::{Visit, Visitor, Watch};
+use crate::Context;
+use crate::listeners::client_span;
+use crate::listeners::wire::{Secured, Wire};
+
+/// Most bytes of a request's head.
+const MAX_HEAD_BYTES: usize = 64 * 1024;
+/// How long to wait when the operating system has no more file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Takes connections until the node stops.
+pub(crate) async fn serve(context: Arc<Context>, listener: TcpListener, tls: TlsAcceptor) {
+    let routes = TowerToHyperService::new(router(&context));
+    let mut stopping = pin!(context.stopping());
+    let mut refused = false;
+    loop {
+        let arriving = async {
+            // A place before the accept: who has to wait, waits in the operating system's queue.
+            let place = context.gate.door.vacancy().await;
+            (place, listener.accept().await)
+        };
+        let (place, accepted) = tokio::select! {
+            arrived = arriving => arrived,
+            () = stopping.as_mut() => return,
+        };
+        match accepted {
+            Ok((stream, address)) => {
+                refused = false;
+                let origin = context.gate.origin(address.ip());
+                let Some(place) = context.gate.door.give(place, origin) else {
+                    context.metrics.refused.inc();
+                    continue;
+                };
+                let pace = Pace::begin();
+                let secured = Secured::default();
+                let may_be_plain = context.options.plain_http == PlainHttp::Anywhere
+                    || is_from_here(&stream, address.ip());
+                let wire = Wire::new(prepared(stream), tls.clone(), secured.clone());
+                let stream = Paced::new(wire, pace.clone());
+                let context = Arc::clone(&context);
+                let visitor = Visitor { origin, secured, may_be_plain };
+                let visit = Visit::new(context, routes.clone(), visitor, place, pace);
+                tokio::spawn(connection(Arc::new(visit), stream).instrument(client_span()));
+            }
+            Err(why) => {
+                // Once, not ten times a second.
+                if !std::mem::replace(&mut refused, true) {
+                    tracing::warn!(%why, "cannot accept connections");
+                }
+                sleep(ACCEPT_PAUSE).await;
+            }
+        }
+    }
+}
+
+/// Whether a client is on this machine, whichever of its addresses it uses.
+fn is_from_here(stream: &TcpStream, client: IpAddr) -> bool {
+    let client = client.to_canonical();
+    client.is_loopback() || stream.local_addr().is_ok_and(|own| own.ip().to_canonical() == client)
+}
+
+fn prepared(stream: TcpStream) -> TcpStream {
+    // Small frames must not wait for each other.
+    let _ = stream.set_nodelay(true);
+    stream
+}
+
+async fn connection(visit: Arc<Visit>, stream: Paced) {
+    let mut watch = Watch::over(Arc::clone(&visit));
+    let context = Arc::clone(visit.context());
+    let service = service_fn(move |request| Arc::clone(&visit).answer(request));
+    let serving = http1::Builder::new()
+        // The watch has an eye on that, and tells it from silence between requests.
+        .header_read_timeout(None)
+        .max_buf_size(MAX_HEAD_BYTES)
+        .serve_connection(TokioIo::new(stream), service)
+        .with_upgrades();
+    let (mut serving, mut stopping) = (pin!(serving), pin!(context.stopping()));
+    let mut stopped = false;
+    poll_fn(|cx| {
+        if !stopped && stopping.as_mut().poll(cx).is_ready() {
+            stopped = true;
+            serving.as_mut().graceful_shutdown();
+        }
+        // How a connection ended is its client's affair.
+        if serving.as_mut().poll(cx).is_ready() { Poll::Ready(()) } else { watch.poll_end(cx) }
+    })
+    .await;
+}

@@ -1,0 +1,166 @@
+//! The description and the routes say the same.
+
+use std::collections::BTreeSet;
+
+use axum::http::Method;
+use roost_config::auth::Rights;
+use serde_json::Value;
+
+use super::health::OPENAPI;
+use super::routes;
+
+fn description() -> Value {
+    serde_json::from_str(OPENAPI).unwrap()
+}
+
+/// `GET /path` of every operation that is described.
+fn described(description: &Value) -> BTreeSet<String> {
+    let paths = description["paths"].as_object().unwrap();
+    let operations = paths.iter().flat_map(|(path, operations)| {
+        let methods = operations.as_object().unwrap().keys();
+        methods.map(move |method| format!("{} {path}", method.to_uppercase()))
+    });
+    operations.collect()
+}
+
+/// Every `$ref` in a value.
+fn references(value: &Value, found: &mut BTreeSet<String>) {
+    match value {
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                match (name.as_str(), value) {
+                    ("$ref", Value::String(target)) => drop(found.insert(target.clone())),
+                    _ => references(value, found),
+                }
+            }
+        }
+        Value::Array(values) => values.iter().for_each(|value| references(value, found)),
+        _ => {}
+    }
+}
+
+#[test]
+fn every_route_is_described_and_nothing_else_is() {
+    let routed: BTreeSet<String> =
+        routes().iter().map(|route| format!("{} {}", route.method, route.path)).collect();
+    assert_eq!(described(&description()), routed);
+}
+
+#[test]
+fn the_description_says_who_may_call_what() {
+    let description = description();
+    for route in routes() {
+        let method = route.method.as_str().to_lowercase();
+        let operation = &description["paths"][route.path][method.as_str()];
+        let scheme = match route.access {
+            None => serde_json::json!([]),
+            Some(Rights::User) => serde_json::json!([{ "userToken": [] }]),
+            Some(Rights::Backend) => serde_json::json!([{ "backendToken": [] }]),
+            Some(Rights::Admin) => serde_json::json!([{ "adminToken": [] }]),
+        };
+        assert_eq!(operation["security"], scheme, "{method} {}", route.path);
+        let guarded = route.access > Some(Rights::User);
+        let refusals = ["401", "403"].map(|status| operation["responses"].get(status).is_some());
+        assert!(!guarded || refusals == [true, true], "{method} {}", route.path);
+    }
+}
+
+#[test]
+fn all_path_parameters_are_described() {
+    let description = description();
+    for route in routes() {
+        let method = route.method.as_str().to_lowercase();
+        let operation = &description["paths"][route.path][method.as_str()];
+        let described: BTreeSet<&str> = operation["parameters"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|parameter| parameter["in"] == "path")
+            .map(|parameter| parameter["name"].as_str().unwrap())
+            .collect();
+        let in_path: BTreeSet<&str> = route
+            .path
+            .split('/')
+            .filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'))
+            .collect();
+        assert_eq!(described, in_path, "{method} {}", route.path);
+    }
+}
+
+/// Every bound of a text, a list or a `limit` in a value, by the name of what has it.
+fn bounds(name: &str, value: &Value, found: &mut BTreeSet<(String, u64)>) {
+    match value {
+        Value::Object(fields) => {
+            for (key, value) in fields {
+                match (key.as_str(), value.as_u64()) {
+                    ("maxLength" | "maxItems", Some(most)) => {
+                        found.insert((name.to_owned(), most));
+                    }
+                    _ => bounds(key, value, found),
+                }
+            }
+        }
+        Value::Array(values) => values.iter().for_each(|value| bounds(name, value, found)),
+        _ => {}
+    }
+}
+
+#[test]
+fn the_description_has_the_limits_in_force() {
+    use roost_protocol::limits;
+    let due = [
+        ("Id", limits::MAX_ID_BYTES),
+        ("client_id", limits::MAX_ID_BYTES),
+        ("content_type", limits::MAX_CONTENT_TYPE_BYTES),
+        ("mark", limits::MAX_MARK_BYTES),
+        ("members", limits::MAX_USERS_PER_REQUEST),
+        ("mentions", limits::MAX_MENTIONS),
+        ("name", limits::MAX_NAME_BYTES),
+        ("picture", limits::MAX_PICTURE_BYTES),
+        ("reaction", limits::MAX_REACTION_BYTES),
+        ("remark", limits::MAX_NAME_BYTES),
+        ("text", limits::MAX_GREETING_BYTES),
+        ("token", limits::MAX_PUSH_TOKEN_BYTES),
+        ("users", roost_service::reads::people::MAX_PROFILES),
+    ];
+    let mut found = BTreeSet::new();
+    bounds("", &description(), &mut found);
+    assert_eq!(found, due.map(|(name, most)| (name.to_owned(), most as u64)).into());
+}
+
+#[test]
+fn everything_that_is_referred_to_is_there() {
+    let description = description();
+    let mut found = BTreeSet::new();
+    references(&description, &mut found);
+    for target in found {
+        let pointer = target.strip_prefix('#').unwrap();
+        assert!(description.pointer(pointer).is_some(), "{target}");
+    }
+}
+
+#[test]
+fn the_cluster_is_for_administrators_and_the_rest_of_v1_for_back_ends() {
+    for route in routes() {
+        let needed = match route.path {
+            "/v1/ws" | "/v1/session" | "/v1/authority" | "/v1/join" => None,
+            "/v1/links" | "/v1/feed" | "/v1/policies" | "/v1/queues" | "/v1/disk" | "/v1/check"
+            | "/v1/backup" | "/v1/backups" => Some(Rights::Admin),
+            "/v1/disk/dry-run" | "/v1/queues/dry-run" | "/v1/users/{user}/queue/dry-run" => {
+                Some(Rights::Admin)
+            }
+            "/v1/users/{user}/queue" if route.method != Method::GET => Some(Rights::Admin),
+            path if ["/v1/webhooks", "/v1/filter"].iter().any(|own| path.starts_with(own)) => {
+                Some(Rights::Admin)
+            }
+            path if ["/v1/cluster", "/v1/token-keys"].iter().any(|own| path.starts_with(own)) => {
+                Some(Rights::Admin)
+            }
+            // The pages' own, with their own tokens.
+            "/v1/links/phone" | "/v1/dev" | "/v1/dev/kill" => Some(Rights::User),
+            path if path.starts_with("/v1/") => Some(Rights::Backend),
+            _ => None,
+        };
+        assert_eq!(route.access, needed, "{}", route.path);
+    }
+}

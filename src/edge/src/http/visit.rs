@@ -1,0 +1,247 @@
+//! One client's stay on the HTTP port: which place it has, and how long it may go on.
+//!
+//! Everybody begins at the door, and goes on to a place among HTTP's for the first request that costs
+//! something. So those who only hold connections keep nobody from being heard, and whether the node
+//! lives is answered also when all places are taken. Whoever could do without a place is let go once
+//! others wait for one.
+
+use std::convert::Infallible;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context as TaskContext, Poll};
+use std::time::Duration;
+
+use axum::extract::Request;
+use axum::http::header::{ACCEPT, CONNECTION};
+use axum::http::{HeaderValue, Method};
+use axum::response::{IntoResponse as _, Redirect, Response};
+use hyper::body::Incoming;
+use hyper::service::Service as _;
+use hyper_util::service::TowerToHyperService;
+use parking_lot::Mutex;
+use roost_protocol::{ErrorBody, ErrorCode, WEBSOCKET_PATH};
+use tokio::sync::futures::OwnedNotified;
+use tokio::time::{Instant, Sleep, sleep_until};
+
+use super::ApiError;
+use super::pace::{Pace, Phase};
+use crate::Context;
+use crate::bounds::places::{Origin, Place};
+use crate::listeners::origin::{FORWARDED_PROTO, asked_for};
+use crate::listeners::wire::Secured;
+
+/// How long a request waits for a place.
+const PLACE_PATIENCE: Duration = Duration::from_secs(1);
+/// How long a client may stand at the door when others want to come in.
+const DOOR_PATIENCE: Duration = Duration::from_secs(1);
+/// When to try again, for whoever got no place.
+const RETRY_AFTER_MS: u64 = 1_000;
+/// What is answered at the door: it takes no time, and a WebSocket has a place of its own.
+const AT_THE_DOOR: [&str; 3] = ["/healthz", "/readyz", WEBSOCKET_PATH];
+
+/// Answers requests.
+pub(super) type Routes = TowerToHyperService<axum::Router>;
+
+/// Who comes, and by which way.
+pub(super) struct Visitor {
+    pub(super) origin: Origin,
+    pub(super) secured: Secured,
+    /// Whether it may do without TLS.
+    pub(super) may_be_plain: bool,
+}
+
+/// A client, as long as its connection speaks HTTP.
+pub(super) struct Visit {
+    context: Arc<Context>,
+    routes: Routes,
+    visitor: Visitor,
+    pace: Pace,
+    stand: Mutex<Stand>,
+}
+
+/// Where a client is.
+struct Stand {
+    place: Place,
+    at_door: bool,
+}
+
+impl Visit {
+    pub(super) fn new(
+        context: Arc<Context>,
+        routes: Routes,
+        visitor: Visitor,
+        place: Place,
+        pace: Pace,
+    ) -> Self {
+        let stand = Mutex::new(Stand { place, at_door: true });
+        Self { context, routes, visitor, pace, stand }
+    }
+
+    pub(super) fn context(&self) -> &Arc<Context> {
+        &self.context
+    }
+
+    /// Answers a request.
+    pub(super) async fn answer(
+        self: Arc<Self>,
+        mut request: Request<Incoming>,
+    ) -> Result<Response, Infallible> {
+        self.pace.enter(Phase::Working);
+        request.extensions_mut().insert(self.visitor.origin);
+        if self.visitor.secured.is() {
+            // As a proxy before the node would say it.
+            let headers = request.headers_mut();
+            headers.entry(FORWARDED_PROTO).or_insert(HeaderValue::from_static("https"));
+        } else if !self.visitor.may_be_plain {
+            self.pace.enter(Phase::Answering);
+            return Ok(in_tls_only(&request));
+        }
+        let at_door = AT_THE_DOOR.contains(&request.uri().path());
+        let seated = self.seat(if at_door { Duration::ZERO } else { PLACE_PATIENCE }).await;
+        let mut response = if seated || at_door {
+            self.routes.call(request).await?
+        } else {
+            self.context.metrics.refused.inc();
+            overloaded("this node has too many connections").into_response()
+        };
+        if !seated && !response.status().is_informational() {
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        self.pace.enter(Phase::Answering);
+        Ok(response)
+    }
+
+    /// Whether the client has a place, now or after so much time.
+    async fn seat(&self, patience: Duration) -> bool {
+        if !self.stand.lock().at_door {
+            return true;
+        }
+        let http = &self.context.gate.http;
+        let place = match http.try_take(self.visitor.origin) {
+            None if !patience.is_zero() => http.take(self.visitor.origin, patience).await,
+            place => place,
+        };
+        let Some(place) = place else { return false };
+        *self.stand.lock() = Stand { place, at_door: false };
+        true
+    }
+
+    /// When the client may be let go for others, and when it is in any case.
+    fn limits(&self) -> (Option<Instant>, Option<Instant>) {
+        let options = &self.context.options;
+        let (phase, since) = self.pace.now();
+        let most = match phase {
+            Phase::Idle => options.http_idle_timeout,
+            Phase::Asking => options.connect_timeout,
+            Phase::Working => return (None, None),
+            Phase::Answering => options.write_timeout,
+        };
+        let spare = match phase {
+            _ if self.stand.lock().at_door => Some(since + DOOR_PATIENCE),
+            Phase::Idle => Some(since),
+            _ => None,
+        };
+        (spare, Some(since + most))
+    }
+}
+
+/// Sends a browser to the same place by HTTPS, and tells all others to go there.
+fn in_tls_only<B>(request: &Request<B>) -> Response {
+    let headers = request.headers();
+    let wants_page = headers
+        .get(ACCEPT)
+        .is_some_and(|accept| accept.to_str().is_ok_and(|text| text.contains("text/html")));
+    let place = asked_for(headers).zip(request.uri().path_and_query());
+    let response = match place.filter(|_| wants_page && request.method() == Method::GET) {
+        Some((host, path)) => Redirect::temporary(&format!("https://{host}{path}")).into_response(),
+        None => {
+            let message = "this node requires TLS for HTTP and WebSocket: use https:// and wss://";
+            ApiError::new(ErrorCode::Forbidden, message).into_response()
+        }
+    };
+    ([(CONNECTION, "close")], response).into_response()
+}
+
+/// Tells a client that there is no room for it now.
+pub(crate) fn overloaded(message: &str) -> ApiError {
+    let body = ErrorBody::new(ErrorCode::Overloaded, message);
+    ErrorBody { retry_after_ms: Some(RETRY_AFTER_MS), ..body }.into()
+}
+
+/// Watches over the time of a visit.
+pub(super) struct Watch {
+    visit: Arc<Visit>,
+    timer: Pin<Box<Sleep>>,
+    /// Ready when somebody else wants the place; there while the client could do without it.
+    wanted: Option<Pin<Box<OwnedNotified>>>,
+}
+
+impl Watch {
+    pub(super) fn over(visit: Arc<Visit>) -> Self {
+        Self { visit, timer: Box::pin(sleep_until(Instant::now())), wanted: None }
+    }
+
+    /// Ready when the connection is to end. To be asked after whatever may have changed the phase.
+    pub(super) fn poll_end(&mut self, cx: &mut TaskContext<'_>) -> Poll<()> {
+        loop {
+            let (spare, end) = self.visit.limits();
+            let now = Instant::now();
+            if end.is_some_and(|end| end <= now) {
+                if self.visit.pace.now().0 == Phase::Answering {
+                    self.visit.context.metrics.slow_clients.inc();
+                }
+                return Poll::Ready(());
+            }
+            let dispensable = spare.is_some_and(|spare| spare <= now);
+            if !dispensable {
+                self.wanted = None;
+            } else if self.poll_wanted(cx).is_ready() {
+                return Poll::Ready(());
+            }
+            let Some(next) = spare.filter(|_| !dispensable).into_iter().chain(end).min() else {
+                return Poll::Pending;
+            };
+            if self.timer.deadline() != next {
+                self.timer.as_mut().reset(next);
+            }
+            if self.timer.as_mut().poll(cx).is_pending() {
+                return Poll::Pending;
+            }
+        }
+    }
+
+    fn poll_wanted(&mut self, cx: &mut TaskContext<'_>) -> Poll<()> {
+        loop {
+            let stand = self.visit.stand.lock();
+            let wanted = self.wanted.get_or_insert_with(|| Box::pin(stand.place.wanted()));
+            if wanted.as_mut().poll(cx).is_pending() {
+                return Poll::Pending;
+            }
+            self.wanted = None;
+            if stand.place.is_scarce() {
+                return Poll::Ready(());
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::header::{HOST, LOCATION};
+
+    use super::*;
+
+    #[test]
+    fn without_tls_a_browser_is_sent_on_and_a_program_is_refused() {
+        let ask = |accept: &str| {
+            let request = Request::get("/?a=b").header(HOST, "chat.example:7070");
+            in_tls_only(&request.header(ACCEPT, accept).body(()).unwrap())
+        };
+        let sent_on = ask("text/html,*/*");
+        assert!(sent_on.status().is_redirection());
+        assert_eq!(sent_on.headers()[LOCATION], "https://chat.example:7070/?a=b");
+        let refused = ask("*/*");
+        assert_eq!(refused.status(), 403);
+        assert_eq!(refused.headers()[CONNECTION], "close");
+    }
+}

@@ -1,0 +1,155 @@
+//! The edge: the adapters between clients and the [`Service`].
+//!
+//! Clients come by QUIC or WebSocket, the application's backend by HTTP, all on one port number. The edge decodes requests,
+//! calls the service and encodes its responses; it decides nothing about an operation.
+//!
+//! | module | |
+//! | --- | --- |
+//! | [`listeners`] | accepts connections: QUIC, WebSocket, the simulation's |
+//! | [`session`] | one connection's requests and pushes, the same on both transports |
+//! | [`bounds`] | limits connections and unsent bytes |
+//! | [`http`] | the API for backends and operators |
+//! | [`pages`] | what a browser sees: chat, console, the API's reference |
+
+mod listeners;
+mod session;
+mod bounds;
+mod http;
+mod pages;
+
+use std::io;
+use std::net::SocketAddr;
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Duration;
+
+use roost_cluster::{Cluster, host};
+use roost_config::auth::Auth;
+use roost_service::{Service, StartError, tls};
+
+use bounds::admission::Gate;
+use bounds::unsent::Unsent;
+use http::check::Check;
+use listeners::quic;
+use pages::links::Links;
+
+pub use http::status as http_status;
+pub use listeners::local::LocalEdge;
+pub use roost_service::{Certificate, EdgeOptions, Hub, LocalReceiver, Supervisor};
+
+/// What every connection of this node shares. It dereferences to the service.
+pub(crate) struct Context {
+    service: Arc<Service>,
+    gate: Gate,
+    unsent: Unsent,
+    links: Links,
+    check: Check,
+}
+
+impl Context {
+    fn new(service: Arc<Service>) -> Arc<Self> {
+        Arc::new(Self {
+            gate: Gate::new(&service.options),
+            unsent: Unsent::within(service.options.max_unsent_bytes),
+            links: Links::default(),
+            check: Check::default(),
+            service,
+        })
+    }
+
+    /// Takes no more clients, tells those that are there, and waits for them to be gone, at most
+    /// `grace` long.
+    async fn stop(&self, grace: Duration) {
+        self.service.stop(self.gate.all_gone(), grace).await;
+    }
+}
+
+impl Deref for Context {
+    type Target = Arc<Service>;
+
+    fn deref(&self) -> &Arc<Service> {
+        &self.service
+    }
+}
+
+/// Why the edge could not start.
+#[derive(Debug, thiserror::Error)]
+pub enum EdgeError {
+    /// The address could not be taken.
+    #[error("cannot listen on {address}: {source}")]
+    Listen {
+        /// The address.
+        address: SocketAddr,
+        /// The operating system's error.
+        source: io::Error,
+    },
+    /// The certificate or its key can't be used.
+    #[error("cannot load the certificate for client connections: {0}")]
+    Certificate(String),
+    /// What `webhook_authorities` names is no certificate.
+    #[error("cannot load a CA certificate for webhooks: {0}")]
+    Authority(String),
+    /// Traces can't be sent as the `OTEL_` variables say.
+    #[error("otlp-endpoint: {0}")]
+    Traces(String),
+}
+
+/// The running edge.
+pub struct Edge {
+    context: Arc<Context>,
+    address: SocketAddr,
+    quic: quic::Endpoint,
+}
+
+impl Edge {
+    /// Takes the addresses and begins to serve. `hub` is the one that observes `cluster`.
+    ///
+    /// # Errors
+    /// [`EdgeError`] if an address is taken or the certificate can't be used.
+    pub async fn start(
+        cluster: Cluster,
+        hub: Arc<Hub>,
+        auth: Auth,
+        certificate: Certificate,
+        options: EdgeOptions,
+    ) -> Result<Self, EdgeError> {
+        let tls = tls::acceptor(certificate.copy(), options.tls.clone());
+        let (tls, https) = tls.map_err(EdgeError::Certificate)?;
+        let config = quic::server_config(certificate.copy(), &options)?;
+        let (listener, quic) = listeners::bind(options.listen, &config).await?;
+        let address = listener
+            .local_addr()
+            .map_err(|source| EdgeError::Listen { address: options.listen, source })?;
+        let (endpoint, limits) = (quic.clone(), options.clone());
+        let on_renewal = Box::new(move |certificate| {
+            endpoint.set_server_config(Some(quic::server_config(certificate, &limits)?));
+            Ok(())
+        });
+        let service = Service::run((cluster, hub), auth, options, certificate, https, on_renewal);
+        let context = Context::new(service.map_err(|why| match why {
+            StartError::Authority(why) => EdgeError::Authority(why),
+            StartError::Traces(why) => EdgeError::Traces(why),
+        })?);
+        host::spawn(http::serve(Arc::clone(&context), listener, tls));
+        host::spawn(quic::serve(Arc::clone(&context), quic.clone()));
+        Ok(Self { context, address, quic })
+    }
+
+    /// Where clients connect, on TCP and on UDP.
+    pub fn local_addr(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Has `call` called, on a thread that may block, whenever the store has passed a full check.
+    pub fn on_check_passed(&self, call: impl Fn() + Send + Sync + 'static) {
+        self.context.on_check_passed.get_or_init(|| Arc::new(call));
+    }
+
+    /// Takes no more clients, tells those that are there, and waits for them to be gone, at most
+    /// `grace` long.
+    pub async fn shutdown(&self, grace: Duration) {
+        self.context.stop(grace).await;
+        self.quic.close(roost_protocol::CloseCode::ShuttingDown.number().into(), b"shutting_down");
+        self.context.flush().await;
+    }
+}

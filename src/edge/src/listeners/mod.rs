@@ -1,0 +1,68 @@
+//! The doors: each listener takes connections and hands them to sessions or to HTTP.
+//!
+//! A session knows its transport by [`transport::Link`] only, so that QUIC, WebSocket and the simulation's pairs of
+//! channels ([`local`]) carry the same.
+
+pub(crate) mod transport;
+
+pub(crate) mod origin;
+
+pub(crate) mod wire;
+
+pub(crate) mod ws;
+
+pub(crate) mod quic;
+
+pub(crate) mod local;
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use tokio::net::{TcpListener, TcpSocket};
+use tracing::Span;
+
+use super::EdgeError;
+
+/// Tries to find one port number that is free on both TCP and UDP, if any may be taken.
+const PORT_ATTEMPTS: usize = 20;
+
+/// TCP connections that the operating system holds for this node until they are accepted.
+const BACKLOG: u32 = 4_096;
+
+/// Listens on TCP, with room for many clients that come at once.
+fn listen_tcp(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = match address {
+        SocketAddr::V4(_) => TcpSocket::new_v4(),
+        SocketAddr::V6(_) => TcpSocket::new_v6(),
+    }?;
+    // A node that comes back must not wait for its old connections' last packets.
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
+}
+
+/// What log lines about one client say of it.
+pub(crate) fn client_span() -> Span {
+    static NEXT: AtomicU64 = AtomicU64::new(1);
+    tracing::info_span!("client", connection = NEXT.fetch_add(1, Ordering::Relaxed))
+}
+
+/// Binds TCP and UDP on the same port number.
+pub(crate) async fn bind(
+    listen: SocketAddr,
+    config: &quic::ServerConfig,
+) -> Result<(TcpListener, quic::Endpoint), EdgeError> {
+    let failed = |source| EdgeError::Listen { address: listen, source };
+    let mut attempts = if listen.port() == 0 { PORT_ATTEMPTS } else { 1 };
+    loop {
+        let listener = listen_tcp(listen).map_err(failed)?;
+        let address = listener.local_addr().map_err(failed)?;
+        attempts -= 1;
+        match quic::endpoint(address, config.clone()) {
+            Ok(endpoint) => return Ok((listener, endpoint)),
+            Err(source) if attempts == 0 => return Err(failed(source)),
+            Err(_) => {}
+        }
+    }
+}

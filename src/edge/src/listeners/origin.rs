@@ -1,0 +1,173 @@
+//! Which web pages may connect. What is no browser says nothing of a page, and may.
+
+use std::net::{IpAddr, SocketAddr};
+
+use axum::http::HeaderMap;
+use axum::http::header::{HOST, ORIGIN};
+use roost_cluster::NodeId;
+use roost_config::host_of;
+
+use crate::Context;
+
+/// What proxies say the browser asked for, where they ask the node for another name. No page can make a browser send
+/// it with a WebSocket.
+const FORWARDED_HOST: &str = "x-forwarded-host";
+
+/// What proxies say the browser asked by, `http` or `https`.
+pub(crate) const FORWARDED_PROTO: &str = "x-forwarded-proto";
+
+/// Whether a web page may speak to this node: one of a node of this cluster, or of an origin that is allowed.
+pub(crate) fn may_speak(headers: &HeaderMap, context: &Context) -> bool {
+    allowed(headers, &context.options.allowed_origins)
+        || origin(headers).is_some_and(|(_, page)| {
+            members(context).iter().any(|member| is_same_place(member, page))
+        })
+}
+
+/// Whether the page is from the address that it connects to, or from one of those that are allowed, as browsers write
+/// them.
+fn allowed(headers: &HeaderMap, allowed: &[String]) -> bool {
+    let Some(origin) = headers.get(ORIGIN) else { return true };
+    let Ok(text) = origin.to_str() else { return false };
+    if allowed.iter().any(|one| one == "*" || one.eq_ignore_ascii_case(text)) {
+        return true;
+    }
+    let Some((scheme, page)) = self::origin(headers) else { return false };
+    let page = without_default_port(scheme, page);
+    hosts(headers).any(|host| without_default_port(scheme, host).eq_ignore_ascii_case(page))
+}
+
+/// Scheme and address of the page that asks, if it is on the web.
+fn origin(headers: &HeaderMap) -> Option<(&str, &str)> {
+    let (scheme, page) = headers.get(ORIGIN)?.to_str().ok()?.split_once("://")?;
+    matches!(scheme, "http" | "https").then_some((scheme, page))
+}
+
+/// What the request says that the browser asked for.
+fn hosts(headers: &HeaderMap) -> impl Iterator<Item = &str> {
+    [FORWARDED_HOST, HOST.as_str()].into_iter().filter_map(|name| first(headers, name))
+}
+
+/// What stands first in a header: what the proxy nearest to the browser wrote.
+fn first<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    Some(headers.get(name)?.to_str().ok()?.split(',').next()?.trim())
+}
+
+/// The address that a browser, or whoever asks, knows this node by.
+pub(crate) fn asked_for(headers: &HeaderMap) -> Option<&str> {
+    hosts(headers).find(|host| is_address(host))
+}
+
+/// `https` where the browser came by TLS, to a proxy or to the node itself.
+pub(crate) fn scheme(headers: &HeaderMap) -> &'static str {
+    let asked = first(headers, FORWARDED_PROTO);
+    if asked.is_some_and(|scheme| scheme.eq_ignore_ascii_case("https")) { "https" } else { "http" }
+}
+
+/// The client addresses of the cluster's nodes, as far as a browser can connect to them.
+pub(crate) fn members(context: &Context) -> Vec<String> {
+    addresses(context, |_| true)
+}
+
+/// The same, without this node's.
+pub(crate) fn others(context: &Context) -> Vec<String> {
+    let own = context.cluster.node_id();
+    addresses(context, |node| node != own)
+}
+
+fn addresses(context: &Context, wanted: impl Fn(NodeId) -> bool) -> Vec<String> {
+    let nodes = context.cluster.status().nodes.into_iter();
+    let addresses = nodes.filter(|(id, _)| wanted(*id)).map(|(_, node)| node.client_addr);
+    addresses.filter(|address| is_address(address) && !is_everywhere(address)).collect()
+}
+
+/// Whether a text can be nothing but an address, wherever it is written.
+fn is_address(text: &str) -> bool {
+    !text.is_empty()
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte))
+}
+
+/// Whether it says that a node listens on every interface, which is no place to connect to.
+fn is_everywhere(address: &str) -> bool {
+    address.parse().is_ok_and(|address: SocketAddr| address.ip().is_unspecified())
+}
+
+/// Whether two addresses are one place: this machine has several names for itself.
+fn is_same_place(one: &str, other: &str) -> bool {
+    let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
+    one.eq_ignore_ascii_case(other) || is_local(one) && is_local(other) && port(one) == port(other)
+}
+
+/// Whether only this machine can connect there.
+pub(crate) fn is_local(address: &str) -> bool {
+    let host = host_of(address).unwrap_or(address);
+    let ip = host.trim_matches(['[', ']']).parse();
+    host.eq_ignore_ascii_case("localhost")
+        || ip.is_ok_and(|ip: IpAddr| ip.is_loopback() || ip.is_unspecified())
+}
+
+/// Browsers leave out the port that a scheme has anyway; not all proxies do.
+fn without_default_port<'a>(scheme: &str, host: &'a str) -> &'a str {
+    let port = if scheme == "https" { ":443" } else { ":80" };
+    host.strip_suffix(port).unwrap_or(host)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn headers(pairs: &[(&'static str, &str)]) -> HeaderMap {
+        pairs.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect()
+    }
+
+    #[test]
+    fn what_is_no_browser_needs_no_origin() {
+        assert!(allowed(&headers(&[("host", "chat.example")]), &[]));
+    }
+
+    #[test]
+    fn the_own_origin_may_connect_and_others_only_if_allowed() {
+        let from = |origin: &str, names: &[&str]| {
+            let names: Vec<_> = names.iter().map(|one| (*one).to_owned()).collect();
+            allowed(&headers(&[("host", "chat.example:7070"), ("origin", origin)]), &names)
+        };
+        assert!(from("http://chat.example:7070", &[]));
+        assert!(from("https://CHAT.example:7070", &[]));
+        assert!(!from("https://chat.example", &[]));
+        assert!(!from("https://evil.example", &[]));
+        assert!(!from("https://chat.example:7070.evil.example", &[]));
+        assert!(!from("file://chat.example:7070", &[]));
+        assert!(!from("null", &[]));
+        assert!(from("https://app.example", &["https://app.example"]));
+        assert!(!from("https://app.example.evil", &["https://app.example"]));
+        assert!(from("null", &["*"]));
+    }
+
+    #[test]
+    fn a_proxy_may_say_what_the_browser_asked_for() {
+        let page = ("origin", "https://chat.example");
+        let asked =
+            |pairs: &[(&'static str, &str)]| allowed(&headers(&[&[page], pairs].concat()), &[]);
+        assert!(asked(&[("host", "chat.example:443")]));
+        assert!(asked(&[("host", "127.0.0.1:7070"), ("x-forwarded-host", "chat.example, inner")]));
+        assert!(!asked(&[("host", "127.0.0.1:7070")]));
+        assert!(!asked(&[("host", "chat.example:80")]));
+    }
+
+    #[test]
+    fn this_machine_has_several_names_and_others_have_one() {
+        assert!(is_same_place("127.0.0.1:7080", "localhost:7080"));
+        assert!(is_same_place("[::1]:7080", "127.0.0.1:7080"));
+        assert!(!is_same_place("127.0.0.1:7080", "localhost:7090"));
+        assert!(is_same_place("chat.example:7070", "Chat.example:7070"));
+        assert!(!is_same_place("10.0.0.1:7070", "10.0.0.2:7070"));
+    }
+
+    #[test]
+    fn the_address_is_the_one_that_the_browser_knows_and_nothing_but_one() {
+        let pairs = [("host", "127.0.0.1:7070"), ("x-forwarded-host", "chat.example")];
+        assert_eq!(asked_for(&headers(&pairs)), Some("chat.example"));
+        assert_eq!(asked_for(&headers(&pairs[..1])), Some("127.0.0.1:7070"));
+        assert_eq!(asked_for(&headers(&[("host", "a b; script-src *")])), None);
+    }
+}

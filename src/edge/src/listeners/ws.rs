@@ -1,0 +1,352 @@
+//! The WebSocket transport: `GET /v1/ws` on the client port.
+//!
+//! The upgrade is refused to browsers of foreign origins and to clients that offer subprotocols
+//! only which this node does not speak. Compression is never offered. A message's length is looked
+//! at before room is made for it.
+
+use std::cell::RefCell;
+use std::future::Future as _;
+use std::io::{self, IoSlice};
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{Context as TaskContext, Poll, ready};
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::header::{
+    CONNECTION, ORIGIN, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE,
+};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::response::{IntoResponse as _, Response};
+use bytes::{Bytes, BytesMut};
+use hyper::upgrade::{OnUpgrade, Parts};
+use hyper_util::rt::TokioIo;
+use roost_protocol::websocket::{self, Incoming, Opcode, WebSocketDecoder, WebSocketError};
+use roost_protocol::{
+    CloseCode, Encoding, ErrorCode, Framing, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK,
+};
+use tokio::io::{AsyncRead as _, AsyncReadExt as _, AsyncWrite as _, AsyncWriteExt as _, ReadBuf};
+use tokio::time::timeout;
+use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
+use tracing::Instrument as _;
+
+use super::origin;
+use super::transport::{Farewell, Inbound, Link, Outbox, Unfinished};
+use super::wire::Wire;
+use crate::Context;
+use crate::bounds::places::{Origin, Place};
+use crate::http::{ApiError, Paced, overloaded};
+use crate::session::driver;
+
+/// Bytes that are read at a time.
+const READ_BYTES: usize = 16 * 1024;
+/// Frames that are written at a time.
+const WRITE_SLICES: usize = 32;
+
+thread_local! {
+    /// Where what comes is read to first.
+    static READ_ROOM: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Answers `GET /v1/ws`.
+pub(crate) async fn upgrade(State(context): State<Arc<Context>>, mut request: Request) -> Response {
+    if !origin::may_speak(request.headers(), &context) {
+        let page = request.headers().get(ORIGIN);
+        tracing::warn!(
+            ?page,
+            "rejected a web page's origin: add it to allowed_origins, or have the proxy forward the Host header"
+        );
+        let message = "this origin may not connect: it does not match the Host header and is not an allowed origin";
+        return ApiError::new(ErrorCode::Forbidden, message).into_response();
+    }
+    let Some((encoding, subprotocol)) = choose_subprotocol(request.headers()) else {
+        let message = "none of the offered subprotocols is supported";
+        return ApiError::new(ErrorCode::BadRequest, message).into_response();
+    };
+    let (mut response, places) = match shake_hands(&context, &request) {
+        Ok(begun) => begun,
+        Err(refusal) => return refusal,
+    };
+    if let Some(name) = subprotocol {
+        let name = HeaderValue::from_static(name);
+        response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, name);
+    }
+    let upgraded = hyper::upgrade::on(&mut request);
+    tokio::spawn(connection(context, upgraded, encoding, places).in_current_span());
+    response
+}
+
+/// The answer to a handshake, with places for the connection that it begins; else a refusal.
+#[expect(clippy::result_large_err, reason = "either is answered at once")]
+pub(crate) fn shake_hands(
+    context: &Context,
+    request: &Request,
+) -> Result<(Response, (Place, Place)), Response> {
+    let response = create_response_with_body(request, Body::empty).map_err(|_| no_handshake())?;
+    let origin = request.extensions().get().copied().unwrap_or(Origin::Free);
+    // Refused before the upgrade: what is no WebSocket yet is gone with its answer.
+    let places = context.gate.websocket(origin).ok_or_else(|| {
+        context.metrics.refused.inc();
+        overloaded("this node has too many clients").into_response()
+    })?;
+    Ok((response, places))
+}
+
+/// The connection without what HTTP needed for it, and what was read of it already.
+pub(crate) async fn taken_over(context: &Context, upgraded: OnUpgrade) -> Option<(Wire, Bytes)> {
+    let upgraded = timeout(context.options.connect_timeout, upgraded).await.ok()?.ok()?;
+    let Parts { io, read_buf, .. } = upgraded.downcast::<TokioIo<Paced>>().ok()?;
+    Some((io.into_inner().into_inner(), read_buf))
+}
+
+/// Answers what is no handshake, or one of another version: with what would be.
+fn no_handshake() -> Response {
+    let refusal = ApiError::new(ErrorCode::BadRequest, "not a WebSocket handshake")
+        .with_status(StatusCode::UPGRADE_REQUIRED);
+    let wanted = [(CONNECTION, "upgrade"), (UPGRADE, "websocket"), (SEC_WEBSOCKET_VERSION, "13")];
+    (wanted, refusal).into_response()
+}
+
+async fn connection(
+    context: Arc<Context>,
+    upgraded: OnUpgrade,
+    encoding: Encoding,
+    places: (Place, Place),
+) {
+    let Some((stream, read)) = taken_over(&context, upgraded).await else { return };
+    let link = WebSocket::new(stream, encoding, &read, context.options.idle_timeout);
+    drop(read);
+    let _open = context.metrics.connection("websocket");
+    driver::serve(context, link, Framing::WebSocket(encoding), None).await;
+    drop(places);
+}
+
+/// The encoding, and the subprotocol to name: the client's first that is spoken here, JSON if it
+/// offers none. `None` if it offers others only.
+fn choose_subprotocol(headers: &HeaderMap) -> Option<(Encoding, Option<&'static str>)> {
+    let mut offered = headers
+        .get_all(SEC_WEBSOCKET_PROTOCOL)
+        .iter()
+        .flat_map(|value| value.to_str().unwrap_or_default().split(','))
+        .map(str::trim)
+        .peekable();
+    if offered.peek().is_none() {
+        return Some((Encoding::Json, None));
+    }
+    offered.find_map(|name| match name {
+        SUBPROTOCOL_JSON => Some((Encoding::Json, Some(SUBPROTOCOL_JSON))),
+        SUBPROTOCOL_MSGPACK => Some((Encoding::MessagePack, Some(SUBPROTOCOL_MSGPACK))),
+        _ => None,
+    })
+}
+
+/// One connection after its handshake.
+pub(crate) struct WebSocket {
+    stream: Wire,
+    encoding: Encoding,
+    decoder: WebSocketDecoder,
+    /// The beginning of a frame whose end has not come.
+    buffer: BytesMut,
+    /// The newest ping's answer.
+    pong: Option<Bytes>,
+    /// Whether to ask for a sign of life.
+    ping: bool,
+    /// What answers the client's close frame.
+    goodbye: Vec<u8>,
+    unfinished: Unfinished,
+    /// Time for a frame, from its beginning to its end.
+    patience: Duration,
+}
+
+impl WebSocket {
+    fn new(stream: Wire, encoding: Encoding, read: &[u8], patience: Duration) -> Self {
+        let (decoder, buffer) = (WebSocketDecoder::default(), BytesMut::from(read));
+        let unfinished = Unfinished::default();
+        let (pong, ping, goodbye) = Default::default();
+        Self { stream, encoding, decoder, buffer, pong, ping, goodbye, unfinished, patience }
+    }
+
+    /// Takes bytes from the connection: through the thread's own room while nothing waits here for
+    /// its end, so that an idle connection has none.
+    fn poll_read(&mut self, cx: &mut TaskContext<'_>) -> Poll<io::Result<usize>> {
+        if !self.buffer.is_empty() {
+            if self.buffer.len() == self.buffer.capacity() {
+                self.buffer.reserve(READ_BYTES);
+            }
+            // The future holds nothing: dropped before it is ready, it has taken nothing.
+            return pin!(self.stream.read_buf(&mut self.buffer)).poll(cx);
+        }
+        READ_ROOM.with_borrow_mut(|room| {
+            room.resize(READ_BYTES, 0);
+            let mut room = ReadBuf::new(room);
+            ready!(Pin::new(&mut self.stream).poll_read(cx, &mut room))?;
+            self.buffer = BytesMut::from(room.filled());
+            Poll::Ready(Ok(room.filled().len()))
+        })
+    }
+
+    fn inbound(&mut self, incoming: Incoming) -> Inbound {
+        if matches!(incoming, Incoming::Text(_) | Incoming::Binary(_)) {
+            self.unfinished.done();
+        }
+        match (incoming, self.encoding) {
+            // JSON that is no UTF-8 is no JSON: its decoder tells.
+            (Incoming::Text(bytes), Encoding::Json)
+            | (Incoming::Binary(bytes), Encoding::MessagePack) => Inbound::Frame(bytes),
+            (Incoming::Text(_) | Incoming::Binary(_), _) => {
+                Inbound::Unreadable(CloseCode::BadFrame)
+            }
+            (Incoming::Ping(bytes), _) => {
+                self.pong = Some(bytes);
+                Inbound::Alive
+            }
+            (Incoming::Pong, _) => Inbound::Alive,
+            (Incoming::Close(bytes), _) => {
+                self.goodbye = websocket::close_answer(&bytes);
+                Inbound::Ended
+            }
+        }
+    }
+}
+
+impl Link for WebSocket {
+    const WATCH_SILENCE: bool = true;
+
+    fn poll_next(&mut self, cx: &mut TaskContext<'_>) -> Poll<Inbound> {
+        loop {
+            match self.decoder.next(&mut self.buffer) {
+                Ok(Some(incoming)) => return Poll::Ready(self.inbound(incoming)),
+                Ok(None) => {}
+                Err(WebSocketError::TooLarge) => {
+                    return Poll::Ready(Inbound::Unreadable(CloseCode::FrameTooLarge));
+                }
+                Err(WebSocketError::Violation(_)) => {
+                    return Poll::Ready(Inbound::Unreadable(CloseCode::BadFrame));
+                }
+            }
+            let begun = !self.buffer.is_empty() || self.decoder.within_message();
+            if self.unfinished.is_late(begun, self.patience) {
+                return Poll::Ready(Inbound::Unreadable(CloseCode::TooSlow));
+            }
+            if self.buffer.is_empty() {
+                self.buffer = BytesMut::new();
+            }
+            match ready!(self.poll_read(cx)) {
+                Ok(0) | Err(_) => return Poll::Ready(Inbound::Ended),
+                Ok(_) => {}
+            }
+        }
+    }
+
+    fn poll_write(
+        &mut self,
+        outbox: &mut Outbox,
+        cx: &mut TaskContext<'_>,
+    ) -> Poll<io::Result<()>> {
+        loop {
+            // One at a time: who asks without reading is owed the newest answer only.
+            if !outbox.has_urgent() {
+                if let Some(bytes) = self.pong.take() {
+                    outbox.push_urgent(websocket::frame(Opcode::Pong, &bytes));
+                } else if std::mem::take(&mut self.ping) {
+                    outbox.push_urgent(websocket::frame(Opcode::Ping, b""));
+                }
+            }
+            if outbox.is_empty() {
+                // What TLS took over may still be here.
+                return Pin::new(&mut self.stream).poll_flush(cx);
+            }
+            let mut slices = [IoSlice::new(b""); WRITE_SLICES];
+            let count = outbox.slices(&mut slices);
+            let stream = Pin::new(&mut self.stream);
+            match ready!(stream.poll_write_vectored(cx, &slices[..count]))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                written => outbox.advance(written),
+            }
+        }
+    }
+
+    fn probe(&mut self) {
+        self.ping = true;
+    }
+
+    async fn close(mut self, farewell: Farewell, linger: Duration) {
+        let payload = match farewell {
+            Some((code, reason)) => [&code.number().to_be_bytes(), reason.as_bytes()].concat(),
+            // The peer closes: its close frame is answered.
+            None => std::mem::take(&mut self.goodbye),
+        };
+        let goodbye = async {
+            self.stream.write_all(&websocket::frame(Opcode::Close, &payload)).await?;
+            drain(&mut self.stream).await
+        };
+        let _ = timeout(linger, goodbye).await;
+    }
+}
+
+/// Says that nothing more comes, then reads what the peer still sends and throws it away: data that
+/// nobody read would make the operating system reset the connection, and the peer might lose the
+/// closing frame with it.
+async fn drain(stream: &mut Wire) -> io::Result<()> {
+    stream.shutdown().await?;
+    let mut scratch = [0; 1024];
+    while stream.read(&mut scratch).await? > 0 {}
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::Waker;
+
+    use tokio::net::{TcpListener, TcpStream};
+    use tokio::task::unconstrained;
+
+    use super::*;
+
+    fn headers(pairs: &[(&'static str, &str)]) -> HeaderMap {
+        let mut headers = HeaderMap::new();
+        for (name, value) in pairs {
+            headers.append(*name, value.parse().unwrap());
+        }
+        headers
+    }
+
+    #[tokio::test]
+    async fn who_asks_for_answers_without_reading_them_is_owed_one_at_a_time() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let _peer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (stream, _) = listener.accept().await.unwrap();
+        let mut socket =
+            WebSocket::new(Wire::plain(stream), Encoding::Json, b"", Duration::from_secs(1));
+        let mut outbox = Outbox::default();
+        let mut write = |n: u8| {
+            socket.pong = Some(Bytes::copy_from_slice(&[n; 125]));
+            socket.probe();
+            socket.poll_write(&mut outbox, &mut TaskContext::from_waker(Waker::noop())).is_pending()
+        };
+        // All that the system takes for a peer that does not read, and then some more.
+        unconstrained(async {
+            while !write(0) {}
+            (0..100).for_each(|n| assert!(write(n)));
+        })
+        .await;
+        assert_eq!(outbox.shared(&mut vec![Bytes::new(); 200]), 1);
+    }
+
+    #[test]
+    fn the_clients_first_known_subprotocol_is_chosen() {
+        let chosen = |pairs: &[(&'static str, &str)]| choose_subprotocol(&headers(pairs));
+        let name = "sec-websocket-protocol";
+        assert_eq!(chosen(&[]), Some((Encoding::Json, None)));
+        assert_eq!(
+            chosen(&[(name, "x, roost.v1.msgpack, roost.v1.json")]),
+            Some((Encoding::MessagePack, Some(SUBPROTOCOL_MSGPACK)))
+        );
+        assert_eq!(
+            chosen(&[(name, "x"), (name, "roost.v1.json")]),
+            Some((Encoding::Json, Some(SUBPROTOCOL_JSON)))
+        );
+        assert_eq!(chosen(&[(name, "x, roost.v2.json")]), None);
+    }
+}

@@ -1,0 +1,479 @@
+//! The task that carries one session: it feeds the state machine what happens, and carries out
+//! what it wants done.
+//!
+//! A connection has this one task and one timer. Whenever it wakes, it takes in all that is ready,
+//! then writes all that came of it at once. While nothing happens, it holds no buffer.
+
+use std::cell::Cell;
+use std::collections::VecDeque;
+use std::future::{Future, poll_fn};
+use std::io;
+use std::ops::ControlFlow;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context as TaskContext, Poll, ready};
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use roost_cluster::SubmitError;
+use roost_cluster::host::unix_ms;
+use roost_protocol::{CloseCode, Framing};
+use roost_service::Caller;
+use roost_service::devices::admit::{Admitted, admit};
+use roost_service::devices::terminal::Terminal;
+use roost_service::devices::turns::Turns;
+use roost_service::reads::answer::{Asker, answer};
+use roost_service::signals::hub::Registration;
+use roost_service::signals::signal::{Marks, Signal};
+use roost_service::submit::{Failure, Started};
+use roost_storage::command::Command;
+use roost_storage::planted::{self, Bug};
+use tokio::time::{Instant, timeout};
+
+use super::early::Early;
+use super::event::{Action, Event, Job};
+use super::machine::Session;
+use super::timer::{Due, Timer};
+use crate::Context;
+use crate::bounds::unsent::UnsentBytes;
+use crate::listeners::transport::{Farewell, Inbound, Link, Outbox};
+use crate::session::spans::Spans;
+
+/// Events that are taken in before what came of them is written.
+const MAX_EVENTS: usize = 64;
+/// Time that requests in flight have to finish when the node stops.
+const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(1);
+/// A token's longest life as far as the timer is concerned; it is set again when it fires.
+const LONGEST_TIMER: Duration = Duration::from_secs(24 * 60 * 60);
+/// The farewell to a client that does not read. It may still see the code.
+const TOO_SLOW: (CloseCode, &str) = (CloseCode::TooSlow, "the client did not read");
+
+thread_local! {
+    /// Room for a step's actions, so that no idle connection keeps its own.
+    static ACTIONS: Cell<Vec<Action>> = const { Cell::new(Vec::new()) };
+}
+
+/// What work under way gave.
+enum Done {
+    Event(Event),
+    Admitted(Box<Admitted>),
+}
+
+struct Driver<L> {
+    context: Arc<Context>,
+    session: Session,
+    link: L,
+    early: Early,
+    outbox: Outbox,
+    unsent: UnsentBytes,
+    running: FuturesUnordered<BoxFuture<'static, Done>>,
+    turns: Turns,
+    signal: Arc<Signal>,
+    seat: Option<Registration>,
+    /// Whether the device may have been removed unnoticed.
+    doubted: bool,
+    terminal: Option<Arc<Terminal>>,
+    due: Due,
+    timer: Timer,
+    /// The clock's reading when the task woke.
+    now: Instant,
+    stopping: bool,
+    expires_at_ms: u64,
+    spans: Spans,
+}
+
+/// Carries a session until its connection has ended. `refused` ends it at once, with a word.
+pub(crate) async fn serve<L: Link>(
+    context: Arc<Context>,
+    link: L,
+    framing: Framing,
+    refused: Option<CloseCode>,
+) {
+    let linger = context.options.linger;
+    let mut driver = Box::new(Driver::new(Arc::clone(&context), link, framing));
+    let farewell = match refused {
+        Some(code) => driver.step(Event::End(code)).break_value().flatten(),
+        None => {
+            let mut stopping = Box::pin(context.stopping());
+            poll_fn(|cx| driver.poll(stopping.as_mut(), cx)).await
+        }
+    };
+    Box::pin(driver.finish(farewell, linger)).await;
+}
+
+impl<L: Link> Driver<L> {
+    fn new(context: Arc<Context>, link: L, framing: Framing) -> Self {
+        let options = &context.options;
+        let now = Instant::now();
+        let due = Due {
+            alarm: now + options.connect_timeout,
+            look: now + options.look_interval,
+            probe: now + options.keep_alive,
+            idle: L::WATCH_SILENCE.then_some(now + options.idle_timeout),
+            write: None,
+        };
+        Self {
+            session: Session::new(framing, rand::random()),
+            link,
+            early: Early::default(),
+            outbox: Outbox::default(),
+            unsent: context.unsent.share(),
+            running: FuturesUnordered::new(),
+            turns: Turns::default(),
+            signal: Arc::new(Signal::default()),
+            seat: None,
+            doubted: false,
+            terminal: None,
+            timer: Timer::at(due.first()),
+            due,
+            now,
+            stopping: false,
+            expires_at_ms: u64::MAX,
+            spans: Spans::default(),
+            context,
+        }
+    }
+
+    /// Ready when the connection is to end.
+    fn poll(
+        &mut self,
+        stopping: Pin<&mut impl Future<Output = ()>>,
+        cx: &mut TaskContext<'_>,
+    ) -> Poll<Farewell> {
+        self.now = Instant::now();
+        if !self.stopping && stopping.poll(cx).is_ready() {
+            self.stopping = true;
+            self.due.alarm = self.now + SHUTDOWN_PATIENCE;
+            if let ControlFlow::Break(farewell) = self.step(Event::ShuttingDown) {
+                return Poll::Ready(farewell);
+            }
+        }
+        match self.work(cx) {
+            ControlFlow::Break(farewell) => Poll::Ready(farewell),
+            ControlFlow::Continue(()) => Poll::Pending,
+        }
+    }
+
+    fn work(&mut self, cx: &mut TaskContext<'_>) -> ControlFlow<Farewell> {
+        let mut left = MAX_EVENTS;
+        loop {
+            while left > 0
+                && let Poll::Ready(event) = self.poll_event(cx)
+            {
+                left -= 1;
+                self.step(event?)?;
+            }
+            let written = self.write(cx)?;
+            if left == 0 {
+                // Others have their turn before what else is ready here.
+                cx.waker().wake_by_ref();
+                return ControlFlow::Continue(());
+            }
+            let due = self.poll_due(cx)?;
+            if !written && !due {
+                return ControlFlow::Continue(());
+            }
+        }
+    }
+
+    fn poll_event(&mut self, cx: &mut TaskContext<'_>) -> Poll<ControlFlow<Farewell, Event>> {
+        if let Poll::Ready(Some(done)) = self.running.poll_next_unpin(cx) {
+            return Poll::Ready(ControlFlow::Continue(self.done(done)));
+        }
+        if let Poll::Ready(marks) = self.signal.poll_marks(cx) {
+            return Poll::Ready(self.woken(marks));
+        }
+        if self.session.wants_input() {
+            let inbound = match self.early.next() {
+                Some(early) => early,
+                None => ready!(self.link.poll_next(cx)),
+            };
+            return Poll::Ready(self.heard(inbound));
+        }
+        if self.session.is_admitting() && self.early.has_room() {
+            let inbound = match ready!(self.link.poll_next(cx)) {
+                early @ (Inbound::Frame(_) | Inbound::Unreadable(_)) => {
+                    self.early.push(early);
+                    Inbound::Alive
+                }
+                other => other,
+            };
+            return Poll::Ready(self.heard(inbound));
+        }
+        Poll::Pending
+    }
+
+    /// Feeds the state machine an event, and all that follows from it at once.
+    fn step(&mut self, event: Event) -> ControlFlow<Farewell> {
+        let mut actions = ACTIONS.take();
+        let mut following = VecDeque::new();
+        let mut next = Some(event);
+        let mut flow = ControlFlow::Continue(());
+        while let Some(event) = next {
+            self.spans.end(&self.context, &event);
+            self.session.set_room(self.unsent.room());
+            self.session.step(unix_ms(), event, &mut actions);
+            flow = actions.drain(..).try_for_each(|action| {
+                self.carry_out(action).map_continue(|event| {
+                    following.extend(event);
+                })
+            });
+            if flow.is_break() {
+                break;
+            }
+            next = following.pop_front();
+        }
+        ACTIONS.set(actions);
+        flow
+    }
+
+    fn heard(&mut self, inbound: Inbound) -> ControlFlow<Farewell, Event> {
+        self.signal.heard();
+        if let Some(idle) = &mut self.due.idle {
+            *idle = self.now + self.context.options.idle_timeout;
+        }
+        match inbound {
+            Inbound::Frame(bytes) => ControlFlow::Continue(Event::Frame(bytes)),
+            Inbound::Alive => ControlFlow::Continue(Event::Nothing),
+            Inbound::Unreadable(code) => ControlFlow::Continue(Event::Unreadable(code)),
+            Inbound::Ended => ControlFlow::Break(None),
+        }
+    }
+
+    fn done(&mut self, done: Done) -> Event {
+        match done {
+            Done::Event(event) => event,
+            Done::Admitted(admitted) => {
+                let Admitted { admission, seat, expires_at_ms, terminal } = *admitted;
+                match admission.window {
+                    0 => self.signal.be_quiet(),
+                    _ => self.signal.be_attentive(),
+                }
+                self.seat = Some(seat);
+                self.terminal = Some(terminal);
+                self.expires_at_ms = expires_at_ms;
+                if !self.stopping {
+                    self.set_token_alarm();
+                }
+                Event::Admitted(Box::new(admission))
+            }
+        }
+    }
+
+    fn woken(&mut self, marks: Marks) -> ControlFlow<Farewell, Event> {
+        if let Some(code) = marks.end {
+            return ControlFlow::Continue(Event::End(code));
+        }
+        if self.signal.wants_sign() {
+            self.link.probe();
+        }
+        self.doubted |= marks.replaced;
+        if marks.look {
+            let event = self.look();
+            self.step(event)?;
+        }
+        if marks.mail {
+            self.step(Event::Mail)?;
+        }
+        ControlFlow::Continue(Event::Grew(marks.tail))
+    }
+
+    /// Writes what waits; whether a frame of the session got out.
+    fn write(&mut self, cx: &mut TaskContext<'_>) -> ControlFlow<Farewell, bool> {
+        let rest = match self.link.poll_write(&mut self.outbox, cx) {
+            Poll::Ready(Ok(())) => false,
+            Poll::Ready(Err(_)) => return ControlFlow::Break(None),
+            Poll::Pending => true,
+        };
+        let (frames, bytes) = self.outbox.take_written();
+        if !rest {
+            self.due.write = None;
+        } else if frames > 0 || self.due.write.is_none() {
+            self.due.write = Some(self.now + self.context.options.write_timeout);
+        }
+        if frames > 0 {
+            self.unsent.remove(bytes);
+            self.step(Event::Written { frames, bytes })?;
+        }
+        ControlFlow::Continue(frames > 0)
+    }
+
+    /// Does what is due by the clock; whether there was anything.
+    fn poll_due(&mut self, cx: &mut TaskContext<'_>) -> ControlFlow<Farewell, bool> {
+        let Poll::Ready(now) = self.timer.poll(self.due.first(), cx) else {
+            return ControlFlow::Continue(false);
+        };
+        self.now = now;
+        self.due_now()?;
+        ControlFlow::Continue(true)
+    }
+
+    fn due_now(&mut self) -> ControlFlow<Farewell> {
+        let now = self.now;
+        let context = Arc::clone(&self.context);
+        if self.due.write.is_some_and(|at| at <= now) {
+            context.metrics.slow_clients.inc();
+            return ControlFlow::Break(Some(TOO_SLOW));
+        }
+        if self.due.alarm <= now {
+            let event = self.alarm();
+            self.step(event)?;
+        }
+        if self.due.idle.is_some_and(|at| at <= now) {
+            // While nothing is read, silence says nothing.
+            if self.session.wants_input() {
+                self.step(Event::End(CloseCode::Idle))?;
+            }
+            self.due.idle = Some(now + context.options.idle_timeout);
+        }
+        if self.due.probe <= now {
+            self.due.probe = now + context.options.keep_alive;
+            if L::WATCH_SILENCE {
+                self.link.probe();
+            }
+        }
+        if self.due.look <= now {
+            self.due.look = now + context.options.look_interval;
+            let event = self.look();
+            self.step(if planted::is(Bug::HintLost) { Event::Nothing } else { event })?;
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// A look at the queue; before it one at the device, if the state was replaced since the last.
+    fn look(&mut self) -> Event {
+        if self.doubted
+            && let Some(terminal) = &self.terminal
+            // Where the store can't be asked now, the next look does.
+            && let Ok(removed) = terminal.has_ended(&self.context)
+        {
+            self.doubted = false;
+            if removed {
+                return Event::End(CloseCode::Unauthorized);
+            }
+        }
+        Event::Look
+    }
+
+    fn alarm(&mut self) -> Event {
+        if self.stopping {
+            return Event::End(CloseCode::ShuttingDown);
+        }
+        if !self.session.is_open() {
+            // Looked at again only if an admission is under way.
+            self.due.alarm = self.now + self.context.options.connect_timeout;
+            return Event::ConnectTimeout;
+        }
+        if self.expires_at_ms <= unix_ms() {
+            return Event::End(CloseCode::Unauthorized);
+        }
+        self.set_token_alarm();
+        Event::Nothing
+    }
+
+    fn set_token_alarm(&mut self) {
+        let left = Duration::from_millis(self.expires_at_ms.saturating_sub(unix_ms()));
+        self.due.alarm = self.now + left.min(LONGEST_TIMER);
+    }
+
+    /// Carries out an action; the event that follows from it at once, if there is one.
+    fn carry_out(&mut self, action: Action) -> ControlFlow<Farewell, Option<Event>> {
+        self.spans.begin(&self.context, &action, self.now);
+        match action {
+            Action::Send(frame) => {
+                self.unsent.add(frame.len());
+                self.outbox.push(frame);
+            }
+            Action::Close { code, message } => return ControlFlow::Break(Some((code, message))),
+            Action::Count { operation, error } => self.context.metrics.answered(operation, error),
+            Action::CountPushed(items) => {
+                self.context.metrics.pushed_items.inc_by(items as u64);
+            }
+            Action::Submit { job, command } => match self.submit(&job, command) {
+                Ok(started) => {
+                    let context = Arc::clone(&self.context);
+                    self.start(
+                        async move { Done::Event(job.ended(context.finish(started).await)) },
+                    );
+                }
+                Err(why) => {
+                    return ControlFlow::Continue(Some(job.ended(Err(Failure::Submit(why)))));
+                }
+            },
+            Action::Admit { id, connect } => {
+                let (context, signal) = (Arc::clone(&self.context), Arc::clone(&self.signal));
+                self.start(async move {
+                    match admit(&context, id, connect, signal).await {
+                        Ok(admitted) => Done::Admitted(Box::new(admitted)),
+                        Err(error) => Done::Event(Event::Refused { id, error }),
+                    }
+                });
+            }
+            Action::Read { id, query, seen } => {
+                let operation = query.operation();
+                let user = &self.terminal.as_ref().expect("reads follow an admission").user;
+                if let Some(result) = self.context.reads.answer_now(user, &query, seen) {
+                    let event = Event::Answered { id, operation, result: result.map(Into::into) };
+                    return ControlFlow::Continue(Some(event));
+                }
+                let asker = Asker { user: user.clone(), signal: Arc::clone(&self.signal) };
+                let (context, deadline) = (Arc::clone(&self.context), self.deadline());
+                self.start(async move {
+                    let result = answer(&context, asker, query, seen, deadline).await;
+                    Done::Event(Event::Answered { id, operation, result })
+                });
+            }
+            Action::TakeMail => {
+                return ControlFlow::Continue(Some(Event::Pushes(self.signal.take_mail())));
+            }
+            Action::ReadQueue { after, limit } => {
+                let user = &self.terminal.as_ref().expect("pushes follow an admission").user;
+                if let Some(page) = self.context.reads.push_page_now(user, after, limit) {
+                    return ControlFlow::Continue(Some(Event::Page(page)));
+                }
+                let (user, reads) = (user.clone(), self.context.reads.clone());
+                self.start(async move {
+                    Done::Event(Event::Page(reads.push_page(user, after, limit).await))
+                });
+            }
+        }
+        ControlFlow::Continue(None)
+    }
+
+    fn submit(&mut self, job: &Job, command: Command) -> Result<Started, SubmitError> {
+        let Self { context, signal, turns, now, .. } = self;
+        let device = self.terminal.as_ref().expect("commands follow an admission");
+        match job {
+            Job::Request { .. } => {
+                context.start(Caller::Device(Arc::clone(device)), turns, command, *now)
+            }
+            Job::Acks { .. } => context.start_acknowledgement(device, signal, command, *now),
+        }
+    }
+
+    fn start(&mut self, work: impl Future<Output = Done> + Send + 'static) {
+        self.running.push(Box::pin(work));
+    }
+
+    fn deadline(&self) -> Instant {
+        self.now + self.context.options.request_timeout
+    }
+
+    /// Writes what is left, unless that takes too long, and says goodbye.
+    async fn finish(self: Box<Self>, farewell: Farewell, linger: Duration) {
+        let Self { mut link, mut outbox, seat, running, .. } = *self;
+        // The seat goes first: a client that comes back at once must not meet its own shadow.
+        drop((seat, running));
+        let rest: io::Result<()> =
+            match timeout(linger, poll_fn(|cx| link.poll_write(&mut outbox, cx))).await {
+                Ok(written) => written,
+                Err(_) if farewell == Some(TOO_SLOW) => Ok(()),
+                Err(_) => return,
+            };
+        if rest.is_ok() {
+            link.close(farewell, linger).await;
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! What happens to a session, and what it wants done: the whole language between the state machine
+//! and the task that carries it.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use roost_cluster::{Committed, SubmitError};
+use roost_protocol::request::{Connect, OperationKind};
+use roost_protocol::{CloseCode, ErrorBody, ErrorCode, Push, WholeAnswer};
+use roost_service::devices::admit::Admission;
+use roost_service::reads::query::{PushPage, Query};
+use roost_service::submit::Failure;
+use roost_storage::command::Command;
+
+/// Something that happened.
+#[derive(Debug)]
+pub(crate) enum Event {
+    /// A frame came from the client.
+    Frame(Bytes),
+    /// The transport read something that is no frame of this connection.
+    Unreadable(CloseCode),
+    /// A `connect` was accepted.
+    Admitted(Box<Admission>),
+    /// A `connect` was refused.
+    Refused {
+        /// Its request.
+        id: u64,
+        /// Why. A refusal with `unauthorized` ends the connection.
+        error: ErrorBody,
+    },
+    /// A command is done.
+    Committed {
+        /// What it was for.
+        job: Job,
+        /// What came of it.
+        result: Result<Committed, SubmitError>,
+    },
+    /// A read is done.
+    Answered {
+        /// Its request.
+        id: u64,
+        /// Which operation it was.
+        operation: OperationKind,
+        /// What came of it.
+        result: Result<WholeAnswer, ErrorBody>,
+    },
+    /// A request was refused before it became a command of the log.
+    Denied {
+        /// Its request.
+        id: u64,
+        /// Which operation it was.
+        operation: OperationKind,
+        /// Why.
+        error: ErrorBody,
+    },
+    /// A page of the queue was read for pushing.
+    Page(Result<PushPage, ErrorBody>),
+    /// The queue is said to have grown up to here.
+    Grew(u64),
+    /// The queue may have grown unnoticed.
+    Look,
+    /// Something is in the mailbox.
+    Mail,
+    /// What was in the mailbox.
+    Pushes(Vec<Arc<Push>>),
+    /// The transport took over so much of what was sent.
+    Written {
+        /// Frames.
+        frames: usize,
+        /// Their bytes.
+        bytes: usize,
+    },
+    /// The connection is to end for this reason.
+    End(CloseCode),
+    /// Nothing that matters to the session.
+    Nothing,
+    /// The time for `connect` is over.
+    ConnectTimeout,
+    /// The node stops: what is under way may finish, nothing new begins.
+    ShuttingDown,
+}
+
+/// What a command was for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Job {
+    /// One request.
+    Request {
+        /// Its id.
+        id: u64,
+        /// Which operation it was.
+        operation: OperationKind,
+    },
+    /// Acknowledgements that travel together.
+    Acks {
+        /// The requests.
+        ids: Vec<u64>,
+        /// What they acknowledge.
+        seq: u64,
+    },
+}
+
+impl Job {
+    /// The event of its outcome.
+    pub(crate) fn ended(self, outcome: Result<Committed, Failure>) -> Event {
+        match (self, outcome) {
+            (job, Ok(done)) => Event::Committed { job, result: Ok(done) },
+            (job, Err(Failure::Submit(why))) => Event::Committed { job, result: Err(why) },
+            (Self::Request { id, operation }, Err(Failure::Denied(error))) => {
+                Event::Denied { id, operation, error }
+            }
+            // No check applies to acknowledgements.
+            (job, Err(Failure::Denied(_))) => {
+                Event::Committed { job, result: Err(SubmitError::NotAvailable) }
+            }
+        }
+    }
+}
+
+/// Something to do.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Action {
+    /// See whether the client may come in; [`Event::Admitted`] or [`Event::Refused`] follows.
+    Admit {
+        /// Its request.
+        id: u64,
+        /// What it says.
+        connect: Connect,
+    },
+    /// Hand a command to the cluster, in the order of these actions; [`Event::Committed`] follows.
+    Submit {
+        /// What it is for.
+        job: Job,
+        /// The command.
+        command: Command,
+    },
+    /// Answer a query; [`Event::Answered`] follows.
+    Read {
+        /// Its request.
+        id: u64,
+        /// The query.
+        query: Query,
+        /// The log index that the answer must reflect at least.
+        seen: u64,
+    },
+    /// Read the queue for pushing; [`Event::Page`] follows.
+    ReadQueue {
+        /// Items above this sequence.
+        after: u64,
+        /// At most so many.
+        limit: usize,
+    },
+    /// Take out what is in the mailbox; [`Event::Pushes`] follows.
+    TakeMail,
+    /// Send a frame; [`Event::Written`] follows.
+    Send(Bytes),
+    /// Count an answer.
+    Count {
+        /// The operation, if it has one.
+        operation: Option<OperationKind>,
+        /// Its error.
+        error: Option<ErrorCode>,
+    },
+    /// Count pushed items.
+    CountPushed(usize),
+    /// Close the connection, once what was sent is out. Nothing follows.
+    Close {
+        /// Why.
+        code: CloseCode,
+        /// The same for people.
+        message: &'static str,
+    },
+}

@@ -1,0 +1,438 @@
+//! The session as a state machine: events in, actions out. It knows no socket, clock or task.
+//!
+//! What it promises:
+//!
+//! - Commands leave in the order in which their requests came ([`Action::Submit`]).
+//! - Every request that was read is answered once, unless the connection ends first.
+//! - Pushed items are dense and in order, within the window ([`PushWindow`]).
+//! - Reads reflect what this connection's own finished requests did.
+//! - What waits for a client that does not read is bounded: past [`MAX_QUEUED_BYTES`] no page is
+//!   read for it, and past [`MAX_IN_FLIGHT`] answers, open or unsent, no request is read from it.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use roost_cluster::{Committed, SubmitError};
+use roost_protocol::limits::MAX_IN_FLIGHT;
+use roost_protocol::reply::{Closing, ItemsPush, Pong};
+use roost_protocol::{
+    CloseCode, ErrorBody, ErrorCode, Framing, OkBody, Operation, OperationKind, Push, Request,
+    RequestError, ServerFrame, WholeAnswer, WholeRequest,
+};
+use roost_service::commands;
+use roost_service::commands::Work;
+use roost_service::devices::admit::Admission;
+use roost_service::devices::resume::Numbers;
+use roost_service::errors::error;
+use roost_service::reads::query::{PushPage, Query};
+use roost_storage::command::{Attempt, Command, Reply};
+use roost_storage::model::{DeviceId, UserId};
+
+use super::acks::Acks;
+use super::event::{Action, Event, Job};
+use super::window::PushWindow;
+
+/// Unsent bytes past which nothing more is read for a connection.
+pub(crate) const MAX_QUEUED_BYTES: usize = 256 * 1024;
+/// Reads of one connection that are under way at once; each may give a whole frame.
+pub(crate) const MAX_READS: usize = 2;
+
+/// One connection's session.
+#[derive(Debug)]
+pub(crate) struct Session {
+    framing: Framing,
+    phase: Phase,
+    /// Requests that were read and not answered yet.
+    in_flight: usize,
+    /// Frames that were handed over and not written yet, and their bytes.
+    queued_frames: usize,
+    queued_bytes: usize,
+    /// Unsent bytes past which nothing more is read for this connection now.
+    room: usize,
+    /// The next attempt's name.
+    attempt: u64,
+    /// Whether to close once nothing is in flight.
+    shutting_down: bool,
+    /// The clock's last reading, for `ping`.
+    now_ms: u64,
+    /// By which the client knows the sequences of its queue; inside, they are the queue's own.
+    numbers: Numbers,
+}
+
+#[derive(Debug)]
+enum Phase {
+    /// `connect` has not come.
+    Waiting,
+    /// `connect` is being looked at; nothing is read meanwhile.
+    Admitting,
+    /// The client is connected.
+    Open(Box<Open>),
+    /// Nothing happens any more.
+    Closed,
+}
+
+/// What belongs to a connected client.
+#[derive(Debug)]
+struct Open {
+    user: UserId,
+    device: DeviceId,
+    push: PushWindow,
+    acks: Acks,
+    /// Reads that wait for their turn.
+    reads: VecDeque<(u64, Query)>,
+    /// Reads under way.
+    reading: usize,
+    /// Whether something is in the mailbox.
+    mail: bool,
+    /// The newest log index of this connection's own finished commands.
+    seen: u64,
+    /// The newest queue sequence that surely exists.
+    known: u64,
+}
+
+impl Session {
+    /// A session that waits for `connect`. `attempts` is a random number: the names of this
+    /// connection's attempts are counted up from it.
+    pub(crate) fn new(framing: Framing, attempts: u64) -> Self {
+        Self {
+            framing,
+            phase: Phase::Waiting,
+            in_flight: 0,
+            queued_frames: 0,
+            queued_bytes: 0,
+            room: MAX_QUEUED_BYTES,
+            attempt: attempts,
+            shutting_down: false,
+            now_ms: 0,
+            numbers: Numbers::default(),
+        }
+    }
+
+    /// Says how many unsent bytes the node bears of this connection now; never more than
+    /// [`MAX_QUEUED_BYTES`].
+    pub(crate) fn set_room(&mut self, bytes: usize) {
+        self.room = bytes.min(MAX_QUEUED_BYTES);
+    }
+
+    /// Whether the next request may be read.
+    pub(crate) fn wants_input(&self) -> bool {
+        let open = matches!(self.phase, Phase::Waiting | Phase::Open(_)) && !self.shutting_down;
+        open && self.in_flight + self.queued_frames < MAX_IN_FLIGHT && self.queued_bytes < self.room
+    }
+
+    /// What was handed over and not written yet: frames and bytes.
+    #[cfg(test)]
+    pub(crate) fn queued(&self) -> (usize, usize) {
+        (self.queued_frames, self.queued_bytes)
+    }
+
+    /// Whether a client is connected.
+    pub(crate) fn is_open(&self) -> bool {
+        matches!(self.phase, Phase::Open(_))
+    }
+
+    /// Whether `connect` is being looked at.
+    pub(crate) fn is_admitting(&self) -> bool {
+        matches!(self.phase, Phase::Admitting)
+    }
+
+    /// Takes an event in at a time (milliseconds since the Unix epoch); appends what is to be done.
+    pub(crate) fn step(&mut self, now_ms: u64, event: Event, out: &mut Vec<Action>) {
+        if matches!(self.phase, Phase::Closed) {
+            return;
+        }
+        self.now_ms = now_ms;
+        match event {
+            Event::Frame(bytes) => self.frame(&bytes, out),
+            Event::Unreadable(code) | Event::End(code) => self.close(code, out),
+            Event::Admitted(admission) => self.admitted(*admission, out),
+            Event::Refused { id, error } => self.refused(id, error, out),
+            Event::Committed { job, result } => self.committed(job, result, out),
+            Event::Answered { id, operation, result } => {
+                if let Phase::Open(open) = &mut self.phase {
+                    open.reading -= 1;
+                }
+                self.finish(id, operation, result, out);
+            }
+            Event::Denied { id, operation, error } => self.finish(id, operation, Err(error), out),
+            Event::Page(page) => self.page(page, out),
+            Event::Grew(tail) => {
+                if let Phase::Open(open) = &mut self.phase {
+                    open.push.grew(tail);
+                    open.known = open.known.max(tail);
+                }
+            }
+            Event::Look => {
+                if let Phase::Open(open) = &mut self.phase {
+                    open.push.look();
+                }
+            }
+            Event::Mail => {
+                if let Phase::Open(open) = &mut self.phase {
+                    open.mail = true;
+                }
+            }
+            Event::Pushes(pushes) => {
+                for push in pushes {
+                    self.send(&ServerFrame::Push(Push::clone(&push)), out);
+                }
+            }
+            Event::Written { frames, bytes } => {
+                self.queued_frames -= frames;
+                self.queued_bytes -= bytes;
+            }
+            Event::Nothing => {}
+            Event::ConnectTimeout => {
+                if !self.is_open() {
+                    self.close(CloseCode::Idle, out);
+                }
+            }
+            Event::ShuttingDown => self.shutting_down = true,
+        }
+        self.pump(out);
+    }
+
+    /// Starts what has become possible.
+    fn pump(&mut self, out: &mut Vec<Action>) {
+        if self.shutting_down && self.in_flight == 0 && !matches!(self.phase, Phase::Closed) {
+            self.close(CloseCode::ShuttingDown, out);
+        }
+        let room = self.queued_bytes < self.room;
+        let Phase::Open(open) = &mut self.phase else { return };
+        if let Some(run) = open.acks.next(open.known) {
+            let (user, device) = (open.user.clone(), open.device.clone());
+            let command = Command::Acknowledge { user, device, seq: run.seq };
+            let job = Job::Acks { ids: run.ids, seq: run.seq };
+            out.push(Action::Submit { job, command });
+        }
+        while room && open.reading < MAX_READS {
+            let Some((id, query)) = open.reads.pop_front() else { break };
+            open.reading += 1;
+            out.push(Action::Read { id, query, seen: open.seen });
+        }
+        if room && !self.shutting_down && std::mem::take(&mut open.mail) {
+            out.push(Action::TakeMail);
+        }
+        if room
+            && !self.shutting_down
+            && let Some(wanted) = open.push.next()
+        {
+            out.push(Action::ReadQueue { after: wanted.after, limit: wanted.limit });
+        }
+    }
+
+    fn frame(&mut self, bytes: &[u8], out: &mut Vec<Action>) {
+        match self.framing.encoding().decode_whole_request(bytes) {
+            Ok(request) if self.is_open() => self.request(request, out),
+            Ok((request, _)) => self.first_request(request, out),
+            Err(RequestError::BadFrame(_)) => self.close(CloseCode::BadFrame, out),
+            // One that can't be read at all may have been `connect`.
+            Err(RequestError::Refused { id, operation, code, .. })
+                if !self.is_open()
+                    && operation != Some(OperationKind::Connect)
+                    && (operation, code) != (None, ErrorCode::BadRequest) =>
+            {
+                self.answer(id, operation, Err(not_connected()), out);
+            }
+            Err(RequestError::Refused { id, operation, code, message }) => {
+                self.answer(id, operation, Err(error(code, message)), out);
+            }
+        }
+    }
+
+    fn first_request(&mut self, request: Request, out: &mut Vec<Action>) {
+        let operation = request.operation.kind();
+        match (request.operation, &self.phase) {
+            (Operation::Connect(connect), Phase::Waiting) => {
+                self.phase = Phase::Admitting;
+                self.in_flight += 1;
+                out.push(Action::Admit { id: request.id, connect });
+            }
+            _ => self.answer(request.id, Some(operation), Err(not_connected()), out),
+        }
+    }
+
+    fn admitted(&mut self, admission: Admission, out: &mut Vec<Action>) {
+        let Admission { id, user, device, connected, start, cursor, window, numbers } = admission;
+        self.numbers = numbers;
+        let tail = connected.tail;
+        let mut push = PushWindow::new(window, cursor, start, tail);
+        push.look();
+        self.phase = Phase::Open(Box::new(Open {
+            user,
+            device,
+            push,
+            acks: Acks::default(),
+            reads: VecDeque::new(),
+            reading: 0,
+            mail: false,
+            seen: connected.applied,
+            known: tail,
+        }));
+        let ok = OkBody::Connected(Box::new(connected));
+        self.finish(id, OperationKind::Connect, Ok(ok.into()), out);
+    }
+
+    fn refused(&mut self, id: u64, error: ErrorBody, out: &mut Vec<Action>) {
+        self.phase = Phase::Waiting;
+        let unauthorized = error.code == ErrorCode::Unauthorized;
+        self.finish(id, OperationKind::Connect, Err(error), out);
+        if unauthorized {
+            self.close(CloseCode::Unauthorized, out);
+        }
+    }
+
+    /// A connected client's request.
+    fn request(
+        &mut self,
+        (Request { id, operation }, additions): WholeRequest,
+        out: &mut Vec<Action>,
+    ) {
+        let kind = operation.kind();
+        let Phase::Open(open) = &mut self.phase else { return };
+        self.attempt = self.attempt.wrapping_add(1);
+        match commands::work(
+            &open.user,
+            Some(&open.device),
+            operation,
+            additions,
+            Attempt(self.attempt),
+        ) {
+            Ok(Work::Submit(command)) => {
+                self.in_flight += 1;
+                let job = Job::Request { id, operation: kind };
+                out.push(Action::Submit { job, command });
+            }
+            Ok(Work::Look(query)) => {
+                self.in_flight += 1;
+                open.reads.push_back((id, self.numbers.read_query(query)));
+            }
+            Ok(Work::Acknowledge { seq }) => {
+                self.in_flight += 1;
+                open.acks.push(id, self.numbers.read(seq));
+            }
+            Ok(Work::TellTime) => {
+                let pong = OkBody::Pong(Pong { server_time_ms: self.now_ms });
+                self.answer(id, Some(kind), Ok(pong.into()), out);
+            }
+            Err(refusal) => self.answer(id, Some(kind), Err(refusal), out),
+        }
+    }
+
+    fn committed(
+        &mut self,
+        job: Job,
+        result: Result<Committed, SubmitError>,
+        out: &mut Vec<Action>,
+    ) {
+        if let (Phase::Open(open), Ok(committed)) = (&mut self.phase, &result) {
+            open.seen = open.seen.max(committed.index);
+        }
+        match job {
+            Job::Request { id, operation } => {
+                self.finish(id, operation, commands::answer(result).map(Into::into), out);
+            }
+            Job::Acks { ids, seq } => {
+                if let Phase::Open(open) = &mut self.phase {
+                    open.acks.done();
+                    if let Ok(Committed { reply: Reply::Cursor { cursor }, .. }) = &result {
+                        open.push.acknowledge(seq, *cursor);
+                        open.known = open.known.max(*cursor);
+                    }
+                }
+                let answer = commands::answer(result).map(WholeAnswer::from);
+                for id in ids {
+                    self.finish(id, OperationKind::Ack, answer.clone(), out);
+                }
+            }
+        }
+    }
+
+    fn page(&mut self, page: Result<PushPage, ErrorBody>, out: &mut Vec<Action>) {
+        let Phase::Open(open) = &mut self.phase else { return };
+        let Ok(PushPage { head, mut items, mut tail, applied, mark }) = page else {
+            return open.push.failed();
+        };
+        let seqs: Vec<u64> = items.iter().map(|item| item.seq).collect();
+        open.known = open.known.max(tail);
+        if open.push.page(head, &seqs, tail).is_err() {
+            // The client learns from the next `connect` where the queue begins now.
+            return self.close(CloseCode::TooSlow, out);
+        }
+        if !items.is_empty() {
+            out.push(Action::CountPushed(items.len()));
+            self.numbers.show_items(&mut items, &mut tail);
+            let push = Push::Items(ItemsPush { items, tail, applied, mark });
+            self.send(&ServerFrame::Push(push), out);
+        }
+    }
+
+    /// Answers a request that was in flight.
+    fn finish(
+        &mut self,
+        id: u64,
+        operation: OperationKind,
+        result: Result<WholeAnswer, ErrorBody>,
+        out: &mut Vec<Action>,
+    ) {
+        self.in_flight -= 1;
+        self.answer(id, Some(operation), result, out);
+    }
+
+    fn answer(
+        &mut self,
+        id: u64,
+        operation: Option<OperationKind>,
+        result: Result<WholeAnswer, ErrorBody>,
+        out: &mut Vec<Action>,
+    ) {
+        let error = result.as_ref().err().map(|error| error.code);
+        let bytes = match result {
+            Ok(mut answer) => {
+                self.numbers.show_answer(&mut answer.ok);
+                self.framing.whole_reply(id, &answer)
+            }
+            Err(error) => self.framing.server_frame(&ServerFrame::Error { id, error }),
+        };
+        out.push(Action::Count { operation, error });
+        self.send_bytes(bytes, out);
+    }
+
+    fn send(&mut self, frame: &ServerFrame, out: &mut Vec<Action>) {
+        self.send_bytes(self.framing.server_frame(frame), out);
+    }
+
+    fn send_bytes(&mut self, bytes: Bytes, out: &mut Vec<Action>) {
+        self.queued_frames += 1;
+        self.queued_bytes += bytes.len();
+        out.push(Action::Send(bytes));
+    }
+
+    fn close(&mut self, code: CloseCode, out: &mut Vec<Action>) {
+        let message = close_message(code);
+        let mut closing = Closing::new(code, message);
+        if code == CloseCode::Overloaded {
+            closing.retry_after_ms = Some(roost_service::errors::OVERLOADED_RETRY_MS);
+        }
+        self.send(&ServerFrame::Push(Push::Closing(closing)), out);
+        self.phase = Phase::Closed;
+        out.push(Action::Close { code, message });
+    }
+}
+
+fn not_connected() -> ErrorBody {
+    error(ErrorCode::NotConnected, "the first request must be `connect`")
+}
+
+fn close_message(code: CloseCode) -> &'static str {
+    match code {
+        CloseCode::ShuttingDown => "this node is shutting down; connect to another node",
+        CloseCode::Unauthorized => "no valid token, or this device was removed",
+        CloseCode::Replaced => "the same device connected elsewhere",
+        CloseCode::FrameTooLarge => "a frame was longer than the limit",
+        CloseCode::BadFrame => "a frame was not a valid envelope",
+        CloseCode::TooSlow => "the client did not keep up; connect again",
+        CloseCode::Idle => "the connection was idle for too long",
+        CloseCode::Overloaded => "this node is overloaded",
+    }
+}

@@ -1,0 +1,68 @@
+//! The spans of a session's requests, read off what its state machine wants done and is told.
+
+use std::time::SystemTime;
+
+use opentelemetry::KeyValue;
+use opentelemetry::trace::{Span as _, SpanBuilder, SpanKind, Status};
+use opentelemetry_sdk::trace::Span;
+use roost_service::errors::submit_error;
+use roost_service::traces::follow;
+use tokio::time::Instant;
+
+use crate::Context;
+use crate::session::event::{Action, Event, Job};
+
+/// Those under way, by the request's id. They end with the session at the latest.
+#[derive(Default)]
+pub(crate) struct Spans(Vec<(u64, Span)>);
+
+impl Spans {
+    /// Begins one, perhaps, if this is the work of a request, whose frame was taken at `came`.
+    pub(crate) fn begin(&mut self, context: &Context, action: &Action, came: Instant) {
+        let Some(traces) = &context.traces else { return };
+        let (id, operation) = match action {
+            Action::Submit { job: Job::Request { id, operation }, .. } => (*id, *operation),
+            Action::Read { id, query, .. } => (*id, query.operation()),
+            _ => return,
+        };
+        if traces.samples(came) {
+            let span = SpanBuilder::from_name(operation.as_str())
+                .with_kind(SpanKind::Server)
+                .with_start_time(SystemTime::now() - came.elapsed());
+            self.0.push((id, span.start(&traces.tracer)));
+        }
+    }
+
+    /// Ends the span of the request that this answers.
+    pub(crate) fn end(&mut self, context: &Context, event: &Event) {
+        if self.0.is_empty() {
+            return;
+        }
+        let (id, outcome) = match event {
+            Event::Committed { job: Job::Request { id, .. }, result } => (
+                id,
+                result.as_ref().map(|done| Some(done.index)).map_err(|why| submit_error(why).code),
+            ),
+            Event::Answered { id, result: Ok(_), .. } => (id, Ok(None)),
+            Event::Answered { id, result: Err(error), .. } | Event::Denied { id, error, .. } => {
+                (id, Err(error.code))
+            }
+            _ => return,
+        };
+        let Some(place) = self.0.iter().position(|(traced, _)| traced == id) else { return };
+        let (_, mut span) = self.0.swap_remove(place);
+        if self.0.is_empty() {
+            // An idle connection holds no buffer.
+            self.0 = Vec::new();
+        }
+        match outcome {
+            Ok(Some(index)) => follow(&context.cluster, span.span_context(), index),
+            Ok(None) => {}
+            Err(code) => {
+                span.set_attribute(KeyValue::new("error.type", code.as_str()));
+                span.set_status(Status::error(code.as_str()));
+            }
+        }
+        span.end();
+    }
+}

@@ -1,0 +1,45 @@
+//! Peer addresses of other nodes, in files of the data folder.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+
+use anyhow::Context as _;
+use roost_storage::Gather as _;
+use roost_storage::fs::Disk;
+use serde::{Deserialize, Serialize};
+
+use super::replace;
+
+/// What such a file holds: addresses by number.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Addresses {
+    nodes: BTreeMap<String, String>,
+}
+
+/// Reads a file; without it, there are none.
+pub(crate) fn read(data: &Path, name: &str) -> anyhow::Result<BTreeMap<u64, String>> {
+    let path = data.join(name);
+    let text = match std::fs::read_to_string(&path) {
+        Ok(text) => text,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeMap::new()),
+        Err(error) => {
+            return Err(error).with_context(|| format!("{} can't be read", path.display()));
+        }
+    };
+    let unreadable = || format!("cannot parse {}", path.display());
+    let addresses: Addresses = toml::from_str(&text).with_context(unreadable)?;
+    let numbered = addresses.nodes.into_iter().map(|(id, address)| Ok((id.parse()?, address)));
+    numbered.collect::<anyhow::Result<_>>().with_context(unreadable)
+}
+
+/// Writes a file, as a whole and durably.
+pub(crate) fn write(
+    disk: &dyn Disk,
+    name: &str,
+    nodes: &BTreeMap<u64, String>,
+) -> anyhow::Result<()> {
+    let nodes = nodes.iter().map(|(id, address)| (id.to_string(), address.clone())).gather();
+    replace(disk, name, &toml::to_string(&Addresses { nodes })?)
+        .with_context(|| format!("{name} can't be written"))
+}

@@ -1,0 +1,345 @@
+//! A node whose store is damaged, or does not open, takes the state of a neighbour and goes on by itself.
+//!
+//! Before its replica starts, it brings a neighbour's whole state into a file. Only then do its own store's files go into
+//! [quarantine], and that state takes their place. Its log and its vote stay, and with them all that it had promised. From the first sign of
+//! damage on a note in the data folder says so: wherever a crash breaks this off, the next start begins it again.
+//!
+//! Without a whole log, or on an older copy of its folder, it [goes on under a new number](super::succeeding). Neither is tried again once
+//! [earlier repairs](super::repairs) have not helped.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow, ensure};
+use futures_util::future::BoxFuture;
+use roost_cluster::{Cluster, ClusterOptions, DIVERGED, fetch_state, host, recovery};
+use roost_config::NodeConfig;
+use roost_config::disk::{DiskLimits, allocated_bytes, is_full_disk};
+use roost_storage::Gather as _;
+use roost_storage::engine::{self, EngineKind};
+use roost_storage::fs::Disk;
+use roost_storage::log::{Log, LogOptions};
+use roost_storage::store::{Store, check_snapshot_file};
+use roost_storage::{Fault, background};
+use tokio::time::{Instant, sleep};
+
+use super::repairs::{Incident, Repairs};
+use super::{
+    SHARD, addresses, founding, open_storage, open_store, quarantine, replace, shard_folder,
+    succeeding,
+};
+
+/// Says that the store is damaged, and how.
+const NOTE_FILE: &str = "damaged";
+/// Says why peers refuse the folder as an older copy.
+const OUTDATED_FILE: &str = "outdated";
+/// Where the other nodes are: a store that does not open can't say it. It is there only once the log has a vote.
+const NEIGHBOURS_FILE: &str = "neighbours.toml";
+/// A neighbour's state on its way.
+const STATE_FILE: &str = "shards/0/neighbour.snap";
+/// What is wrong with a log that has none.
+const LOG_GONE: &str = "the files of the log are gone";
+/// How often it is looked whether the neighbours are still the same.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How long neighbours are asked until one helps: they may be starting too.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// Between two rounds of questions.
+const ASK_AGAIN: Duration = Duration::from_secs(1);
+
+/// The node did not start since it met damage while it applied its log again. Its next start mends that.
+#[derive(Debug, thiserror::Error)]
+#[error("this node found corruption while replaying its log")]
+pub struct MetDamage;
+
+/// Notes it if a node stopped since it is outdated, or since its store is damaged and it has neighbours.
+pub(crate) async fn look(cluster: &Cluster, data: &Path, disk: &Arc<dyn Disk>, reason: &str) {
+    if let Some(why) = cluster.outdated() {
+        if let Err(error) = replace(disk.as_ref(), OUTDATED_FILE, why) {
+            tracing::error!(%error, "cannot write {OUTDATED_FILE}");
+        }
+    } else if !cluster.peers().is_empty() && !is_full_disk(&anyhow!(reason.to_owned())) {
+        note_any(cluster.store().clone(), data.to_owned(), disk.clone()).await;
+    }
+}
+
+/// The same for a replica that did not start; then its failure becomes [`MetDamage`].
+pub(crate) async fn look_at_start(
+    config: &NodeConfig,
+    store: Arc<Store>,
+    disk: Arc<dyn Disk>,
+    failure: anyhow::Error,
+) -> anyhow::Error {
+    let may_mend = !helpers(config, neighbours(&config.data)).is_empty() && !is_full_disk(&failure);
+    if may_mend && note_any(store, config.data.clone(), disk).await {
+        failure.context(MetDamage)
+    } else {
+        failure
+    }
+}
+
+/// Whether the store stopped at damage, and that is noted now.
+async fn note_any(store: Arc<Store>, data: PathBuf, disk: Arc<dyn Disk>) -> bool {
+    let looked = host::apart(move || {
+        store.damage().map(|damage| note(&data, disk.as_ref(), &Incident::now(&damage)))
+    });
+    let Ok(Some(noted)) = looked.await else { return false };
+    noted.inspect_err(|why| tracing::error!("{why:#}")).is_ok()
+}
+
+/// Notes that the store is damaged.
+fn note(data: &Path, disk: &dyn Disk, incident: &Incident) -> anyhow::Result<()> {
+    let mut repairs = Repairs::read(data);
+    repairs.pending = Some(incident.clone());
+    repairs.write(disk)?;
+    replace(disk, NOTE_FILE, &incident.fault)
+        .with_context(|| format!("{NOTE_FILE} can't be written"))
+}
+
+/// Whether that is noted.
+pub fn is_due(data: &Path) -> bool {
+    data.join(NOTE_FILE).exists() || data.join(OUTDATED_FILE).exists()
+}
+
+/// Takes the note back, and drops what a repair had fetched.
+pub(crate) fn forget(disk: &dyn Disk) -> anyhow::Result<()> {
+    remove(disk, STATE_FILE)?;
+    remove(disk, OUTDATED_FILE)?;
+    remove(disk, NOTE_FILE)
+}
+
+/// Forgets that the folder ever had a log.
+pub(crate) fn begin_anew(disk: &dyn Disk) -> anyhow::Result<()> {
+    forget(disk)?;
+    remove(disk, NEIGHBOURS_FILE)
+}
+
+fn remove(disk: &dyn Disk, name: &str) -> anyhow::Result<()> {
+    if disk.exists(Path::new(name))? {
+        disk.remove(Path::new(name))?;
+        disk.sync_dir(Path::new(""))?;
+    }
+    Ok(())
+}
+
+/// Where the neighbours were. A file that can't be read is no reason to stop: it is written anew.
+fn neighbours(data: &Path) -> BTreeMap<u64, String> {
+    addresses::read(data, NEIGHBOURS_FILE).unwrap_or_else(|why| {
+        tracing::warn!("{why:#}");
+        BTreeMap::new()
+    })
+}
+
+/// Whom a node that does not run can ask: those, and whom its settings name.
+fn helpers(config: &NodeConfig, neighbours: BTreeMap<u64, String>) -> BTreeMap<u64, String> {
+    let mut helpers = config.peers.clone();
+    helpers.extend(neighbours);
+    helpers.remove(&config.node_id);
+    helpers
+}
+
+/// Writes down where the neighbours are, whenever that changes.
+pub(crate) async fn know_neighbours(cluster: Cluster, config: NodeConfig, disk: Arc<dyn Disk>) {
+    let (mut known, mut recorded) = (neighbours(&config.data), BTreeMap::new());
+    loop {
+        let nodes = cluster.status().nodes.into_iter().filter(|(id, _)| *id != cluster.node_id());
+        let now: BTreeMap<_, _> = nodes.map(|(id, node)| (id, node.peer_addr)).gather();
+        if recorded != now && !now.is_empty() {
+            founding::record(&config.keys_folder(), config.node_id, now.clone());
+            recorded.clone_from(&now);
+        }
+        if known != now && cluster.applied() > 0 {
+            match addresses::write(disk.as_ref(), NEIGHBOURS_FILE, &now) {
+                Ok(()) => known = now,
+                // It is tried again.
+                Err(why) => tracing::debug!("{why:#}"),
+            }
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Opens log and store; with a neighbour's state in the place of a damaged one.
+pub(crate) async fn open(
+    config: &NodeConfig,
+    disk: &Arc<dyn Disk>,
+    options: &ClusterOptions,
+) -> anyhow::Result<(Arc<Log>, Arc<Store>)> {
+    let known = neighbours(&config.data);
+    let had_log = !known.is_empty();
+    let neighbours = helpers(config, known);
+    if let Ok(why) = fs::read_to_string(config.data.join(OUTDATED_FILE)) {
+        return Err(give_up_copy(config, disk.as_ref(), options, neighbours, &why).await?.into());
+    }
+    let noted =
+        fs::read_to_string(config.data.join(NOTE_FILE)).ok().filter(|_| !neighbours.is_empty());
+    let mut repairs = Repairs::read(&config.data);
+    let incident = match repairs.pending.clone().filter(|it| noted.as_ref() == Some(&it.fault)) {
+        Some(incident) => incident,
+        None => {
+            // Another build's note is only a suspicion. If it misjudged the store, it did so on every node, and they would
+            // all wait for each other's state.
+            let verify_store = noted.as_ref().map(|_| true).or(config.verify_store);
+            match open_storage(&NodeConfig { verify_store, ..config.clone() }, disk).await {
+                Err(failure) if is_damage(&failure) && !neighbours.is_empty() => {
+                    Incident::now(&format!("{failure:#}"))
+                }
+                Ok((log, _)) if had_log && log.state().vote.is_none() => Incident::now(LOG_GONE),
+                opened => {
+                    if let (Ok(_), Some(fault)) = (&opened, noted) {
+                        forget(disk.as_ref())?;
+                        tracing::info!(
+                            "the store was marked as corrupt, but passed verification: {fault}"
+                        );
+                    }
+                    return opened;
+                }
+            }
+        }
+    };
+    let log = match open_log(disk).await {
+        Err(failure) if is_damage(&failure) => {
+            let incident = Incident::now(&format!("{failure:#}"));
+            repairs.admit(&incident, &config.data)?;
+            tracing::error!("this node's log is corrupt; requesting a new node ID: {failure:#}");
+            let renumbered = succeeding::renumber(config, options, neighbours).await?;
+            repairs.finish(incident);
+            repairs.write(disk.as_ref())?;
+            return Err(renumbered.into());
+        }
+        opened => opened?,
+    };
+    note(&config.data, disk.as_ref(), &incident)?;
+    if engine::whose_files(&config.data.join(shard_folder()).join("engine"))
+        == Some(EngineKind::Sled)
+    {
+        repairs.set_verified_apart();
+    }
+    repairs.admit(&incident, &config.data)?;
+    tracing::error!("this node's store is corrupt; repairing it from a peer: {}", incident.fault);
+    let why = match take(config, disk, options, (&neighbours, &log), incident.clone()).await {
+        Ok(store) => {
+            repairs.finish(incident);
+            repairs.write(disk.as_ref())?;
+            forget(disk.as_ref())?;
+            tracing::info!("this node's store has been repaired");
+            return Ok((log, store));
+        }
+        Err(why) => why,
+    };
+    drop(log);
+    if incident.fault.contains(DIVERGED) {
+        let advice = "If it was restored from a different backup than its peers, replace this node";
+        return Err(why
+            .context(format!("{}, and fetching a peer's state failed. {advice}", incident.fault)));
+    }
+    // What was damaged may be a part that is seldom needed.
+    let opened = open_storage(config, disk).await;
+    let opened = opened.with_context(|| format!("no peer has an intact state: {why:#}"))?;
+    forget(disk.as_ref())?;
+    tracing::warn!(
+        "this node continues with its corrupt store, because no peer has an intact one: {why:#}"
+    );
+    Ok(opened)
+}
+
+/// Gets a new number for a node whose folder is an older copy: it has forgotten what it promised, as with a lost log.
+async fn give_up_copy(
+    config: &NodeConfig,
+    disk: &dyn Disk,
+    options: &ClusterOptions,
+    mut neighbours: BTreeMap<u64, String>,
+    why: &str,
+) -> anyhow::Result<succeeding::Renumbered> {
+    // The copy may be from before there were others.
+    neighbours.extend(founding::recorded(config));
+    neighbours.remove(&config.node_id);
+    let advice = "Put its newest data directory back, or replace it (roost node replace); if the other nodes are \
+        permanently lost, run roost recover";
+    ensure!(!neighbours.is_empty(), "{why}. {advice}");
+    tracing::error!("{why}. Requesting a new node ID");
+    let renumbered = succeeding::renumber(config, options, neighbours).await;
+    let renumbered = renumbered.with_context(|| format!("{why}. {advice}"))?;
+    let mut repairs = Repairs::read(&config.data);
+    repairs.finish(Incident::now(why));
+    repairs.write(disk)?;
+    Ok(renumbered)
+}
+
+fn is_damage(failure: &anyhow::Error) -> bool {
+    failure.downcast_ref::<Fault>().is_some_and(Fault::is_damage)
+}
+
+/// Opens the log alone, which must be there.
+async fn open_log(disk: &Arc<dyn Disk>) -> anyhow::Result<Arc<Log>> {
+    let (disk, folder) = (disk.clone(), shard_folder().join("log"));
+    let opening = host::apart(move || Log::open(disk, &folder, LogOptions::default()));
+    let log = opening.await??;
+    if log.state().vote.is_none() {
+        return Err(Fault::corrupt(LOG_GONE).into());
+    }
+    Ok(Arc::new(log))
+}
+
+/// Asks the neighbours again and again, until they help or [`PATIENCE`] is over.
+pub(crate) async fn patiently<'a, T>(
+    ask: impl Fn() -> BoxFuture<'a, Result<T, String>>,
+) -> anyhow::Result<T> {
+    let (until, mut told) = (Instant::now() + PATIENCE, None);
+    loop {
+        match ask().await {
+            Ok(answer) => return Ok(answer),
+            Err(why) if Instant::now() > until => return Err(anyhow!(why)),
+            Err(why) if told.as_ref() == Some(&why) => {}
+            Err(why) => {
+                tracing::info!("no neighbour helps yet: {why}");
+                told = Some(why);
+            }
+        }
+        sleep(ASK_AGAIN).await;
+    }
+}
+
+/// Puts the state of a neighbour in the place of this node's.
+async fn take(
+    config: &NodeConfig,
+    disk: &Arc<dyn Disk>,
+    options: &ClusterOptions,
+    (neighbours, log): (&BTreeMap<u64, String>, &Arc<Log>),
+    incident: Incident,
+) -> anyhow::Result<Arc<Store>> {
+    let file = PathBuf::from(STATE_FILE);
+    let own_bytes = allocated_bytes(&config.data.join(shard_folder()).join("engine"));
+    quarantine::release(&config.into(), own_bytes);
+    let least = log.state().purged.map_or(0, |purged| purged.index);
+    let elected = patiently(|| fetch_state(options, neighbours, least, (disk, &file))).await?;
+    let (config, disk, log) = (config.clone(), disk.clone(), log.clone());
+    let taken = host::apart(move || {
+        let state = background::run(|| check_snapshot_file(disk.as_ref(), &file, SHARD))??;
+        let applied = state.applied.context("the peer has no state yet")?;
+        recovery::take_over(config.node_id, &log, applied, elected)?;
+        put(&config, &disk, &file, &incident).map(Arc::new)
+    });
+    taken.await?
+}
+
+/// Makes the store anew, out of a snapshot's file.
+fn put(
+    config: &NodeConfig,
+    disk: &Arc<dyn Disk>,
+    file: &Path,
+    incident: &Incident,
+) -> anyhow::Result<Store> {
+    let folder = config.data.join(shard_folder()).join("engine");
+    let kind = config.engine.or_else(|| engine::whose_files(&folder));
+    quarantine::set_aside(&config.data, &["engine", "state"], incident)?;
+    quarantine::release(&DiskLimits::from(config), fs::metadata(config.data.join(file))?.len());
+    let store = open_store(config, disk, kind.unwrap_or_default())?;
+    let arrived = store.incoming_snapshot_path();
+    disk.rename(file, &arrived)?;
+    // Nodes that serve on the same machine go first.
+    background::run(|| store.import_snapshot(&arrived))??;
+    Ok(store)
+}

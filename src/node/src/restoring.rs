@@ -1,0 +1,218 @@
+//! A new cluster of one node, out of a backup.
+//!
+//! Its identity is written last: a folder that a crash left half-made is refused, and is to be emptied. A backup is verified by
+//! restoring it into a temporary folder, so the two cannot disagree.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context as _, bail};
+use roost_backups::{
+    Outcome, Record, Schedule, Source, Writer, check_backup, check_part, descendant,
+};
+use roost_cluster::{MemberNode, recovery, replay};
+use roost_config::disk::remove_folder;
+use roost_config::{LOCK_FILE, NodeConfig};
+use roost_service::authority::about as authority_setting;
+use roost_service::signers::valid_in as valid_token_keys;
+use roost_storage::command::Command;
+use roost_storage::fs::Disk;
+use roost_storage::log::{Log, LogOptions, PartEnds, read_part};
+use roost_storage::model::LogPosition;
+use roost_storage::store::{Counts, Lineage, Store};
+
+use super::{BOOT_FILE, IDENTITY_FILE, lock, open_disk, open_store, shard_folder, write_identity};
+
+/// Why webhooks of a restored cluster are silent: two clusters would tell the same receivers.
+const PAUSED: &str = "the cluster was restored from a backup";
+
+/// A backup, and what came after it.
+#[derive(Debug)]
+pub struct Saved {
+    /// The backup.
+    pub file: Source,
+    /// Parts of the log, the oldest first. What the backup has of them is passed over.
+    pub log: Vec<Source>,
+    /// Up to which moment they are taken, in milliseconds since the Unix epoch.
+    pub until_ms: u64,
+}
+
+impl Saved {
+    /// Reads all of it, and looks whether anything is missing in between. Gives what [`check_part`] says of each part.
+    fn check(&self) -> anyhow::Result<Vec<(PartEnds, Option<Lineage>)>> {
+        let mut reached = check_backup(&self.file)?.applied.map_or(0, |applied| applied.index);
+        let mut parts = Vec::new();
+        for part in &self.log {
+            let name = &part.address;
+            let (ends @ PartEnds { after, last }, lineage) = check_part(part)?;
+            if after.index > reached {
+                bail!(
+                    "{name} follows entry {}, but the preceding files end at {reached}: a file is missing. `roost \
+                     backup list` shows the times that --until can still restore",
+                    after.index
+                );
+            }
+            reached = reached.max(last.index);
+            parts.push((ends, lineage));
+        }
+        Ok(parts)
+    }
+}
+
+/// What a restore brought back.
+#[derive(Debug)]
+pub struct Restored {
+    /// The last entry of the old cluster.
+    pub last: Option<LogPosition>,
+    /// What it holds.
+    pub counts: Counts,
+    /// The old cluster's token keys that stay valid.
+    pub token_keys: Vec<String>,
+}
+
+/// Refuses a data folder that belongs to a node.
+///
+/// # Errors
+/// That it does.
+pub fn check_empty(data: &Path) -> anyhow::Result<()> {
+    if data.join(IDENTITY_FILE).exists() || data.join(shard_folder()).exists() {
+        bail!("{} already contains data; restore a backup into an empty directory", data.display());
+    }
+    Ok(())
+}
+
+/// Makes the data folder of the settings, which must not be there or be empty, from a backup. Everything is counted anew.
+///
+/// # Errors
+/// What is wrong with the backup or with the folder, which is left as it was.
+pub fn restore(config: &NodeConfig, saved: &Saved) -> anyhow::Result<Restored> {
+    let parts = saved.check()?;
+    let data = config.data.as_path();
+    let is_new = !data.exists();
+    check_empty(data)?;
+    let disk = open_disk(data)?;
+    let _lock = lock(data)?;
+    // Again, now that nobody else can write there: a failure removes the shard.
+    check_empty(data)?;
+    build(config, &disk, saved, &parts).inspect_err(|_| {
+        // Whatever cannot be removed is refused by the next attempt, with the reason.
+        let _ = remove_folder(&data.join(shard_folder()));
+        let _ = fs::remove_dir(data.join(shard_folder()).with_file_name(""));
+        let _ = [BOOT_FILE, LOCK_FILE].map(|name| fs::remove_file(data.join(name)));
+        let _ = is_new.then(|| fs::remove_dir(data));
+    })
+}
+
+fn build(
+    config: &NodeConfig,
+    disk: &Arc<dyn Disk>,
+    saved: &Saved,
+    parts: &[(PartEnds, Option<Lineage>)],
+) -> anyhow::Result<Restored> {
+    let unusable = || format!("{} can't be restored", saved.file.address);
+    let store = open_store(config, disk, config.engine.unwrap_or_default())?;
+    let copy = store.incoming_snapshot_path();
+    let mut copied = Writer::create(&config.data.join(&copy), None)?;
+    io::copy(&mut saved.file.reader()?, &mut copied)
+        .and_then(|_| copied.finish())
+        .with_context(|| format!("the backup can't be copied to {}", config.data.display()))?;
+    store.import_snapshot(&copy).with_context(unusable)?;
+    for (file, (ends, lineage)) in saved.log.iter().zip(parts) {
+        let name = &file.address;
+        if !is_one_history(&store.lineage(), file, *ends, lineage.as_ref())? {
+            bail!(
+                "{name} belongs to another history than the files before it: two clusters saved to this \
+                 destination, such as an original and one restored from it. Name one with --cluster, move the \
+                 other's files elsewhere, or restore a single .backup file"
+            );
+        }
+        let replayed = replay(&store, file.reader()?, saved.until_ms);
+        if !replayed.with_context(|| format!("{name} can't be restored"))? {
+            break;
+        }
+    }
+    let (last, digest, counts) = store.recount().with_context(unusable)?;
+    if store.digest() != (last, digest) {
+        bail!("{}: its content does not match its digest", unusable());
+    }
+
+    let store_id = rand::random();
+    let own = MemberNode {
+        peer_addr: config.peer_address(),
+        client_addr: config.client_address(),
+        store_id,
+        replica: false,
+    };
+    let log = Log::open(disk.clone(), &shard_folder().join("log"), LogOptions::default())?;
+    // From its first entry on, this history differs from every other one that continues the backup.
+    let mut first = vec![Command::Life { id: rand::random() }];
+    first.extend(silence(&store)?);
+    first.extend(new_backup_identity(&store)?);
+    // The key folder says which authority is trusted: it may be from another time than the backup.
+    if store.view(|view| view.note(&authority_setting()))?.is_some() {
+        first.push(Command::Note { about: authority_setting(), value: None });
+    }
+    recovery::restored(config.node_id, own, (&log, &store), first)?;
+    write_identity(disk.as_ref(), config.node_id, store_id)?;
+    Ok(Restored { last, counts, token_keys: valid_token_keys(&store)? })
+}
+
+/// Whether a state and a part of the log that leaves no gap after it can be of one history. Without the part's lineage only
+/// the terms tell.
+fn is_one_history(
+    state: &Lineage,
+    file: &Source,
+    ends: PartEnds,
+    part: Option<&Lineage>,
+) -> anyhow::Result<bool> {
+    let Some(applied) = state.applied else { return Ok(true) };
+    if ends.last.index < applied.index {
+        return Ok(part
+            .and_then(|part| state.continues(part))
+            .unwrap_or(ends.last.term <= applied.term));
+    }
+    let mut there = ends.after;
+    read_part(file.reader()?, |entry| {
+        let is_before = entry.position.index <= applied.index;
+        there = if is_before { entry.position } else { there };
+        Ok(is_before)
+    })?;
+    Ok(there == applied && part.and_then(|part| part.continues(state)) != Some(false))
+}
+
+/// Commands that give the cluster its own id for backups, so that it neither continues nor prunes the old one's chains.
+fn new_backup_identity(store: &Store) -> anyhow::Result<Vec<Command>> {
+    let old = store.view(|view| view.note(&Record::about()))?;
+    let old: Record = old.and_then(|old| serde_json::from_slice(&old).ok()).unwrap_or_default();
+    let Some(cluster) = old.cluster(&store.lineage()) else { return Ok(Vec::new()) };
+    let new = Record { cluster: Some(descendant(&cluster)), key: old.key, ..Record::default() };
+    Ok(vec![
+        Command::Note { about: Record::about(), value: Some(serde_json::to_vec(&new)?.into()) },
+        Command::Note { about: Outcome::about(), value: None },
+        Command::Note { about: Outcome::about_part(), value: None },
+    ])
+}
+
+/// Commands that pause all webhooks which are not, and the cluster's own backups.
+fn silence(store: &Store) -> anyhow::Result<Vec<Command>> {
+    let hooks = store.feed().webhooks.into_iter();
+    let active = hooks.filter(|(_, hook)| hook.settings.paused.is_none());
+    let mut commands: Vec<_> = active
+        .map(|(id, hook)| {
+            let mut settings = hook.settings;
+            settings.paused = Some(PAUSED.to_owned());
+            Command::SetWebhook { id, settings, after: None }
+        })
+        .collect();
+    // Nor may it remove the old one's backups.
+    if let Some(note) = store.view(|view| view.note(&Schedule::about()))?
+        && let Ok(schedule) = serde_json::from_slice::<Schedule>(&note)
+    {
+        let paused = Schedule { paused: Some(PAUSED.to_owned()), ..schedule };
+        let value = Some(serde_json::to_vec(&paused)?.into());
+        commands.push(Command::Note { about: Schedule::about(), value });
+    }
+    Ok(commands)
+}

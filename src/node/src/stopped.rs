@@ -1,0 +1,78 @@
+//! A node that does not run, as `roost recover` finds it; and the addresses that this leaves behind.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::bail;
+use roost_cluster::recovery::{self, Survey};
+use roost_config::Settings;
+use roost_storage::fs::Disk;
+use roost_storage::log::Log;
+use roost_storage::store::{Inspection, Store};
+
+use super::{IDENTITY_FILE, addresses, lock, mending, open_disk, open_storage, read_identity};
+
+/// Where the nodes were that are lost. They are called there, should they be back.
+const LOST_FILE: &str = "lost.toml";
+
+/// The nodes that were lost when this one went on alone, with their peer addresses. Whether they belong to the
+/// cluster is the log's to say.
+pub(crate) fn lost_nodes(data: &Path) -> anyhow::Result<BTreeMap<u64, String>> {
+    addresses::read(data, LOST_FILE)
+}
+
+/// Log and state of a node that does not run, opened as the node does. No other process gets on the folder
+/// meanwhile.
+pub struct StoppedNode {
+    node_id: u64,
+    data: PathBuf,
+    disk: Arc<dyn Disk>,
+    log: Arc<Log>,
+    store: Arc<Store>,
+    _lock: File,
+}
+
+impl StoppedNode {
+    /// Opens a data folder, which must be one already.
+    pub async fn open(data: &Path) -> anyhow::Result<Self> {
+        let identity = data.join(IDENTITY_FILE);
+        if !identity.exists() {
+            bail!("{} is not a node's data directory: it has no {IDENTITY_FILE}", data.display());
+        }
+        let disk = open_disk(data)?;
+        let lock = lock(data)?;
+        let node_id = read_identity(&identity)?.node_id;
+        let settings =
+            Settings { data: Some(data.to_owned()), node_id: Some(node_id), ..Settings::default() };
+        let (log, store) = open_storage(&settings.load(None)?, &disk).await?;
+        Ok(Self { node_id, data: data.to_owned(), disk, log, store, _lock: lock })
+    }
+
+    /// Its number.
+    pub fn id(&self) -> u64 {
+        self.node_id
+    }
+
+    /// All that it holds, read and held against what it says.
+    pub fn inspect(&self) -> anyhow::Result<Inspection> {
+        Ok(self.store.inspect()?)
+    }
+
+    /// What it has, and whom it knows.
+    pub fn survey(&self) -> anyhow::Result<Survey> {
+        Ok(recovery::survey(self.node_id, &self.log, &self.store)?)
+    }
+
+    /// Makes it a cluster of its own from its next start on. May be repeated.
+    pub fn stand_alone(&self, survey: &Survey) -> anyhow::Result<()> {
+        // Addresses first: without the entries they do nothing.
+        let mut lost = lost_nodes(&self.data)?;
+        lost.extend(survey.others.iter().map(|(id, node)| (*id, node.peer_addr.clone())));
+        addresses::write(self.disk.as_ref(), LOST_FILE, &lost)?;
+        // There is nobody left who could give it another state.
+        mending::forget(self.disk.as_ref())?;
+        Ok(recovery::stand_alone(&self.log, survey)?)
+    }
+}

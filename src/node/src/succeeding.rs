@@ -1,0 +1,72 @@
+//! The data folder of a node that lost its log becomes its successor's ([`roost_cluster::name_successor`]).
+//!
+//! Writing [`Successor`] decides it. Before that nothing is changed, and the next start asks again. After it the next start
+//! moves log and store into quarantine, and gives it the new identity last.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use anyhow::Context as _;
+use roost_cluster::{CertificateRequest, ClusterOptions, name_successor, successor_store};
+use roost_config::NodeConfig;
+use roost_config::disk::remove_folder;
+use roost_config::keys::successor_public_pem;
+use roost_config::successor::Successor;
+use roost_storage::fs::Disk;
+
+use super::mending::{self, patiently};
+use super::repairs::{Incident, Repairs};
+use super::{IDENTITY_FILE, quarantine, read_identity, shard_folder, write_identity};
+
+/// The node did not start since it has another number now: its settings are to be loaded again.
+#[derive(Debug, thiserror::Error)]
+#[error("this node continues as node {0}, with its peers' state")]
+pub struct Renumbered(pub(crate) u64);
+
+/// What a successor has certified.
+pub(crate) fn certificate_request(config: &NodeConfig) -> anyhow::Result<CertificateRequest> {
+    Ok(CertificateRequest {
+        public_key: successor_public_pem(&config.data)?,
+        hosts: config.hosts(),
+    })
+}
+
+/// Asks the neighbours for a new number, and writes it down.
+pub(crate) async fn renumber(
+    config: &NodeConfig,
+    options: &ClusterOptions,
+    neighbours: BTreeMap<u64, String>,
+) -> anyhow::Result<Renumbered> {
+    let request = certificate_request(config)?;
+    let named = patiently(|| name_successor(options, &neighbours, request.clone())).await.context(
+        "this node's log is corrupt or outdated, and it could not get a new node ID. That requires a majority of \
+         the other nodes, and ca.key in one node's key directory; alternatively, remove this node and add a new \
+         one",
+    )?;
+    let node = named.0;
+    Successor::appoint(config, named, neighbours, None)?;
+    Ok(Renumbered(node))
+}
+
+/// Empties a folder that is still the predecessor's, and makes it the successor's.
+pub(crate) fn move_in(disk: &dyn Disk, data: &Path, successor: &Successor) -> anyhow::Result<()> {
+    let old = read_identity(&data.join(IDENTITY_FILE))?;
+    let (store_id, fault) = match &successor.emptied {
+        Some(emptied) if emptied.node_id == old.node_id => {
+            let store_id = u64::from_str_radix(&emptied.store_id, 16);
+            (store_id.context("successor.toml: store_id")?, "the data folder was empty")
+        }
+        _ if successor.formerly.contains(&old.node_id) => {
+            (successor_store(old.store_id()?), "the log is corrupt")
+        }
+        _ => return Ok(()),
+    };
+    let incident = Repairs::read(data).repaired.pop();
+    let incident = incident.unwrap_or_else(|| Incident::now(fault));
+    quarantine::set_aside(data, &["log", "engine", "state"], &incident)?;
+    let shard = shard_folder();
+    remove_folder(&data.join(&shard)).context("cannot remove the corrupt log")?;
+    disk.sync_dir(shard.parent().expect("shards have a folder"))?;
+    mending::begin_anew(disk)?;
+    write_identity(disk, successor.node_id, store_id)
+}

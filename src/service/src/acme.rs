@@ -1,0 +1,253 @@
+//! A certificate for HTTPS that the cluster gets and renews by itself (ACME, RFC 8555).
+//!
+//! The node that leads orders it. An authority may come to any node to see whether a name is the cluster's, and asks in TLS
+//! on the clients' port (RFC 8737). So the account, the answers and the certificate are settings, which all nodes follow.
+//!
+//! Authorities issue only a few certificates a week for the same names. So an [`order`] is stored before it is finalized,
+//! and is resumed after any failure, by any leader, until its certificate is [`stored`].
+
+mod order;
+mod stored;
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rcgen::{CertificateParams, CustomExtension, KeyPair};
+use roost_protocol::ErrorBody;
+use roost_storage::model::SettingId;
+use roost_storage::note::About;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use self::order::{Attempt, Kept};
+use self::stored::Issued;
+use super::Service;
+use super::outbound::with_cause;
+use super::settings::change::change;
+use super::settings::{next_look, read};
+use crate::tls::Certificates;
+use crate::tls::validity::{Validity, date};
+
+/// Between two looks where nothing said that a setting changed.
+const LOOK_EVERY: Duration = Duration::from_secs(3);
+/// The pause after an attempt; four times as long after each further one that fails, since authorities count them.
+const FIRST_PAUSE: Duration = Duration::from_secs(10);
+const LONGEST_PAUSE: Duration = Duration::from_secs(6 * 3_600);
+/// The longest `Retry-After` that is honoured, in milliseconds.
+const LONGEST_HOLD_MS: u64 = 86_400_000;
+
+type Failure = Box<dyn Error + Send + Sync>;
+
+/// The digests that prove to an authority that names are the cluster's, in base64.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Proofs(BTreeMap<String, String>);
+
+/// A time before which no node contacts an authority about these names.
+#[derive(Clone, Serialize, Deserialize)]
+struct Hold {
+    /// See [`order::request`].
+    request: String,
+    until_ms: u64,
+    reason: String,
+}
+
+/// The names of the settings.
+const ACCOUNT: &str = "acme-account";
+const PROOFS: &str = "acme-proofs";
+const ORDER: &str = "acme-order";
+const HOLD: &str = "acme-hold";
+
+fn about(name: &str) -> About {
+    About::Setting(SettingId::new(name).expect("a short name"))
+}
+
+/// Shows what the cluster has, and has this node order what is missing while it leads, as long as it runs.
+pub(crate) async fn follow(service: Arc<Service>, shown: Arc<Certificates>) {
+    if !service.options.acme_domains.is_empty() {
+        // The leader may be asked about its own order.
+        let both = async { tokio::join!(show(&service, &shown), renew(&service, &shown)) };
+        tokio::select! {
+            _ = both => {}
+            () = service.stopping() => {}
+        }
+    }
+}
+
+fn leads(service: &Service) -> bool {
+    service.cluster.status().leader == Some(service.cluster.node_id())
+}
+
+async fn renew(service: &Service, shown: &Certificates) {
+    let names = service.options.acme_domains.join(", ");
+    let mut noted = service.hub.settings_changed();
+    let (mut next, mut pause) = (Instant::now(), FIRST_PAUSE);
+    loop {
+        noted.mark_unchanged();
+        // Older rules of the log know no settings.
+        if !leads(service) || service.cluster.store().rules() < 4 {
+            shown.set_problem(None);
+        } else if Instant::now() >= next {
+            let problem = match need(service).await {
+                // The cluster cannot be read now, which says nothing about the certificate.
+                Err(_) => shown.problem(),
+                Ok(Need::Nothing) => {
+                    // If this fails, the next round tries again.
+                    let _ = clean_up(service).await;
+                    None
+                }
+                Ok(Need::Wait(Hold { until_ms, reason, .. })) => {
+                    Some(format!("{reason}; the next attempt is at {}", date(until_ms)))
+                }
+                Ok(Need::Certificate) => {
+                    let outcome = Box::pin(Attempt::run(service, shown)).await;
+                    if outcome.is_ok() {
+                        tracing::info!("a certificate for {names} was issued");
+                        pause = FIRST_PAUSE;
+                    }
+                    next = Instant::now() + pause;
+                    outcome.err().map(|why| {
+                        pause = (pause * 4).min(LONGEST_PAUSE);
+                        with_cause(&*why)
+                    })
+                }
+            };
+            if shown.set_problem(problem.as_deref())
+                && let Some(why) = problem
+            {
+                tracing::warn!("no certificate for {names}: {why}");
+            }
+        }
+        if next_look(service, &mut noted, LOOK_EVERY).await.is_none() {
+            return;
+        }
+    }
+}
+
+/// What the leader has to do.
+enum Need {
+    Nothing,
+    Wait(Hold),
+    Certificate,
+}
+
+async fn need(service: &Service) -> Result<Need, Failure> {
+    if !is_due(service).await? {
+        return Ok(Need::Nothing);
+    }
+    // A new leader may not have applied what the last one stored.
+    service.cluster.read_barrier(service.deadline()).await?;
+    if !is_due(service).await? {
+        return Ok(Need::Nothing);
+    }
+    let now_ms = service.cluster.unix_ms();
+    let hold = get::<Hold>(service, HOLD).await?.filter(|hold| {
+        // One that is further away was written by a wrong clock.
+        hold.request == order::request(&service.options)
+            && (now_ms..now_ms + 2 * LONGEST_HOLD_MS).contains(&hold.until_ms)
+    });
+    Ok(hold.map_or(Need::Certificate, Need::Wait))
+}
+
+/// Whether a certificate is to be ordered: there is none, the names or the directory changed, or it is time to renew.
+async fn is_due(service: &Service) -> Result<bool, Failure> {
+    let Some(issued) = stored::load(service).await? else { return Ok(true) };
+    let Ok(validity) = issued.validity() else { return Ok(true) };
+    let directory = match issued.origin.directory {
+        Some(directory) => Some(directory),
+        // Older versions did not record it, but their account is at the authority that issued it.
+        None => get::<Kept>(service, ACCOUNT).await?.and_then(Kept::directory_if_unversioned),
+    };
+    Ok(directory.as_ref() != Some(&service.options.acme_directory)
+        || !validity.covers(&service.options.acme_domains)
+        || service.cluster.unix_ms() >= renewal_ms(&validity, issued.origin.obtained_ms))
+}
+
+/// After two thirds of its lifetime; but a certificate that was backdated that far is used for half of what it had left.
+fn renewal_ms(Validity { from_ms, until_ms, .. }: &Validity, obtained_ms: u64) -> u64 {
+    let by_lifetime = until_ms - until_ms.saturating_sub(*from_ms) / 3;
+    by_lifetime.max(until_ms - until_ms.saturating_sub(obtained_ms) / 2)
+}
+
+/// Removes what a finished order left behind.
+async fn clean_up(service: &Service) -> Result<(), Failure> {
+    for name in [PROOFS, HOLD, ORDER] {
+        if get::<serde_json::Value>(service, name).await?.is_some() {
+            service.cluster.read_barrier(service.deadline()).await?;
+            if leads(service) && !is_due(service).await? {
+                set(service, name, |value: &mut Option<serde_json::Value>| *value = None).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Shows the certificate and the answers that the cluster has.
+async fn show(service: &Service, shown: &Certificates) {
+    let mut noted = service.hub.settings_changed();
+    let (mut answered, mut taken, mut told) = (Proofs::default(), None, None);
+    loop {
+        noted.mark_unchanged();
+        let proofs = get::<Proofs>(service, PROOFS).await.map(Option::unwrap_or_default);
+        // Each answer takes a new key. Those of an order that failed stay until the next one.
+        if let Some(proofs) = proofs.ok().filter(|proofs| *proofs != answered) {
+            shown.answer(proofs.0.iter().filter_map(|(name, digest)| {
+                let (chain, key) = answer(name, digest).ok()?;
+                Some((name.clone(), chain, key))
+            }));
+            answered = proofs;
+        }
+        let found = stored::load(service).await.ok().flatten();
+        if let Some(found) = found.filter(|found| taken.as_ref() != Some(found)) {
+            // One that is refused is offered again: its time may come.
+            match take_up(shown, &found, &service.options.acme_domains)
+                .map_err(|why| why.to_string())
+            {
+                Ok(()) => (taken, told) = (Some(found), None),
+                Err(why) if told.as_ref() != Some(&why) => {
+                    tracing::warn!("the certificate that was issued is not used: {why}");
+                    told = Some(why);
+                }
+                Err(_) => {}
+            }
+        }
+        if next_look(service, &mut noted, LOOK_EVERY).await.is_none() {
+            return;
+        }
+    }
+}
+
+fn take_up(shown: &Certificates, issued: &Issued, names: &[String]) -> Result<(), Failure> {
+    Ok(shown.show(issued.chain()?, issued.key()?, names)?)
+}
+
+/// What an authority is shown that asks for a name (RFC 8737).
+fn answer(
+    name: &str,
+    digest: &str,
+) -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), Failure> {
+    let digest: [u8; 32] = STANDARD.decode(digest)?.try_into().map_err(|_| "no SHA-256")?;
+    let key = KeyPair::generate()?;
+    let mut params = CertificateParams::new([name.to_owned()])?;
+    params.custom_extensions = vec![CustomExtension::new_acme_identifier(&digest)];
+    let certificate = params.self_signed(&key)?;
+    Ok((certificate.der().clone(), PrivatePkcs8KeyDer::from(key.serialize_der()).into()))
+}
+
+async fn get<T: DeserializeOwned>(service: &Service, name: &str) -> Result<Option<T>, Failure> {
+    Ok(read(service, about(name)).await.map_err(|why| why.message)?)
+}
+
+async fn set<T: Serialize + DeserializeOwned, R>(
+    service: &Service,
+    name: &str,
+    edit: impl Fn(&mut Option<T>) -> R,
+) -> Result<R, Failure> {
+    let changed = change(service, about(name), |value| Ok::<_, ErrorBody>(edit(value)));
+    changed.await.map_err(|why| why.message.into())
+}

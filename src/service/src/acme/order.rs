@@ -1,0 +1,411 @@
+//! One attempt to get a certificate: it resumes the stored order, or places a new one if there is none that can succeed.
+
+use std::collections::BTreeSet;
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use http::header::RETRY_AFTER;
+use http::{HeaderMap, Request, Response};
+use instant_acme::{
+    Account, AuthorizationStatus, BodyWrapper, BytesResponse, ChallengeStatus, ChallengeType,
+    HttpClient, Identifier, NewAccount, NewOrder, Order, OrderStatus, Problem,
+};
+use parking_lot::Mutex;
+use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use reqwest::Client;
+use rustls::crypto::ring;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::sign::CertifiedKey;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+use tokio::time::{Instant, sleep};
+
+use super::stored::{self, Issued, Origin};
+use super::{
+    ACCOUNT, Failure, HOLD, Hold, LONGEST_HOLD_MS, ORDER, PROOFS, Proofs, get, leads, set,
+};
+use crate::outbound::with_cause;
+use crate::tls::Certificates;
+use crate::{EdgeOptions, Service, outbound};
+
+/// Time for one call of the authority.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// How long one attempt waits for the authority to validate and issue.
+const ATTEMPT: Duration = Duration::from_secs(120);
+/// The shortest pause between two looks at an order.
+const POLL: Duration = Duration::from_secs(1);
+/// Time for all nodes to know an answer before the authority comes for it.
+const SPREAD: Duration = Duration::from_secs(1);
+/// The pause before a failed write is repeated.
+const WRITE_PAUSE: Duration = Duration::from_secs(3);
+/// The pause after an authority issued a certificate that is of no use: it counts against the weekly limit.
+const AFTER_UNUSABLE: Duration = Duration::from_secs(6 * 3_600);
+/// How far in the future a new certificate may begin, in milliseconds.
+const LATEST_START_MS: u64 = 86_400_000;
+/// Names that are validated at a time: their proofs fit in one note, however long the names are.
+const PROOFS_AT_ONCE: usize = 12;
+/// Characters of an authority's error that are stored.
+const MAX_REASON: usize = 500;
+const VERSION: u32 = 1;
+
+/// The account at an authority.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Kept {
+    #[serde(default)]
+    version: u32,
+    directory: String,
+    credentials: Value,
+}
+
+impl Kept {
+    /// The directory, if an older version of Roost created this account.
+    pub(super) fn directory_if_unversioned(self) -> Option<String> {
+        (self.version == 0).then_some(self.directory)
+    }
+}
+
+/// An order whose certificate is not stored yet.
+#[derive(Clone, Serialize, Deserialize)]
+struct Pending {
+    /// See [`request`].
+    request: String,
+    url: String,
+    /// The certificate's key, PKCS #8 in base64.
+    key: String,
+}
+
+/// Identifies what is asked for: the directory and the names.
+pub(super) fn request(options: &EdgeOptions) -> String {
+    let names: BTreeSet<_> = options.acme_domains.iter().map(String::as_str).collect();
+    let words: Vec<_> = [options.acme_directory.as_str()].into_iter().chain(names).collect();
+    STANDARD.encode(Sha256::digest(words.join(" ")))
+}
+
+pub(super) struct Attempt<'a> {
+    service: &'a Service,
+    shown: &'a Certificates,
+    caller: Caller,
+}
+
+impl<'a> Attempt<'a> {
+    /// Gets a certificate, and gives it to all nodes.
+    pub(super) async fn run(service: &'a Service, shown: &'a Certificates) -> Result<(), Failure> {
+        let http = outbound::client(&service.options, PATIENCE)?;
+        let attempt = Self { service, shown, caller: Caller { http, retry_after: Arc::default() } };
+        let outcome = attempt.obtain().await;
+        if let Err(why) = &outcome {
+            // The failure is what the operator needs to see, whether or not this works too.
+            let _ = attempt.remember(why).await;
+        }
+        outcome
+    }
+
+    /// Stores what a failure means for later attempts, on any node.
+    async fn remember(&self, why: &Failure) -> Result<(), Failure> {
+        let retry_after = *self.caller.retry_after.lock();
+        if let Some(pause) = retry_after {
+            let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(u64::MAX);
+            let hold = Hold {
+                request: request(&self.service.options),
+                until_ms: self.service.cluster.unix_ms() + pause_ms.min(LONGEST_HOLD_MS),
+                reason: with_cause(&**why).chars().take(MAX_REASON).collect(),
+            };
+            self.write(|| set(self.service, HOLD, |known| *known = Some(hold.clone()))).await?;
+        }
+        if problem(why).is_some_and(|problem| is_kind(problem, "accountDoesNotExist")) {
+            set(self.service, ACCOUNT, |known: &mut Option<Kept>| *known = None).await?;
+        }
+        Ok(())
+    }
+
+    async fn obtain(&self) -> Result<(), Failure> {
+        let account = self.account().await?;
+        let pending = match self.resumable(&account).await? {
+            Some(pending) => pending,
+            None => self.place(&account).await?,
+        };
+        let pem = self.complete(&account, &pending).await?;
+        let issued = match self.examine(&pem, &pending) {
+            Ok(issued) => issued,
+            Err(why) => {
+                *self.caller.retry_after.lock() = Some(AFTER_UNUSABLE);
+                self.write(|| set(self.service, ORDER, |it: &mut Option<Pending>| *it = None))
+                    .await?;
+                return Err(format!("the authority issued an unusable certificate: {why}").into());
+            }
+        };
+        // Clocks differ, and the certificate in use may still work.
+        let early_ms = issued.validity()?.from_ms.saturating_sub(self.service.cluster.unix_ms());
+        sleep(Duration::from_millis(early_ms)).await;
+        self.write(|| stored::save(self.service, &issued)).await
+    }
+
+    /// Repeats a write until it succeeds, or another node leads.
+    async fn write<T, F: Future<Output = Result<T, Failure>>>(
+        &self,
+        write: impl Fn() -> F,
+    ) -> Result<T, Failure> {
+        loop {
+            let why = match write().await {
+                Ok(done) => return Ok(done),
+                Err(why) if !leads(self.service) => return Err(why),
+                Err(why) => format!("the ACME state cannot be stored: {why}"),
+            };
+            if self.shown.set_problem(Some(&why)) {
+                tracing::warn!("{why}; retrying the write");
+            }
+            sleep(WRITE_PAUSE).await;
+        }
+    }
+
+    /// The cluster's account at the authority of the settings; made if there is none.
+    async fn account(&self) -> Result<Account, Failure> {
+        let directory = &self.service.options.acme_directory;
+        let builder = || Account::builder_with_http(Box::new(self.caller.clone()));
+        let is_ours = |kept: &Kept| kept.directory == *directory;
+        let kept = match get::<Kept>(self.service, ACCOUNT).await?.filter(is_ours) {
+            Some(kept) => kept,
+            None => {
+                // Somebody who names an authority in the settings has agreed to its terms.
+                let new = NewAccount {
+                    contact: &[],
+                    terms_of_service_agreed: true,
+                    only_return_existing: false,
+                };
+                let (_, credentials) = builder().create(&new, directory.clone(), None).await?;
+                let credentials = serde_json::to_value(credentials)?;
+                let new = Kept { version: VERSION, directory: directory.clone(), credentials };
+                // An account that another node has stored meanwhile stays.
+                let keep = |known: &mut Option<Kept>| {
+                    known.take_if(|known| !is_ours(known));
+                    known.get_or_insert_with(|| new.clone()).clone()
+                };
+                self.write(|| set(self.service, ACCOUNT, keep)).await?
+            }
+        };
+        // Credentials borrow from their text while they are read.
+        let credentials = serde_json::from_str(&kept.credentials.to_string())?;
+        Ok(builder().from_credentials(credentials).await?)
+    }
+
+    /// The stored order, unless it is for something else, is finished, or can no longer succeed.
+    async fn resumable(&self, account: &Account) -> Result<Option<Pending>, Failure> {
+        let Some(pending) = get::<Pending>(self.service, ORDER).await? else { return Ok(None) };
+        let is_finished = stored::load(self.service).await?.is_some_and(|it| it.key == pending.key);
+        if is_finished || pending.request != request(&self.service.options) {
+            return Ok(None);
+        }
+        match account.order(pending.url.clone()).await.map_err(Failure::from) {
+            Ok(mut order) => Ok((order.state().status != OrderStatus::Invalid).then_some(pending)),
+            Err(why) if problem(&why).is_some_and(is_gone) => Ok(None),
+            Err(why) => Err(why),
+        }
+    }
+
+    /// Places an order and stores it, before the authority issues anything for it.
+    async fn place(&self, account: &Account) -> Result<Pending, Failure> {
+        let options = &self.service.options;
+        let names: Vec<_> = options.acme_domains.iter().cloned().map(Identifier::Dns).collect();
+        let url = account.new_order(&NewOrder::new(&names)).await?.url().to_owned();
+        let key = STANDARD.encode(KeyPair::generate()?.serialize_der());
+        let pending = Pending { request: request(options), url, key };
+        // Authorities may return an order that exists. Then its key stays: it may be finalized already.
+        let keep = |known: &mut Option<Pending>| {
+            known.take_if(|known| known.url != pending.url);
+            let known = known.get_or_insert_with(|| pending.clone());
+            known.request.clone_from(&pending.request);
+            known.clone()
+        };
+        self.write(|| set(self.service, ORDER, keep)).await
+    }
+
+    /// Takes an order from whatever state it is in to its certificate chain, in PEM.
+    async fn complete(&self, account: &Account, pending: &Pending) -> Result<String, Failure> {
+        let deadline = Instant::now() + ATTEMPT;
+        let mut answered = BTreeSet::new();
+        while leads(self.service) {
+            let mut order = account.order(pending.url.clone()).await?;
+            match order.state().status {
+                OrderStatus::Pending => self.prove(&mut order, &mut answered).await?,
+                OrderStatus::Ready => {
+                    let key = KeyPair::try_from(STANDARD.decode(&pending.key)?)?;
+                    let mut params = CertificateParams::new(&*self.service.options.acme_domains)?;
+                    params.distinguished_name = DistinguishedName::new();
+                    let csr = params.serialize_request(&key)?;
+                    order.finalize_csr(csr.der()).await?;
+                }
+                OrderStatus::Processing => {}
+                OrderStatus::Valid => {
+                    return Ok(order
+                        .certificate()
+                        .await?
+                        .ok_or("the authority sent no certificate")?);
+                }
+                OrderStatus::Invalid => return Err(invalid(&mut order).await),
+            }
+            let pause = self.caller.retry_after.lock().unwrap_or(POLL).max(POLL);
+            if pause > deadline.saturating_duration_since(Instant::now()) {
+                return Err("the authority has not finished the order yet".into());
+            }
+            sleep(pause).await;
+        }
+        Err("this node is no longer the leader".into())
+    }
+
+    /// Publishes the proofs for the next names, and asks the authority to validate those not yet in `answered`.
+    async fn prove(
+        &self,
+        order: &mut Order,
+        answered: &mut BTreeSet<String>,
+    ) -> Result<(), Failure> {
+        let mut proofs = Proofs::default();
+        let mut authorizations = order.authorizations();
+        while proofs.0.len() < PROOFS_AT_ONCE
+            && let Some(found) = authorizations.next().await
+        {
+            let mut authorization = found?;
+            if authorization.status == AuthorizationStatus::Pending {
+                let challenge = authorization.challenge(ChallengeType::TlsAlpn01);
+                let challenge = challenge.ok_or("the authority does not offer tls-alpn-01")?;
+                let digest = STANDARD.encode(challenge.key_authorization().digest());
+                proofs.0.insert(challenge.identifier().to_string(), digest);
+            }
+        }
+        if proofs.0.keys().all(|name| answered.contains(name)) {
+            return Ok(());
+        }
+        self.write(|| set(self.service, PROOFS, |known| *known = Some(proofs.clone()))).await?;
+        sleep(SPREAD).await;
+        let mut authorizations = order.authorizations();
+        while let Some(found) = authorizations.next().await {
+            let mut authorization = found?;
+            let Some(mut challenge) = authorization.challenge(ChallengeType::TlsAlpn01) else {
+                continue;
+            };
+            let name = challenge.identifier().to_string();
+            let is_new = proofs.0.contains_key(&name) && answered.insert(name);
+            if is_new && challenge.status == ChallengeStatus::Pending {
+                challenge.set_ready().await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that a chain is what was ordered, before it replaces the stored one.
+    fn examine(&self, pem: &str, pending: &Pending) -> Result<Issued, Failure> {
+        let (options, now_ms) = (&self.service.options, self.service.cluster.unix_ms());
+        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
+        let issued = Issued {
+            chain: chain?.iter().map(|der| STANDARD.encode(der)).collect(),
+            key: pending.key.clone(),
+            origin: Origin { directory: Some(options.acme_directory.clone()), obtained_ms: now_ms },
+        };
+        let validity = issued.validity()?;
+        validity.check(validity.from_ms.clamp(now_ms, now_ms + LATEST_START_MS))?;
+        if !validity.covers(&options.acme_domains) {
+            return Err("it lacks some of the names".into());
+        }
+        CertifiedKey::from_der(issued.chain()?, issued.key()?, &ring::default_provider())?;
+        Ok(issued)
+    }
+}
+
+/// Why an order is invalid. The cause is usually in one of its challenges.
+async fn invalid(order: &mut Order) -> Failure {
+    let mut cause = order.state().error.as_ref().map(Problem::to_string);
+    let mut authorizations = order.authorizations();
+    while cause.is_none()
+        && let Some(Ok(found)) = authorizations.next().await
+    {
+        cause = found.challenges.iter().find_map(|it| it.error.as_ref().map(Problem::to_string));
+    }
+    format!("the authority rejected the order: {}", cause.as_deref().unwrap_or("no reason given"))
+        .into()
+}
+
+/// The authority's own error, if that is what a failure is.
+fn problem(why: &Failure) -> Option<&Problem> {
+    match why.downcast_ref() {
+        Some(instant_acme::Error::Api(problem)) => Some(problem),
+        _ => None,
+    }
+}
+
+fn is_kind(problem: &Problem, kind: &str) -> bool {
+    problem.r#type.as_deref().and_then(|it| it.strip_prefix("urn:ietf:params:acme:error:"))
+        == Some(kind)
+}
+
+/// Whether an order has expired, or belongs to another account.
+fn is_gone(problem: &Problem) -> bool {
+    matches!(problem.status, Some(404 | 410))
+        || is_kind(problem, "malformed")
+        || is_kind(problem, "unauthorized")
+}
+
+/// The HTTP client that everything here uses.
+#[derive(Clone)]
+struct Caller {
+    http: Client,
+    /// The `Retry-After` of the last response.
+    retry_after: Arc<Mutex<Option<Duration>>>,
+}
+
+impl HttpClient for Caller {
+    fn request(
+        &self,
+        request: Request<BodyWrapper<Bytes>>,
+    ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, instant_acme::Error>> + Send>> {
+        let caller = self.clone();
+        Box::pin(async move {
+            let other = |why: reqwest::Error| instant_acme::Error::Other(why.into());
+            let request = request.map(reqwest::Body::wrap);
+            let request = reqwest::Request::try_from(request).map_err(other)?;
+            let response = caller.http.execute(request).await.map_err(other)?;
+            *caller.retry_after.lock() = retry_after(response.headers(), SystemTime::now());
+            let status = response.status();
+            // Only the authority's own errors are JSON; a proxy's page would be reported as bad syntax.
+            let is_json = response
+                .headers()
+                .get("content-type")
+                .is_some_and(|kind| kind.to_str().is_ok_and(|kind| kind.contains("json")));
+            if (status.is_client_error() || status.is_server_error()) && !is_json {
+                let message = format!("{} answers {status}", response.url());
+                return Err(instant_acme::Error::Other(message.into()));
+            }
+            Ok(BytesResponse::from(Response::<reqwest::Body>::from(response)))
+        })
+    }
+}
+
+/// The header's value, which is seconds or a date (RFC 9110, section 10.2.3).
+fn retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
+    let value = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
+    let date = || httpdate::parse_http_date(value).ok()?.duration_since(now).ok();
+    value.parse().map(Duration::from_secs).ok().or_else(date)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        let now = SystemTime::UNIX_EPOCH + Duration::from_secs(60);
+        let seconds = |value: &str| {
+            let headers = HeaderMap::from_iter([(RETRY_AFTER, value.parse().unwrap())]);
+            retry_after(&headers, now).map(|pause| pause.as_secs())
+        };
+        assert_eq!(seconds("3600"), Some(3_600));
+        assert_eq!(seconds("Thu, 01 Jan 1970 00:03:00 GMT"), Some(120));
+        assert_eq!(seconds("Thu, 01 Jan 1970 00:00:30 GMT"), None);
+        assert_eq!(seconds("soon"), None);
+    }
+}

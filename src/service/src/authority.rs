@@ -1,0 +1,344 @@
+//! The cluster's certificate authority on a running node: getting its key from the other members, and rotating it.
+//!
+//! A rotation is a setting that holds certificates only; keys go from member to member. It has two steps, and each ends
+//! when *every* member has confirmed it, so a node that is down is never locked out:
+//!
+//! 1. *Trusting*: nodes trust the new authority beside the old one, and fetch its key. The rotation then waits for the
+//!    operator, who gives the new certificate to clients.
+//! 2. *Switching*: nodes issue themselves certificates from the new authority. After that the old one is dropped.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Error, anyhow};
+use roost_cluster::{NodeId, PeerTls, SubmitError, host};
+use roost_config::keys::{
+    ClusterKeys, KeyError, fingerprint, from_pem, hosts_of, is_issued_by, to_pem,
+};
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::command::Rejection;
+use roost_storage::model::SettingId;
+use roost_storage::note::About;
+use rustls::pki_types::CertificateDer;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use zeroize::Zeroizing;
+
+use super::errors::{bad_request, error, submit_error};
+use super::settings::change::change;
+use super::settings::{next_look, stored};
+use super::{Certificate, Service};
+use crate::tls;
+
+/// Builds that know these rules of the log take part in a rotation.
+const RULES: u32 = 7;
+/// Between two looks.
+const LOOK: Duration = Duration::from_secs(10);
+/// The same while a key is missing, or a rotation is under way.
+const LOOK_SOON: Duration = Duration::from_secs(2);
+/// The same, so many times after the start: a node that has just joined needs the key at once.
+const LOOK_FIRST: Duration = Duration::from_millis(100);
+const QUICK_LOOKS: usize = 100;
+
+/// What the cluster keeps, from its first rotation on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Setting {
+    /// The authority's certificate, in PEM.
+    current: String,
+    rotation: Option<Rotation>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Rotation {
+    /// The new authority's certificate, in PEM.
+    next: String,
+    step: Step,
+    /// Whether the operator has allowed the switch.
+    finishing: bool,
+    /// The nodes that have done this step.
+    confirmed: BTreeSet<NodeId>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Step {
+    Trusting,
+    Switching,
+}
+
+impl Setting {
+    /// What nodes are to trust; the first one signs.
+    fn trusted(&self) -> Vec<CertificateDer<'static>> {
+        from_pem(&match &self.rotation {
+            None => self.current.clone(),
+            Some(Rotation { next, step: Step::Trusting, .. }) => format!("{}{next}", self.current),
+            Some(Rotation { next, step: Step::Switching, .. }) => format!("{next}{}", self.current),
+        })
+    }
+
+    /// False if the operator has given the nodes altogether different keys since.
+    fn is_about(&self, keys: &ClusterKeys) -> bool {
+        self.trusted().iter().any(|ca| keys.trusted().contains(ca))
+    }
+
+    /// Notes that a node has done the present step, and goes on if it was the last one.
+    fn confirm(&mut self, node: NodeId, members: &BTreeSet<NodeId>) {
+        let Some(rotation) = &mut self.rotation else { return };
+        rotation.confirmed.insert(node);
+        if !rotation.finishing || !rotation.confirmed.is_superset(members) {
+            return;
+        }
+        match rotation.step {
+            Step::Trusting => (rotation.step, rotation.confirmed) = (Step::Switching, [].into()),
+            Step::Switching => *self = Self { current: rotation.next.clone(), rotation: None },
+        }
+    }
+}
+
+/// Where the cluster keeps it.
+pub fn about() -> About {
+    About::Setting(SettingId::new("authority").expect("a short name"))
+}
+
+fn members(service: &Service) -> BTreeSet<NodeId> {
+    service.cluster.status().nodes.into_keys().collect()
+}
+
+/// Does something with this node's keys, whose disk may be slow.
+pub async fn with_keys<T: Send + 'static, E: From<KeyError> + Send + 'static>(
+    service: &Service,
+    work: impl FnOnce(ClusterKeys) -> Result<T, E> + Send + 'static,
+) -> Result<T, E> {
+    let folder = service.options.keys.clone().unwrap_or_default();
+    let (data, path) = (service.options.data.clone().unwrap_or_default(), folder.clone());
+    let done = host::apart(move || work(ClusterKeys::open(&folder)?.of_node(&data)?)).await;
+    done.map_err(|source| KeyError::Io { action: "read", path, source })?
+}
+
+async fn read_keys(service: &Service) -> Result<ClusterKeys, KeyError> {
+    with_keys(service, Ok).await
+}
+
+/// Gives a listener this node's new certificate.
+pub type OnRenewal = Box<dyn Fn(Certificate) -> anyhow::Result<()> + Send + Sync>;
+
+/// What this node shows and trusts, and where that is put to use.
+pub(crate) struct InUse {
+    pub(crate) certificate: Certificate,
+    /// Empty until the first renewal.
+    pub(crate) trusted: Vec<CertificateDer<'static>>,
+    pub(crate) https: Arc<tls::Certificates>,
+    pub(crate) on_renewal: OnRenewal,
+}
+
+impl InUse {
+    fn is_issued_by(&self, ca: &CertificateDer<'_>) -> bool {
+        self.certificate.chain.first().is_some_and(|own| is_issued_by(own, ca))
+    }
+
+    /// Takes up what the key folder has.
+    async fn renew(&mut self, service: &Service, keys: &ClusterKeys) -> anyhow::Result<()> {
+        let is_due = !self.is_issued_by(keys.ca()) && keys.can_sign();
+        if !is_due && self.trusted == keys.trusted() {
+            return Ok(());
+        }
+        let mut certificate = self.certificate.copy();
+        if is_due {
+            let node = service.cluster.node_id();
+            let hosts = certificate.chain.first().map(hosts_of).unwrap_or_default();
+            let issued = with_keys(service, move |keys| keys.issue_node(node, &hosts)).await?;
+            certificate = Certificate::from(&issued);
+        }
+        let Certificate { chain, key } = certificate.copy();
+        let drops_one = self.trusted.iter().any(|ca| !keys.trusted().contains(ca));
+        service.cluster.renew_tls(&PeerTls::new(keys.trusted(), chain, key)?, drops_one)?;
+        self.https.set_clusters(certificate.copy()).map_err(Error::msg)?;
+        (self.on_renewal)(certificate.copy())?;
+        (self.certificate, self.trusted) = (certificate, keys.trusted().to_vec());
+        let trusted: Vec<_> = self.trusted.iter().map(fingerprint).collect();
+        tracing::info!(?trusted, "trusting these certificate authorities; the first one signs");
+        Ok(())
+    }
+}
+
+/// Keeps this node's keys and certificates in line with the cluster's, as long as it runs.
+pub(crate) async fn follow(service: Arc<Service>, mut in_use: InUse) {
+    let (mut noted, mut told) = (service.hub.settings_changed(), None);
+    for looks in 0.. {
+        noted.mark_unchanged();
+        let looked = look(&service, &mut in_use).await;
+        let why = looked.as_ref().err().map(|why| format!("{why:#}"));
+        if let Some(why) = why.as_ref().filter(|why| told.as_ref() != Some(*why)) {
+            tracing::warn!("cannot follow the cluster's certificate authority yet: {why}");
+        }
+        told = why;
+        let pause = match looked {
+            Ok(true) => LOOK,
+            _ if looks < QUICK_LOOKS => LOOK_FIRST,
+            _ => LOOK_SOON,
+        };
+        if next_look(&service, &mut noted, pause).await.is_none() {
+            return;
+        }
+    }
+}
+
+/// Does what is due; whether nothing is left to do.
+async fn look(service: &Service, in_use: &mut InUse) -> anyhow::Result<bool> {
+    let mut keys = match read_keys(service).await {
+        // Whoever embeds the node keeps its keys.
+        Err(KeyError::Missing { .. }) => return Ok(true),
+        keys => keys?,
+    };
+    let read = |keys: &ClusterKeys| {
+        stored::<Setting>(service, &about()).map(|it| it.filter(|it| it.is_about(keys)))
+    };
+    // There is no state to read while a snapshot is installed.
+    let Ok(mut setting) = read(&keys) else { return Ok(false) };
+    if setting.as_ref().is_some_and(|it| it.trusted() != keys.trusted()) {
+        // A node that catches up passes through rotations that are long over.
+        if service.cluster.read_barrier(service.deadline()).await.is_err() {
+            return Ok(false);
+        }
+        setting = read(&keys).map_err(|why| anyhow!(why.message))?;
+        let wanted = setting.as_ref().map(Setting::trusted).unwrap_or_default();
+        keys = with_keys(service, move |keys| keys.trust(&wanted)).await?;
+    }
+    let rotation = setting.as_ref().and_then(|it| it.rotation.as_ref());
+    // The old authority's key may be kept off all nodes, or lost.
+    let next = rotation.and_then(|it| from_pem(&it.next).pop());
+    let needed = next.unwrap_or_else(|| keys.ca().clone());
+    // Until the switch, invitations need the old key.
+    if needed != *keys.ca() && !keys.has_key(keys.ca()) {
+        fetch_key(service, keys.ca().clone()).await?;
+    }
+    let has_key = keys.has_key(&needed) || fetch_key(service, needed).await?;
+    let Some(setting) = setting else { return Ok(has_key) };
+    in_use.renew(service, &keys).await?;
+    let (node, mut confirmed) = (service.cluster.node_id(), setting.clone());
+    confirmed.confirm(node, &members(service));
+    if has_key && in_use.is_issued_by(keys.ca()) && confirmed != setting {
+        let changed = change(service, about(), |now: &mut Option<Setting>| {
+            if let Some(now) = now.as_mut().filter(|now| now.trusted() == in_use.trusted) {
+                now.confirm(node, &members(service));
+            }
+            Ok::<_, ErrorBody>(())
+        });
+        changed.await.map_err(|why| anyhow!(why.message))?;
+    }
+    Ok(has_key && setting.rotation.is_none())
+}
+
+/// Gets an authority's key from another member; whether one had it.
+async fn fetch_key(service: &Service, ca: CertificateDer<'static>) -> anyhow::Result<bool> {
+    let name = fingerprint(&ca);
+    let fetched = service.cluster.fetch_authority_key(name.clone()).await;
+    let Some(key) = fetched.map(Zeroizing::new) else { return Ok(false) };
+    let stored = with_keys(service, move |keys| keys.store_key(&ca, &key)).await;
+    stored.context("its key cannot be stored")?;
+    tracing::info!(fingerprint = name, "received the key of the certificate authority from a peer");
+    Ok(true)
+}
+
+fn internal(why: KeyError) -> ErrorBody {
+    error(ErrorCode::Internal, Error::new(why).to_string())
+}
+
+/// The rotation that is under way, as the API shows it, by this node's state.
+pub fn shown_rotation(service: &Service) -> Option<Value> {
+    let rotation = stored::<Setting>(service, &about()).ok()??.rotation?;
+    let waiting_for: Vec<_> = members(service).difference(&rotation.confirmed).copied().collect();
+    Some(json!({
+        "next_fingerprint": from_pem(&rotation.next).first().map(fingerprint),
+        "step": rotation.step,
+        "finishing": rotation.finishing,
+        "waiting_for": waiting_for,
+    }))
+}
+
+/// The authority, as the API shows it.
+pub async fn shown(service: &Service) -> Result<Value, ErrorBody> {
+    service.cluster.read_barrier(service.deadline()).await.map_err(|why| submit_error(&why))?;
+    let keys = read_keys(service).await.map_err(internal)?;
+    let setting = stored::<Setting>(service, &about())?.filter(|it| it.is_about(&keys));
+    let trusted = setting.map_or_else(|| keys.trusted().to_vec(), |it| it.trusted());
+    Ok(json!({
+        "fingerprint": trusted.first().map(fingerprint),
+        "certificates": to_pem(&trusted),
+        "has_key": trusted.first().is_some_and(|ca| keys.has_key(ca)),
+        "rotation": shown_rotation(service),
+    }))
+}
+
+/// Begins a rotation, unless one is under way.
+pub async fn start(service: &Service) -> Result<(), ErrorBody> {
+    service.cluster.read_barrier(service.deadline()).await.map_err(|why| submit_error(&why))?;
+    if service.cluster.store().rules() < RULES {
+        return Err(submit_error(&SubmitError::Rejected(Rejection::NotYet(RULES))));
+    }
+    let keys = read_keys(service).await.map_err(internal)?;
+    let own = |setting: &Option<Setting>| setting.clone().filter(|it| it.is_about(&keys));
+    if own(&stored(service, &about())?).is_some_and(|it| it.rotation.is_some()) {
+        return Ok(());
+    }
+    let next = to_pem(&[with_keys(service, |keys| keys.make_next()).await.map_err(internal)?]);
+    let rotation = Rotation { next, step: Step::Trusting, finishing: false, confirmed: [].into() };
+    change(service, about(), |setting: &mut Option<Setting>| {
+        let first = || Setting { current: to_pem(&keys.trusted()[..1]), rotation: None };
+        let begun = setting.insert(own(setting).unwrap_or_else(first));
+        begun.rotation.get_or_insert_with(|| rotation.clone());
+        Ok(())
+    })
+    .await
+}
+
+/// Allows the switch to the new authority. After a rotation that is over it does nothing, so it may be repeated.
+pub async fn finish(service: &Service) -> Result<(), ErrorBody> {
+    change(service, about(), |setting: &mut Option<Setting>| {
+        let setting = setting.as_mut().ok_or_else(|| bad_request("no rotation was started"))?;
+        if let Some(rotation) = &mut setting.rotation {
+            rotation.finishing = true;
+        }
+        Ok(())
+    })
+    .await
+}
+
+/// Drops the new authority, unless nodes are switching to it.
+pub async fn cancel(service: &Service) -> Result<(), ErrorBody> {
+    change(service, about(), |setting: &mut Option<Setting>| {
+        match setting.as_mut().and_then(|it| it.rotation.take()) {
+            Some(Rotation { step: Step::Switching, .. }) => Err(bad_request(
+                "nodes are switching to the new CA already; let the rotation finish",
+            )),
+            _ => Ok(()),
+        }
+    })
+    .await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_ends_when_all_members_confirmed_it_and_the_operator_agreed() {
+        let golden = r#"{"current":"old","rotation":{"next":"new","step":"trusting","finishing":false,"confirmed":[1]}}"#;
+        let mut setting: Setting = serde_json::from_str(golden).unwrap();
+        assert_eq!(serde_json::to_string(&setting).unwrap(), golden);
+        let step = |setting: &Setting| setting.rotation.as_ref().map(|it| it.step);
+        setting.confirm(2, &[1, 2].into());
+        assert_eq!(step(&setting), Some(Step::Trusting));
+        setting.rotation.as_mut().unwrap().finishing = true;
+        setting.confirm(2, &[1, 2, 3].into());
+        assert_eq!(step(&setting), Some(Step::Trusting), "a node has joined");
+        setting.confirm(3, &[1, 2, 3].into());
+        for node in [1, 2] {
+            setting.confirm(node, &[1, 2, 3].into());
+            assert_eq!(step(&setting), Some(Step::Switching));
+        }
+        setting.confirm(2, &[1, 2].into());
+        assert_eq!(setting, Setting { current: "new".to_owned(), rotation: None });
+    }
+}

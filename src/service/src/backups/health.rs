@@ -1,0 +1,86 @@
+//! How the schedule is doing. Every node tells it from the replicated state, for `GET /v1/cluster` and the metrics.
+
+use roost_backups::{Health, Outcome, Record, Schedule, State};
+
+use super::{LOOK_EVERY, Service};
+use crate::settings::{next_look, stored};
+
+/// A backup is overdue this long after twice the schedule's interval.
+const SLACK_MS: u64 = 60 * 60 * 1_000;
+
+/// Keeps the metrics current.
+pub(super) async fn follow(service: &Service) {
+    let mut noted = service.hub.settings_changed();
+    loop {
+        noted.mark_unchanged();
+        service.metrics.backups(health(service).as_ref());
+        if next_look(service, &mut noted, LOOK_EVERY).await.is_none() {
+            return;
+        }
+    }
+}
+
+/// `None` without a schedule, or while the store can't be read.
+pub fn health(service: &Service) -> Option<Health> {
+    let schedule: Schedule = stored(service, &Schedule::about()).ok()??;
+    let record: Option<Record> = stored(service, &Record::about()).ok()?;
+    let full: Option<Outcome> = stored(service, &Outcome::about()).ok()?;
+    let part: Option<Outcome> = stored(service, &Outcome::about_part()).ok()?;
+    let full_ms = record.and_then(|record| record.full_ms);
+    judge(schedule, full_ms, [full, part], service.cluster.unix_ms())
+}
+
+fn judge(
+    schedule: Schedule,
+    full_ms: Option<u64>,
+    outcomes: [Option<Outcome>; 2],
+    now_ms: u64,
+) -> Option<Health> {
+    let to = schedule.to?;
+    let [full, part] = outcomes.map(|outcome| outcome.filter(|outcome| outcome.to == to));
+    // A leader of an earlier release records only the outcome.
+    let last_ms = full.as_ref().filter(|it| it.name.is_some()).map(|it| it.at_ms).max(full_ms);
+    let part = part.filter(|_| schedule.log_ms.is_some());
+    let error = full
+        .iter()
+        .chain(&part)
+        .find_map(|outcome| Some(format!("node {}: {}", outcome.node, outcome.error.as_ref()?)));
+    let limit_ms = schedule.every_ms.saturating_mul(2).saturating_add(SLACK_MS);
+    let (state, reason) = match (schedule.paused, error, full) {
+        (Some(why), ..) => (State::Paused, Some(why)),
+        (_, Some(why), _) => (State::Failing, Some(why)),
+        (.., None) => (State::Pending, None),
+        (.., Some(full)) if now_ms.saturating_sub(full.at_ms) > limit_ms => {
+            (State::Failing, Some("the next backup is overdue".to_owned()))
+        }
+        _ => (State::Ok, None),
+    };
+    Some(Health { state, last_ms, reason })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_schedule_is_ok_only_after_a_recent_success_at_its_destination() {
+        let schedule = Schedule { to: Some("/a".into()), log_ms: Some(1), ..Schedule::default() };
+        let outcome = |to: &str, error: Option<&str>| {
+            let (name, error) = (error.is_none().then(String::new), error.map(str::to_owned));
+            Some(Outcome { at_ms: 5, node: 1, to: to.to_owned(), name, error, upto: None })
+        };
+        let (good, bad) = (|| outcome("/a", None), || outcome("/a", Some("no space")));
+        for (outcomes, now_ms, expected) in [
+            ([None, None], 9, State::Pending),
+            ([outcome("/b", None), outcome("/b", Some("old"))], 9, State::Pending),
+            ([bad(), None], 9, State::Failing),
+            ([good(), bad()], 9, State::Failing),
+            ([good(), good()], 9, State::Ok),
+            ([good(), good()], 2 * SLACK_MS, State::Failing),
+        ] {
+            assert_eq!(judge(schedule.clone(), None, outcomes, now_ms).unwrap().state, expected);
+        }
+        assert_eq!(judge(schedule, Some(3), [bad(), None], 9).unwrap().last_ms, Some(3));
+        assert_eq!(judge(Schedule::default(), None, [bad(), None], 9), None);
+    }
+}

@@ -1,0 +1,266 @@
+//! How much of its clients' commands a node takes in at a time: backpressure by an AIMD limit on concurrency.
+//!
+//! What waits too long is answered too late to be of use, and what waits takes memory. So the
+//! commands that were taken in and have no outcome yet are counted, and one beyond the bound is
+//! refused at once, before anything is proposed. The bound follows what the cluster carries: while
+//! outcomes take longer than [`TARGET`], it shrinks, and while they come sooner, it grows again, as
+//! with congestion on a network. It says nothing of who is refused: that is left to chance.
+//!
+//! A command that writes to many queues costs far more than its bytes: hundreds of people who join a group are
+//! told to all its members. So the references that are under way are counted too, and each user has a
+//! share of them: others wait for one such command of a user at most.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roost_cluster::SubmitError;
+use roost_storage::command::Command;
+use roost_storage::limits::MAX_FAN_OUT;
+use roost_storage::model::UserId;
+use tokio::time::Instant;
+
+use crate::EdgeOptions;
+
+/// How long an outcome may take before fewer commands are taken in.
+const TARGET: Duration = Duration::from_millis(500);
+/// Commands that are always taken in, unless the node is set up for fewer.
+const MIN_COMMANDS: usize = 256;
+/// References that commands of one user may have under way; a single command may pass it.
+const USER_REFERENCES: usize = MAX_FAN_OUT;
+/// The same for all users of this node: about a tenth of a second of work.
+const MAX_REFERENCES: usize = 10 * MAX_FAN_OUT;
+/// What a command takes in memory besides its bytes.
+const COMMAND_BYTES: usize = 256;
+
+/// The commands of one node that are under way.
+#[derive(Debug)]
+pub(crate) struct Budget {
+    max_commands: usize,
+    max_bytes: usize,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    commands: usize,
+    bytes: usize,
+    references: usize,
+    /// Those of each user who has any.
+    users: HashMap<UserId, usize>,
+    limit: usize,
+    /// When the limit was lowered last.
+    lowered: Option<Instant>,
+}
+
+/// A command's place; given back when it is dropped.
+#[derive(Debug)]
+pub(crate) struct Ticket {
+    budget: Arc<Budget>,
+    taken: Instant,
+    bytes: usize,
+    /// What it writes to queues, about, and for whom.
+    references: Option<(UserId, usize)>,
+}
+
+impl Budget {
+    /// Nothing under way.
+    pub(crate) fn new(options: &EdgeOptions) -> Arc<Self> {
+        let (max_commands, max_bytes) = (options.max_commands, options.max_command_bytes);
+        let state = State {
+            commands: 0,
+            bytes: 0,
+            references: 0,
+            users: HashMap::new(),
+            limit: max_commands,
+            lowered: None,
+        };
+        Arc::new(Self { max_commands, max_bytes, state: Mutex::new(state) })
+    }
+
+    /// A place for a user's command that appends about so many references to queues.
+    ///
+    /// # Errors
+    /// What keeps it out.
+    pub(crate) fn take(
+        self: &Arc<Self>,
+        user: &UserId,
+        command: &Command,
+        references: usize,
+        now: Instant,
+    ) -> Result<Ticket, SubmitError> {
+        let bytes = COMMAND_BYTES + command.encoded_len();
+        let mut state = self.state.lock();
+        if state.commands >= state.limit || state.bytes + bytes > self.max_bytes {
+            return Err(SubmitError::Overloaded);
+        }
+        if references > 0 {
+            let own = state.users.get(user).copied().unwrap_or(0);
+            let is_over = |taken: usize, most: usize| taken > 0 && taken + references > most;
+            if is_over(own, USER_REFERENCES) {
+                return Err(SubmitError::RateLimited);
+            }
+            if is_over(state.references, MAX_REFERENCES) {
+                return Err(SubmitError::Overloaded);
+            }
+            state.users.insert(user.clone(), own + references);
+            state.references += references;
+        }
+        state.commands += 1;
+        state.bytes += bytes;
+        let references = (references > 0).then(|| (user.clone(), references));
+        Ok(Ticket { budget: Arc::clone(self), taken: now, bytes, references })
+    }
+
+    fn learn(&self, taken: Instant, now: Instant) {
+        let age = now.saturating_duration_since(taken);
+        let mut state = self.state.lock();
+        if age <= TARGET {
+            state.limit = self.max_commands.min(state.limit + 1);
+            return;
+        }
+        // What is late was let in under the limit of then: one lowering must show first.
+        if state.lowered.is_none_or(|at| taken >= at) {
+            let under_way = state.commands.min(state.limit);
+            // So many would have been on time, if the rest of the cluster's work stays as it is.
+            let share = (TARGET.as_secs_f64() / age.as_secs_f64()).clamp(0.25, 0.75);
+            let timely = (under_way as f64 * share) as usize;
+            state.limit = MIN_COMMANDS.max(timely).min(self.max_commands);
+            state.lowered = Some(now);
+        }
+    }
+}
+
+impl Ticket {
+    /// The command has its outcome.
+    pub(crate) fn done(self, now: Instant) {
+        self.budget.learn(self.taken, now);
+    }
+}
+
+impl Drop for Ticket {
+    fn drop(&mut self) {
+        let mut state = self.budget.state.lock();
+        state.commands -= 1;
+        state.bytes -= self.bytes;
+        if let Some((user, references)) = self.references.take() {
+            state.references -= references;
+            let own = state.users.get_mut(&user).map(|own| {
+                *own -= references;
+                *own
+            });
+            if own == Some(0) {
+                state.users.remove(&user);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use roost_storage::command::{Attempt, Target};
+    use roost_storage::model::UserId;
+
+    use super::*;
+
+    const MAX_COMMANDS: usize = 4_096;
+    const MAX_BYTES: usize = 16 * 1024 * 1024;
+
+    fn new() -> Arc<Budget> {
+        let listen = ([127, 0, 0, 1], 0).into();
+        Budget::new(&EdgeOptions {
+            max_commands: MAX_COMMANDS,
+            max_command_bytes: MAX_BYTES,
+            ..EdgeOptions::on(listen)
+        })
+    }
+
+    fn send(body: usize) -> Command {
+        Command::Send {
+            sender: UserId::new("alice").unwrap(),
+            target: Target::User(UserId::new("bob").unwrap()),
+            client_id: "1".parse().unwrap(),
+            attempt: Attempt(1),
+            body: vec![0; body].into(),
+            content_type: None,
+            ttl_ms: None,
+        }
+    }
+
+    /// As many places as there are.
+    fn fill(budget: &Arc<Budget>, body: usize, now: Instant) -> Vec<Ticket> {
+        std::iter::from_fn(|| budget.take(&user("alice"), &send(body), 0, now).ok()).collect()
+    }
+
+    #[test]
+    fn commands_and_their_bytes_are_bounded_and_given_back() {
+        let (budget, now) = (new(), Instant::now());
+        let places = MAX_BYTES / (send(65_536).encoded_len() + COMMAND_BYTES);
+        for (body, places) in [(10, MAX_COMMANDS), (65_536, places)] {
+            assert_eq!(fill(&budget, body, now).len(), places);
+        }
+        assert_eq!(fill(&budget, 0, now).len(), MAX_COMMANDS);
+    }
+
+    fn user(name: &str) -> UserId {
+        UserId::new(name).unwrap()
+    }
+
+    #[test]
+    fn one_user_has_a_share_of_what_is_written_to_queues() {
+        let (budget, now) = (new(), Instant::now());
+        let take = |name: &str, references| budget.take(&user(name), &send(0), references, now);
+        let first = take("alice", 9 * USER_REFERENCES / 10);
+        assert!(first.is_ok());
+        assert_eq!(take("alice", USER_REFERENCES / 2).unwrap_err(), SubmitError::RateLimited);
+        let small = take("alice", USER_REFERENCES / 10);
+        assert!(small.is_ok() && take("alice", 0).is_ok(), "what costs little goes on");
+        let others: Vec<_> =
+            (0..20).map_while(|n| take(&n.to_string(), USER_REFERENCES).ok()).collect();
+        assert_eq!(others.len(), MAX_REFERENCES / USER_REFERENCES - 1, "all together have a bound");
+        drop((first, small, others));
+        assert!(take("alice", 5 * MAX_REFERENCES).is_ok(), "one alone is never too large");
+        assert!(budget.state.lock().users.is_empty());
+    }
+
+    #[test]
+    fn late_outcomes_lower_the_bound_once_a_round_down_to_a_floor() {
+        let budget = new();
+        let mut now = Instant::now();
+        let mut places = vec![fill(&budget, 0, now).len()];
+        for _ in 0..20 {
+            let taken = fill(&budget, 0, now);
+            now += TARGET * 2;
+            taken.into_iter().for_each(|ticket| ticket.done(now));
+            places.push(fill(&budget, 0, now).len());
+        }
+        // Twice as late as it may be: half as many.
+        assert!(places.windows(2).all(|two| two[1] == MIN_COMMANDS.max(two[0] / 2)), "{places:?}");
+        assert_eq!(places.last(), Some(&MIN_COMMANDS));
+    }
+
+    #[test]
+    fn timely_outcomes_raise_it_again() {
+        let budget = new();
+        let mut now = Instant::now();
+        for _ in 0..20 {
+            let taken = fill(&budget, 0, now);
+            now += TARGET * 2;
+            taken.into_iter().for_each(|ticket| ticket.done(now));
+        }
+        while fill(&budget, 0, now).len() < MAX_COMMANDS {
+            let taken = fill(&budget, 0, now);
+            now += TARGET / 2;
+            taken.into_iter().for_each(|ticket| ticket.done(now));
+        }
+    }
+
+    #[test]
+    fn what_is_dropped_without_an_outcome_teaches_nothing() {
+        let budget = new();
+        let now = Instant::now();
+        drop(fill(&budget, 0, now));
+        assert_eq!(fill(&budget, 0, now + TARGET * 9).len(), MAX_COMMANDS);
+    }
+}

@@ -1,0 +1,449 @@
+//! From requests to the store's commands, and from their replies to answers. What a request breaks
+//! of the published limits is refused here, before anything is proposed.
+
+use bytes::Bytes;
+use roost_cluster::{Committed, SubmitError};
+use roost_protocol::reply::{
+    Acked, Changed, Created, Described, MembersCount, Noted, ReadDone, Sent,
+};
+use roost_protocol::request::{
+    Arrange, Ban, ChangeConversation, ChangeMembers, CreateConversation, Edit, MarkRead, Mute, Pin,
+    Profile, React, Recall, SendMessage, SetNotifications, SetRelation, SetRetention, SetRole,
+};
+use roost_protocol::{
+    self as protocol, Additions, ErrorBody, ErrorCode, OkBody, Operation, Post,
+    Target as WireTarget,
+};
+use roost_storage::command::{
+    Actor, Attempt, Command, Description, Relating, Reply, Restraint, Revision, Target, Wanted,
+    Wanting,
+};
+use roost_storage::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_NAME_BYTES, MAX_TTL_MS};
+use roost_storage::model::{ConversationId, DeviceId, Extras, Retention, Tone, UserId};
+use roost_storage::note::About;
+use serde::Serialize;
+
+use super::convert::{
+    client_id, conversation_id, conversation_kind, role, terms, user_id, user_ids,
+};
+use super::errors::{bad_request, error, submit_error, unexpected_reply};
+use super::events::push::PushToken;
+use crate::reads::query::Query;
+
+/// How long a conversation that keeps messages until they are delivered waits for who never comes back: 30 days.
+const MAX_UNDELIVERED_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
+
+/// The latest moment that every client can name: JavaScript's last one, in milliseconds since the Unix epoch.
+const FOREVER_MS: u64 = 8_640_000_000_000_000;
+
+/// What a request asks of a node.
+#[derive(Debug)]
+pub enum Work {
+    /// To bring a command to the log.
+    Submit(Command),
+    /// To look at what it has.
+    Look(Query),
+    /// To note how far the device has taken over its queue; many are one command.
+    Acknowledge {
+        /// Up to where, in the client's numbers.
+        seq: u64,
+    },
+    /// To say what time it is.
+    TellTime,
+}
+
+/// What each operation of a user asks for; some are a connected device's alone.
+pub fn work(
+    user: &UserId,
+    device: Option<&DeviceId>,
+    asked: Operation,
+    additions: Additions,
+    attempt: Attempt,
+) -> Result<Work, ErrorBody> {
+    let user = user.clone();
+    let command = match asked {
+        Operation::Connect(_) => Err(bad_request("`connect` was already sent on this connection")),
+        Operation::Ack(ack) => return Ok(Work::Acknowledge { seq: ack.seq }),
+        Operation::Ping(_) => return Ok(Work::TellTime),
+
+        Operation::Pull(pull) => return Ok(Work::Look(Query::Pull(pull))),
+        Operation::History(history) => return Ok(Work::Look(Query::History(history))),
+        Operation::Conversations(page) => return Ok(Work::Look(Query::Conversations(page))),
+        Operation::Members(page) => return Ok(Work::Look(Query::Members(page))),
+        Operation::Typing(typing) => return Ok(Work::Look(Query::Typing(typing))),
+        Operation::Presence(presence) => return Ok(Work::Look(Query::Presence(presence))),
+        Operation::Profiles(wanted) => return Ok(Work::Look(Query::Profiles(wanted))),
+        Operation::Relations(page) => return Ok(Work::Look(Query::Relations(page))),
+        Operation::Conversation(wanted) => return Ok(Work::Look(Query::Conversation(wanted))),
+        Operation::Unread(wanted) => return Ok(Work::Look(Query::Unread(wanted))),
+        Operation::Reactions(page) => return Ok(Work::Look(Query::Reactions(page))),
+
+        Operation::Send(message) => send(user, message, attempt),
+        Operation::Post(post) => self::post(user, post, Tone::Normal, attempt),
+        Operation::CreateConversation(wanted) => create(user, wanted, attempt),
+        Operation::AddMembers(change) => add_members(Actor::User(user), &change),
+        Operation::RemoveMembers(change) => remove_members(Actor::User(user), &change),
+        Operation::Leave(leave) => conversation_id(&leave.conversation)
+            .map(|conversation| Command::Leave { user, conversation }),
+        Operation::Read(marker) => read(user, &marker),
+        Operation::Edit(change) => edit(user, change, attempt),
+        Operation::Recall(place) => recall(user, &place, attempt),
+        Operation::React(React { conversation, seq, reaction, on }) => {
+            conversation_id(&conversation).map(|conversation| Command::React {
+                user,
+                conversation,
+                seq,
+                reaction,
+                on,
+            })
+        }
+        Operation::ChangeConversation(wanted) => describe(Actor::User(user), wanted),
+        Operation::SetRetention(wanted) => retain(Actor::User(user), &wanted),
+        Operation::SetRole(wanted) => set_role(Actor::User(user), &wanted),
+        Operation::SetProfile(profile) => set_profile(user, &profile),
+        Operation::SetPush(wanted) => {
+            let device = device.ok_or_else(devices_own)?.clone();
+            set_push(About::Device(user, device), PushToken::of(wanted).as_ref())
+        }
+        Operation::SetNotifications(SetNotifications { conversation, on }) => {
+            conversation_id(&conversation).map(|conversation| match additions.mentions && !on {
+                true => Command::NotifyOfMentions { user, conversation },
+                false => set_notifications(conversation, user, on),
+            })
+        }
+        Operation::SetRelation(wanted) => relate(user, wanted),
+        Operation::Arrange(wanted) => arrange(user, &wanted),
+        Operation::Mute(wanted) => mute(Actor::User(user), &wanted),
+        Operation::Ban(wanted) => ban(Actor::User(user), &wanted),
+        Operation::Pin(Pin { conversation, seq, on }) => {
+            let actor = Actor::User(user);
+            conversation_id(&conversation).map(|conversation| Command::Pin {
+                actor,
+                conversation,
+                seq,
+                on,
+            })
+        }
+    };
+    command.map(Work::Submit)
+}
+
+/// A `send` of this user.
+pub(crate) fn send(
+    sender: UserId,
+    request: SendMessage,
+    attempt: Attempt,
+) -> Result<Command, ErrorBody> {
+    if request.body.len() > MAX_BODY_BYTES {
+        return Err(too_large("body", MAX_BODY_BYTES));
+    }
+    if request.content_type.as_ref().is_some_and(|text| text.len() > MAX_CONTENT_TYPE_BYTES) {
+        return Err(too_large("content_type", MAX_CONTENT_TYPE_BYTES));
+    }
+    if let Some(ttl_ms) = request.ttl_ms {
+        check_ttl(ttl_ms)?;
+    }
+    Ok(Command::Send {
+        sender,
+        target: match request.target {
+            WireTarget::Conversation(id) => Target::Conversation(conversation_id(&id)?),
+            WireTarget::User(id) => Target::User(user_id(&id)?),
+        },
+        client_id: client_id(&request.client_id)?,
+        attempt,
+        body: request.body.into_bytes(),
+        content_type: request.content_type,
+        ttl_ms: request.ttl_ms,
+    })
+}
+
+/// A `send` of this user that says more than most; `tone` is what it asks for besides.
+pub fn post(user: UserId, post: Post, tone: Tone, attempt: Attempt) -> Result<Command, ErrorBody> {
+    let Post { message, extras } = post;
+    let plain = send(user, message, attempt)?;
+    let protocol::Extras { reply_to, mentions, data, silent } = *extras;
+    let tone = if silent && tone == Tone::Normal { Tone::Silent } else { tone };
+    let extras = Extras { reply_to, mentions: user_ids(&mentions)?, data, tone };
+    if extras == Extras::default() {
+        return Ok(plain);
+    }
+    let Command::Send { sender: user, target, client_id, attempt, body, content_type, ttl_ms } =
+        plain
+    else {
+        return Ok(plain);
+    };
+    let wanted = Wanted::Message { target, body, content_type, ttl_ms, extras };
+    Ok(Command::Post { user, client_id, attempt, asked: None, wanted })
+}
+
+/// A `create_conversation` of this user.
+pub fn create(
+    owner: UserId,
+    request: CreateConversation,
+    attempt: Attempt,
+) -> Result<Command, ErrorBody> {
+    if request.name.as_ref().is_some_and(|name| name.len() > MAX_NAME_BYTES) {
+        return Err(too_large("name", MAX_NAME_BYTES));
+    }
+    Ok(Command::CreateConversation {
+        owner,
+        kind: conversation_kind(request.kind),
+        members: user_ids(&request.members)?,
+        name: request.name.map(String::from),
+        retention: request.retention.map_or(Ok(Retention::Forever), retention)?,
+        client_id: client_id(&request.client_id)?,
+        attempt,
+    })
+}
+
+pub fn retention(asked: protocol::Retention) -> Result<Retention, ErrorBody> {
+    match asked {
+        protocol::Retention::Forever => Ok(Retention::Forever),
+        protocol::Retention::Ttl { ttl_ms } => {
+            check_ttl(ttl_ms)?;
+            Ok(Retention::Ttl { ttl_ms })
+        }
+        protocol::Retention::UntilDelivered => {
+            Ok(Retention::UntilDelivered { ttl_ms: MAX_UNDELIVERED_MS })
+        }
+    }
+}
+
+/// A `set_retention`.
+pub fn retain(actor: Actor, request: &SetRetention) -> Result<Command, ErrorBody> {
+    let conversation = conversation_id(&request.conversation)?;
+    Ok(Command::Retain { actor, conversation, retention: retention(request.retention)? })
+}
+
+fn check_ttl(ttl_ms: u64) -> Result<(), ErrorBody> {
+    if (1..=MAX_TTL_MS).contains(&ttl_ms) {
+        Ok(())
+    } else {
+        Err(bad_request(format!("`ttl_ms` must be between 1 and {MAX_TTL_MS}")))
+    }
+}
+
+/// An `add_members`.
+pub fn add_members(actor: Actor, request: &ChangeMembers) -> Result<Command, ErrorBody> {
+    Ok(Command::AddMembers {
+        actor,
+        conversation: conversation_id(&request.conversation)?,
+        members: user_ids(&request.members)?,
+    })
+}
+
+/// A `remove_members`.
+pub fn remove_members(actor: Actor, request: &ChangeMembers) -> Result<Command, ErrorBody> {
+    Ok(Command::RemoveMembers {
+        actor,
+        conversation: conversation_id(&request.conversation)?,
+        members: user_ids(&request.members)?,
+    })
+}
+
+/// A `change_conversation`.
+pub fn describe(actor: Actor, request: ChangeConversation) -> Result<Command, ErrorBody> {
+    let ChangeConversation { conversation, version, name, picture, data, terms: say } = request;
+    let wanted = Description { name, picture, data, terms: terms(say) };
+    let conversation = conversation_id(&conversation)?;
+    Ok(Command::Describe { actor, conversation, version, wanted })
+}
+
+/// A `set_role`.
+pub fn set_role(actor: Actor, request: &SetRole) -> Result<Command, ErrorBody> {
+    Ok(Command::SetRole {
+        actor,
+        conversation: conversation_id(&request.conversation)?,
+        user: user_id(&request.user)?,
+        role: role(request.role),
+    })
+}
+
+/// A `set_profile` of this user.
+pub(crate) fn set_profile(user: UserId, profile: &Profile) -> Result<Command, ErrorBody> {
+    note(About::User(user), Some(profile).filter(|profile| **profile != Profile::default()))
+}
+
+/// An `edit` of this user.
+fn edit(user: UserId, request: Edit, attempt: Attempt) -> Result<Command, ErrorBody> {
+    if request.body.len() > MAX_BODY_BYTES {
+        return Err(too_large("body", MAX_BODY_BYTES));
+    }
+    let Edit { conversation, seq, client_id, body } = request;
+    let revision = Revision::Edit { body: body.into_bytes() };
+    revise(user, &Recall { conversation, seq, client_id }, attempt, revision)
+}
+
+/// A `recall` of this user.
+fn recall(user: UserId, request: &Recall, attempt: Attempt) -> Result<Command, ErrorBody> {
+    revise(user, request, attempt, Revision::Recall)
+}
+
+/// A change of the message that `place` names.
+fn revise(
+    user: UserId,
+    place: &Recall,
+    attempt: Attempt,
+    revision: Revision,
+) -> Result<Command, ErrorBody> {
+    Ok(Command::Revise {
+        user,
+        conversation: conversation_id(&place.conversation)?,
+        seq: place.seq,
+        client_id: client_id(&place.client_id)?,
+        attempt,
+        revision,
+    })
+}
+
+/// A `read` of this user.
+fn read(user: UserId, request: &MarkRead) -> Result<Command, ErrorBody> {
+    let conversation = conversation_id(&request.conversation)?;
+    Ok(Command::Read { user, conversation, seq: request.seq })
+}
+
+/// Says how a device is notified while it is away; `None` for not at all.
+pub fn set_push(device: About, token: Option<&PushToken>) -> Result<Command, ErrorBody> {
+    note(device, token)
+}
+
+/// Turns a member's notifications off or on.
+pub fn set_notifications(conversation: ConversationId, user: UserId, on: bool) -> Command {
+    let wanted = Wanting { notifications: Some(on), ..Wanting::default() };
+    Command::Wish { user, conversation, wanted }
+}
+
+/// An `arrange` of this user.
+fn arrange(user: UserId, request: &Arrange) -> Result<Command, ErrorBody> {
+    let Arrange { ref conversation, pinned, hidden, unread, cleared_to } = *request;
+    let wanted = Wanting { notifications: None, pinned, hidden, unread, cleared_to };
+    Ok(Command::Wish { user, conversation: conversation_id(conversation)?, wanted })
+}
+
+/// A `set_relation` of this user.
+fn relate(user: UserId, request: SetRelation) -> Result<Command, ErrorBody> {
+    let SetRelation { user: other, contact, text, remark, blocked } = request;
+    let wanted = Relating { contact, text, remark, blocks: blocked };
+    Ok(Command::Relate { user, other: user_id(&other)?, wanted })
+}
+
+/// A `mute`.
+pub fn mute(actor: Actor, request: &Mute) -> Result<Command, ErrorBody> {
+    let until_ms =
+        if request.on { request.until_ms.unwrap_or(FOREVER_MS).min(FOREVER_MS) } else { 0 };
+    Ok(Command::Restrain {
+        actor,
+        conversation: conversation_id(&request.conversation)?,
+        user: user_id(&request.user)?,
+        wanted: Restraint::Muted { until_ms },
+    })
+}
+
+/// A `ban`.
+pub fn ban(actor: Actor, request: &Ban) -> Result<Command, ErrorBody> {
+    Ok(Command::Restrain {
+        actor,
+        conversation: conversation_id(&request.conversation)?,
+        user: user_id(&request.user)?,
+        wanted: Restraint::Banned { on: request.on },
+    })
+}
+
+/// Sets the note about something, or removes it.
+pub(crate) fn note<T: Serialize>(about: About, value: Option<&T>) -> Result<Command, ErrorBody> {
+    let value = value.map(serde_json::to_vec).transpose();
+    let value = value.map_err(|why| bad_request(why.to_string()))?.map(Bytes::from);
+    Ok(Command::Note { about, value })
+}
+
+/// Why a back end can't do something in a user's name.
+pub fn devices_own() -> ErrorBody {
+    bad_request("this operation is only available to connected devices")
+}
+
+fn too_large(name: &str, most: usize) -> ErrorBody {
+    error(ErrorCode::TooLarge, format!("`{name}` is longer than {most} bytes"))
+}
+
+/// The answer to a request whose command is done.
+pub fn answer(result: Result<Committed, SubmitError>) -> Result<OkBody, ErrorBody> {
+    let Committed { reply, index: applied } = result.map_err(|why| submit_error(&why))?;
+    Ok(match reply {
+        Reply::Sent { conversation, seq, at_ms, duplicate } => {
+            OkBody::Sent(Sent { conversation: conversation.into(), seq, at_ms, duplicate, applied })
+        }
+        Reply::Created { conversation, duplicate } => {
+            OkBody::Created(Created { conversation: conversation.into(), duplicate, applied })
+        }
+        Reply::Members { count } => {
+            OkBody::Members(MembersCount { members: u64::from(count), applied })
+        }
+        Reply::Cursor { cursor } => OkBody::Acked(Acked { cursor, applied }),
+        Reply::Revised { seq, at_ms } => OkBody::Changed(Changed { seq, at_ms, applied }),
+        Reply::Read { seq } => OkBody::Read(ReadDone { seq, applied }),
+        Reply::Done => OkBody::Noted(Noted { applied }),
+        Reply::Described { version, done } => {
+            OkBody::Described(Described { version, done, applied })
+        }
+        // No request of the client protocol deletes, or is the nodes' own.
+        Reply::Deleted | Reply::Refused(_) => return Err(unexpected_reply()),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use roost_protocol::ConversationKind;
+
+    use super::*;
+
+    fn alice() -> UserId {
+        UserId::new("alice").unwrap()
+    }
+
+    fn message(body: Vec<u8>, ttl_ms: Option<u64>) -> SendMessage {
+        SendMessage {
+            target: WireTarget::User("bob".into()),
+            client_id: "1".into(),
+            body: body.into(),
+            content_type: None,
+            ttl_ms,
+        }
+    }
+
+    fn group(retention: Option<roost_protocol::Retention>) -> CreateConversation {
+        CreateConversation {
+            kind: ConversationKind::Group,
+            members: vec!["bob".into()],
+            name: None,
+            retention,
+            client_id: "1".into(),
+        }
+    }
+
+    #[test]
+    fn a_body_has_a_limit() {
+        let send = |len| send(alice(), message(vec![b'x'; len], None), Attempt(1));
+        assert!(send(MAX_BODY_BYTES).is_ok());
+        assert_eq!(send(MAX_BODY_BYTES + 1).unwrap_err().code, ErrorCode::TooLarge);
+    }
+
+    #[test]
+    fn a_lifetime_is_neither_nothing_nor_for_ever() {
+        for ttl_ms in [0, MAX_TTL_MS + 1, u64::MAX] {
+            let refused = send(alice(), message(Vec::new(), Some(ttl_ms)), Attempt(1));
+            assert_eq!(refused.unwrap_err().code, ErrorCode::BadRequest);
+            let retention = Some(roost_protocol::Retention::Ttl { ttl_ms });
+            let refused = create(alice(), group(retention), Attempt(1));
+            assert_eq!(refused.unwrap_err().code, ErrorCode::BadRequest);
+        }
+        assert!(send(alice(), message(Vec::new(), Some(MAX_TTL_MS)), Attempt(1)).is_ok());
+    }
+
+    #[test]
+    fn until_delivered_has_an_end() {
+        let retention = Some(protocol::Retention::UntilDelivered);
+        let command = create(alice(), group(retention), Attempt(1)).unwrap();
+        let Command::CreateConversation { retention, .. } = command else { panic!("{command:?}") };
+        assert_eq!(retention, Retention::UntilDelivered { ttl_ms: 30 * 24 * 60 * 60 * 1_000 });
+    }
+}

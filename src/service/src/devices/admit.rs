@@ -1,0 +1,246 @@
+//! What `connect` takes: a token, a fresh look at the cluster, a registered device, a seat.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roost_cluster::host::unix_ms;
+use roost_cluster::{ClaimTime, SubmitError, host};
+use roost_config::auth::Identity;
+use roost_protocol::limits::{Limits, window_size};
+use roost_protocol::reply::Connected;
+use roost_protocol::request::Connect;
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::command::Command;
+use roost_storage::model::{DeviceId, UserId};
+use roost_storage::planted::{self, Bug};
+use tokio::time::Instant;
+
+use super::resume::{Claim, MAX_AFTER, Numbers, Start};
+use super::terminal::{Grant, Terminal};
+use crate::convert::{device_id, device_kind};
+use crate::errors::{bad_request, error, submit_error};
+use crate::settings::active;
+use crate::signals::hub::{Registration, Undated};
+use crate::signals::signal::Signal;
+use crate::{Service, providers};
+
+/// Pause before a leader is asked again when a device was connected.
+const CLAIM_PAUSE: Duration = Duration::from_millis(100);
+
+/// A client that was let in.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Admission {
+    /// Its request.
+    pub id: u64,
+    /// Its user.
+    pub user: UserId,
+    /// Its device.
+    pub device: DeviceId,
+    /// What it is told.
+    pub connected: Connected,
+    /// Pushes start above this sequence.
+    pub start: u64,
+    /// What the device has acknowledged; perhaps more than where the pushes start.
+    pub cursor: u64,
+    /// The window; 0 for no pushes.
+    pub window: u64,
+    /// The client's numbers for sequences: all others here are the queue's own.
+    pub numbers: Numbers,
+}
+
+/// A client that was let in, and its seat.
+pub struct Admitted {
+    /// For the state machine.
+    pub admission: Admission,
+    /// Held as long as the session lives.
+    pub seat: Registration,
+    /// When the token ends, in milliseconds since the Unix epoch.
+    pub expires_at_ms: u64,
+    /// The device, as the caller of its commands.
+    pub terminal: Arc<Terminal>,
+}
+
+/// Lets a client in, or says why not.
+///
+/// # Errors
+/// `unauthorized` for a token that is not good for this; `bad_request` for an `after` that no queue ever
+/// reaches; otherwise what the cluster says.
+pub async fn admit(
+    service: &Service,
+    id: u64,
+    connect: Connect,
+    signal: Arc<Signal>,
+) -> Result<Admitted, ErrorBody> {
+    let device = device_id(&connect.device.id)?;
+    if connect.after.is_some_and(|after| after >= MAX_AFTER) {
+        return Err(bad_request("`after` exceeds the largest possible sequence number"));
+    }
+    let verified_at = service.settings.get().version;
+    let identity = authorize(service, &connect, &device).await?;
+    let deadline = service.deadline();
+
+    let arrival = service.hub.arrival();
+    let Fresh { since, index } = look_freshly(service, &identity.user, &connect, deadline).await?;
+    // The token's key may have been retired just before.
+    let version = active::load(service)?.version;
+    if version.is_none() || version != verified_at {
+        authorize(service, &connect, &device).await?;
+    }
+    if let Some(refusal) = service.reads.deleted_token(&identity)? {
+        return Err(refusal);
+    }
+    service.reads.check_token(&identity, Some(&device))?;
+    let Identity { user, expires_at_ms, issued_at_ms, .. } = identity;
+    let kind = device_kind(connect.device.kind);
+    let grant = Grant { issued_at_ms, checked_at: version.unwrap_or(0).into() };
+    let terminal = Terminal {
+        user: user.clone(),
+        device: device.clone(),
+        kind,
+        pace: Mutex::default(),
+        grant,
+        submitted: Default::default(),
+    };
+    terminal.register(service, deadline).await?;
+
+    let seat = service.hub.register(&user, (&device, kind), (arrival, since), signal);
+    match since {
+        Some(since) => service.cluster.claim_device(&user, &device, since),
+        None => claim_later(service, seat.undated(), &user, &device),
+    }
+    // A sign-out since the check above found no seat to end.
+    service.reads.check_access(&user, Some(&device), issued_at_ms)?;
+    // From here on the hub's hints arrive: what grew before is in these bounds.
+    let applied = service.cluster.applied();
+    let (bounds, mark) = service.reads.marked_bounds(&user)?;
+    if planted::is(Bug::CursorByPush) {
+        let (user, device, seq) = (user.clone(), device.clone(), bounds.tail);
+        let push = Command::Acknowledge { user, device, seq };
+        drop(service.cluster.submit(push, deadline));
+    }
+    let cursor = match service.reads.device(&user, &device)? {
+        Some(record) => record.cursor,
+        None if service.reads.was_removed(&user, &device)? => {
+            return Err(error(ErrorCode::Unauthorized, "this device was removed"));
+        }
+        None => 0,
+    };
+
+    let claim = Claim {
+        after: connect.after,
+        ours: connect.mark.as_deref().map(|mark| service.reads.knows(mark)).transpose()?,
+        ahead: index.is_some_and(|index| connect.applied.is_some_and(|seen| seen > index)),
+        given: service.reads.given_numbers(&user, &device),
+    };
+    let Start { after: start, numbers, resumed, missed, restored } = claim.start(bounds, cursor);
+    if restored && claim.ours.is_none() {
+        service.reads.give_numbers(&user, &device, numbers);
+    }
+    let window = u64::from(window_size(connect.window));
+    let connected = Connected {
+        user: user.as_str().into(),
+        device: connect.device,
+        node: service.cluster.node_id(),
+        // What a renumbered device had acknowledged is not in the queue that it is shown.
+        head: if restored { start + 1 } else { bounds.head },
+        tail: bounds.tail,
+        cursor,
+        resumed,
+        missed,
+        restored,
+        applied,
+        mark,
+        server_time_ms: unix_ms(),
+        limits: Limits { window, ..Limits::default() },
+    };
+    let admission = Admission { id, user, device, connected, start, cursor, window, numbers };
+    Ok(Admitted { admission, seat, expires_at_ms, terminal: Arc::new(terminal) })
+}
+
+async fn authorize(
+    service: &Service,
+    connect: &Connect,
+    device: &DeviceId,
+) -> Result<Identity, ErrorBody> {
+    let identity = providers::verify(service, connect.token.as_str()).await?;
+    if identity.device.as_ref().is_some_and(|bound| bound != device) {
+        return Err(error(ErrorCode::Unauthorized, "the token is for another device"));
+    }
+    Ok(identity)
+}
+
+/// What a look at the cluster said.
+struct Fresh {
+    /// When the client came; none if no leader could say.
+    since: Option<ClaimTime>,
+    /// The log index that shows all of before, if this node has come to it.
+    index: Option<u64>,
+}
+
+/// Waits until this node shows what was acknowledged anywhere before, and says when the client came:
+/// asked first, for the wait may be long, and the client may have gone elsewhere meanwhile.
+/// Where it can't be shown, only a client that says where it is, at a place that this node has and
+/// with a mark that it knows, comes in.
+async fn look_freshly(
+    service: &Service,
+    user: &UserId,
+    connect: &Connect,
+    deadline: Instant,
+) -> Result<Fresh, ErrorBody> {
+    let patience = || (Instant::now() + service.options.barrier_timeout).min(deadline);
+    let cluster = &service.cluster;
+    let waits = connect.applied.is_some_and(|seen| seen > cluster.applied());
+    let (mut came, caught_up) = tokio::join!(
+        cluster.read_point(patience()),
+        service.reads.catch_up(connect.applied, deadline),
+    );
+    caught_up?;
+    if waits && came.is_err() {
+        // There may be a leader by now.
+        came = cluster.read_point(patience()).await;
+    }
+    let since = came.as_ref().ok().map(|point| point.time);
+    let shown = match came {
+        Ok(point) => cluster.reach(point, patience()).await.map(|()| point.index),
+        Err(why) => Err(why),
+    };
+    let why = match shown {
+        Ok(index) => return Ok(Fresh { since, index: Some(index) }),
+        Err(why) => why,
+    };
+    let bounds = service.reads.queue_bounds(user)?;
+    let known = connect.mark.as_deref().map(|mark| service.reads.knows(mark)).transpose()?;
+    match (why, connect.after) {
+        (SubmitError::NotAvailable | SubmitError::DeadlineExceeded, Some(after))
+            if known != Some(false) && Numbers::of(after).read(after) <= bounds.tail =>
+        {
+            Ok(Fresh { since, index: None })
+        }
+        // Nothing was proposed: a read that timed out is no unknown outcome.
+        (SubmitError::DeadlineExceeded, _) => Err(submit_error(&SubmitError::NotAvailable)),
+        (why, _) => Err(submit_error(&why)),
+    }
+}
+
+/// Tells the other nodes of a device that came while no leader was known, once one is.
+fn claim_later(service: &Service, seat: Undated, user: &UserId, device: &DeviceId) {
+    let (cluster, user, device) = (service.cluster.clone(), user.clone(), device.clone());
+    let patience = service.options.barrier_timeout;
+    host::spawn(async move {
+        while seat.is_taken() {
+            match cluster.read_barrier(Instant::now() + patience).await {
+                Ok(point) => {
+                    // Who has left without a word may be connected elsewhere by now.
+                    if seat.lives().await && seat.date(point.time) {
+                        cluster.claim_device(&user, &device, point.time);
+                    }
+                    return;
+                }
+                Err(SubmitError::Stopped) => return,
+                // The barrier took its time; what failed at once must not spin.
+                Err(_) => tokio::time::sleep(CLAIM_PAUSE).await,
+            }
+        }
+    });
+}

@@ -1,0 +1,215 @@
+//! Some events of the feed, or of a user's queue, as JSON.
+
+use roost_storage::Fault;
+use roost_storage::feed::{FeedStatus, Webhook, event_id};
+use roost_storage::model::{ConversationChange, Item, ItemContent, UserChange, UserId, WebhookId};
+use roost_storage::store::View;
+use serde_json::{Value, json};
+
+use super::{Filter, digest};
+use crate::convert::{item_out, relation_out};
+
+/// What events are called.
+pub const KINDS: [&str; 10] = [
+    "message",
+    "edit",
+    "recall",
+    "read",
+    "member",
+    "reaction",
+    "conversation",
+    "relation",
+    "user",
+    "expired",
+];
+
+/// Items that are read at a time.
+const PIECE: usize = 50;
+/// Bodies of one answer come to about so many bytes at most.
+const MAX_BYTES: usize = 512 * 1024;
+/// Events that are looked at for one answer, where few of them are wanted.
+const MAX_LOOKED_AT: u64 = 2_000;
+
+/// Whose queue is read, and how its events are named.
+#[derive(Debug, Clone)]
+pub(super) enum Source {
+    /// All that happens.
+    Feed(FeedStatus),
+    /// What a user gets, but for its own messages: an echo must not answer itself.
+    Queue {
+        user: UserId,
+        life: u64,
+        /// Tells this webhook's events from those of others. There is none while older nodes may repeat a call.
+        salt: Option<u64>,
+    },
+}
+
+impl Source {
+    /// What a webhook reads.
+    pub(super) fn of(id: &WebhookId, hook: &Webhook, status: FeedStatus, rules: u32) -> Self {
+        let Some(user) = hook.settings.user.clone() else { return Self::Feed(status) };
+        let salt = digest(&[id.as_str(), user.as_str(), &hook.created_at_ms.to_string()]);
+        Self::Queue { user, life: hook.life, salt: (rules >= 7).then_some(salt) }
+    }
+
+    pub(super) fn is_feed(&self) -> bool {
+        matches!(self, Self::Feed(_))
+    }
+
+    fn owner(&self) -> UserId {
+        match self {
+            Self::Feed(_) => UserId::feed(),
+            Self::Queue { user, .. } => user.clone(),
+        }
+    }
+
+    /// Names a position.
+    pub(super) fn event_id(&self, seq: u64) -> String {
+        match self {
+            Self::Feed(status) => status.event_id(seq),
+            Self::Queue { life, salt, .. } => event_id(life ^ salt.unwrap_or(0), seq),
+        }
+    }
+
+    /// Names an item. A user's queue does not record which life of the cluster wrote it, so its subject is in the id
+    /// instead: a replay gives the same id, and another item at that position after a restore gets another one.
+    fn item_id(&self, item: &Item) -> String {
+        let Self::Queue { salt: Some(salt), .. } = self else { return self.event_id(item.seq) };
+        let subject = match &item.content {
+            ItemContent::Message { conversation, message }
+            | ItemContent::Edited { conversation, message }
+            | ItemContent::Recalled { conversation, message } => {
+                format!("message {conversation} {} {}", message.seq, message.at_ms)
+            }
+            ItemContent::Member { conversation, user, change } => {
+                format!("member {conversation} {} {user}", *change as u8)
+            }
+            ItemContent::Read { conversation, user, seq } => {
+                format!("read {conversation} {seq} {user}")
+            }
+            ItemContent::Reaction { conversation, message, user, on, .. } => {
+                format!("reaction {conversation} {message} {on} {user}")
+            }
+            ItemContent::Conversation { conversation, .. } => {
+                format!("conversation {conversation}")
+            }
+            ItemContent::Relation { other: user, .. } | ItemContent::User { user, .. } => {
+                format!("user {user}")
+            }
+            ItemContent::Expired => String::new(),
+        };
+        event_id(salt ^ digest(&[&subject]), item.seq)
+    }
+
+    fn tells(&self, item: &Item) -> bool {
+        let (
+            Self::Queue { user, .. },
+            ItemContent::Message { message, .. }
+            | ItemContent::Edited { message, .. }
+            | ItemContent::Recalled { message, .. },
+        ) = (self, &item.content)
+        else {
+            return true;
+        };
+        message.sender != *user
+    }
+}
+
+/// Events that follow each other, but for those that nobody wanted.
+pub(super) struct Batch {
+    pub(super) events: Vec<Value>,
+    /// The last one that was looked at.
+    pub(super) last: u64,
+    /// Whether there are more.
+    pub(super) more: bool,
+    /// Whether some before them were let go of already.
+    pub(super) missed: bool,
+}
+
+/// Reads the events above `after`, up to `last`.
+pub(super) fn batch(
+    view: &View<'_>,
+    source: &Source,
+    after: u64,
+    last: u64,
+    limit: usize,
+    filter: &Filter,
+    now_ms: u64,
+) -> Result<Batch, Fault> {
+    let owner = source.owner();
+    let bounds = view.queue_bounds(&owner)?;
+    let missed = after + 1 < bounds.head;
+    let (end, mut bytes) = (last.min(bounds.tail), 0);
+    let mut batch = Batch { events: Vec::new(), last: after.min(end), more: false, missed };
+    // What ends at a given event has all up to there, however much that has become.
+    let is_given = last != u64::MAX;
+    let furthest = after.saturating_add(MAX_LOOKED_AT);
+    let has_room = |batch: &Batch, bytes| {
+        is_given || batch.events.len() < limit && bytes < MAX_BYTES && batch.last < furthest
+    };
+    while batch.last < end && has_room(&batch, bytes) {
+        let room = if is_given { PIECE } else { PIECE.min(limit - batch.events.len()) };
+        let page = view.queue_page(&owner, batch.last, room, now_ms)?;
+        let Some(newest) = page.items.last().map(|item| item.seq) else { break };
+        for item in page.items.into_iter().filter(|item| item.seq <= end && source.tells(item)) {
+            bytes += message_bytes(&item);
+            let id = source.item_id(&item);
+            batch.events.extend(event(view, id, item)?.filter(|event| filter.wants(event)));
+        }
+        batch.last = newest.min(end);
+    }
+    batch.more = batch.last < end;
+    Ok(batch)
+}
+
+fn message_bytes(item: &Item) -> usize {
+    match &item.content {
+        ItemContent::Message { message, .. } | ItemContent::Edited { message, .. } => {
+            roost_storage::codec::encoded_len(message)
+        }
+        _ => 0,
+    }
+}
+
+/// An item as clients see it, with an id of its own in the place of its number.
+fn event(view: &View<'_>, id: String, item: Item) -> Result<Option<Value>, Fault> {
+    let mut event = match item.content {
+        ItemContent::Relation { user, other } => {
+            let relation = relation_out(other.clone(), view.relation(&user, &other)?);
+            json!({ "kind": "relation", "user": user, "relation": relation })
+        }
+        ItemContent::Conversation { conversation, change } => {
+            let change = match change {
+                ConversationChange::Created => "created",
+                ConversationChange::Deleted => "deleted",
+                ConversationChange::Changed => "changed",
+            };
+            json!({ "kind": "conversation", "conversation": conversation, "change": change })
+        }
+        ItemContent::User { user, change } => {
+            let change = match change {
+                UserChange::Appeared => "appeared",
+                UserChange::Devices => "devices",
+            };
+            json!({ "kind": "user", "user": user, "change": change })
+        }
+        content => match serde_json::to_value(item_out(Item { seq: item.seq, content })) {
+            Ok(event) => event,
+            Err(_) => return Ok(None),
+        },
+    };
+    debug_assert!(KINDS.iter().any(|kind| event["kind"] == *kind), "nobody can choose {event}");
+    if let Some(fields) = event.as_object_mut() {
+        fields.remove("seq");
+        fields.insert("id".to_owned(), Value::String(id));
+    }
+    Ok(Some(event))
+}
+
+impl Filter {
+    fn wants(&self, event: &Value) -> bool {
+        let kind = self.kinds.is_empty() || self.kinds.iter().any(|kind| event["kind"] == **kind);
+        let conversation = self.conversation.as_ref();
+        kind && conversation.is_none_or(|wanted| event["conversation"] == wanted.as_str())
+    }
+}

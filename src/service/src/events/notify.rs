@@ -1,0 +1,87 @@
+//! Calling a webhook with push notifications: one feed event may make none, or thousands.
+
+use roost_protocol::ErrorBody;
+use roost_storage::feed::{Webhook, WebhookSettings};
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+use tokio::time::sleep;
+
+use super::badges::{self, Badges};
+use super::batch::Source;
+use super::call::Failure;
+use super::push::{self, KINDS, Notices, RETURN, Style};
+use super::receiver::Receiver;
+use crate::settings::active;
+
+/// Notifications of one call.
+const PIECE: usize = 200;
+
+/// Whether a webhook wants notifications, and nothing else.
+pub(super) fn is_wanted(settings: &WebhookSettings) -> bool {
+    settings.kinds.iter().any(|kind| kind == KINDS[0])
+}
+
+impl From<ErrorBody> for Failure {
+    fn from(why: ErrorBody) -> Self {
+        why.message.into()
+    }
+}
+
+/// Calls a webhook with all notifications that the events up to its `next` make, in pieces; repeated, each has the same id.
+pub(super) async fn notify(
+    to: &Receiver<'_>,
+    source: &Source,
+    hook: &Webhook,
+    badges: &mut Badges,
+) -> Result<(), Failure> {
+    let service = to.service;
+    // Those who were here before this node began need time to come back and acknowledge.
+    sleep(RETURN.saturating_sub(service.began.elapsed())).await;
+    let style = Style::new(&to.settings.kinds, &active::load(service)?.policies, to.is_upgraded());
+    let mut waiting = Vec::new();
+    let mut place = Some((hook.taken + 1, None));
+    while let Some((seq, after)) = place {
+        let (source, now_ms) = (source.clone(), service.cluster.unix_ms());
+        let look = service
+            .reads
+            .view(move |view| push::look(view, &source, seq, after.as_ref(), style, now_ms));
+        let Notices { found, lowered, next } = look.await?;
+        waiting.extend(found);
+        lowered.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
+        place = match next {
+            Some(member) => Some((seq, Some(member))),
+            None => (seq < hook.next).then_some((seq + 1, None)),
+        };
+        if waiting.len() >= PIECE || place.is_none() && !waiting.is_empty() {
+            send(to, &badges::show(to, std::mem::take(&mut waiting)).await?).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Calls a webhook with events, in order, and in pieces that its receiver takes.
+pub(super) async fn send(to: &Receiver<'_>, mut events: &[Value]) -> Result<(), Failure> {
+    let mut most = PIECE;
+    while !events.is_empty() {
+        let (piece, rest) = events.split_at(most.min(events.len()));
+        match (to.post(&name(piece), piece, false).await, piece) {
+            (Ok(_), _) => {}
+            (Err(Failure::TooLarge), [event]) => to.drop_event(event).await,
+            (Err(Failure::TooLarge), _) => {
+                most = piece.len() / 2;
+                continue;
+            }
+            (Err(why), _) => return Err(why),
+        }
+        events = rest;
+    }
+    Ok(())
+}
+
+/// A call's name, by what it says: who takes it for the same must find the same in it.
+fn name(events: &[Value]) -> String {
+    let ids = events.iter().filter_map(|event| event["id"].as_str());
+    let hash = ids.fold(Sha256::new(), |hash, id| hash.chain_update(id)).finalize();
+    let hash: String = hash[..16].iter().map(|byte| format!("{byte:02x}")).collect();
+    format!("msg_{hash}")
+}

@@ -1,0 +1,290 @@
+//! Push notifications: what an application needs to reach devices that are away, worked out from the feed by who calls.
+//!
+//! Nobody is notified of what a device has acknowledged, or of what its user read elsewhere; who comes back within
+//! [`GRACE`] has it by then. So it is a message's own age that makes it due. An open connection proves nothing: a
+//! sleeping phone keeps its socket.
+
+use std::time::Duration;
+
+use roost_protocol::CompactString;
+use roost_protocol::request::{Profile, SetPush};
+use roost_storage::Fault;
+use roost_storage::model::{
+    ConversationId, DeviceId, Item, ItemContent, MemberChange, Message, UserId,
+};
+use roost_storage::note::About;
+use roost_storage::store::View;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+
+use super::batch::Source;
+use crate::convert::conversation_kind_out;
+use crate::policies::{Blocks, Policies, PushTokens};
+
+/// The kinds that a webhook names to be called with these, to have the beginning of the texts too, and to have names.
+pub const KINDS: [&str; 3] = ["push", "preview", "service"];
+/// How old a message is before anybody is notified of it.
+pub(super) const GRACE: Duration = Duration::from_secs(5);
+/// How long after this node began its clients may take to come back.
+pub(super) const RETURN: Duration = Duration::from_secs(10);
+/// Members that are looked at in one go.
+const MEMBERS: usize = 250;
+/// Characters of a preview.
+const PREVIEW: usize = 120;
+
+/// How a device is notified; the cluster keeps it as a note.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PushToken {
+    /// What its push service calls the application there.
+    pub token: CompactString,
+    /// The service, by the application's own name for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) service: Option<CompactString>,
+}
+
+impl PushToken {
+    pub(crate) fn of(wanted: SetPush) -> Option<Self> {
+        let SetPush { token, service } = wanted;
+        token.filter(|token| !token.is_empty()).map(|token| Self { token, service })
+    }
+
+    /// The token in a device's note, unless the policies give it to a device that registered it later.
+    pub fn read(
+        view: &View<'_>,
+        policy: PushTokens,
+        (user, device): (&UserId, &DeviceId),
+        note: &[u8],
+    ) -> Result<Option<Self>, Fault> {
+        if policy == PushTokens::Exclusive && view.is_push_token_taken(user, device, note)? {
+            return Ok(None);
+        }
+        Ok(serde_json::from_slice(note).ok())
+    }
+
+    /// Makes an event of some fields, for the device that has this token.
+    pub(super) fn event(&self, id: &str, to: (&UserId, &DeviceId), mut fields: Value) -> Value {
+        fields["id"] = id.into();
+        fields["kind"] = "push".into();
+        fields["user"] = to.0.as_str().into();
+        fields["device"] = to.1.as_str().into();
+        fields["token"] = self.token.as_str().into();
+        if let Some(service) = &self.service {
+            fields["service"] = service.as_str().into();
+        }
+        fields
+    }
+}
+
+/// What a webhook's notifications have, and whom they may reach.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Style {
+    preview: bool,
+    service: bool,
+    blocks: Blocks,
+    tokens: PushTokens,
+    /// Whether [badges](super::badges) are recorded. Before all nodes can, each read withdraws notifications.
+    has_badges: bool,
+}
+
+impl Style {
+    pub(super) fn new(kinds: &[String], policies: &Policies, has_badges: bool) -> Self {
+        let [_, preview, service] = KINDS.map(|wanted| kinds.iter().any(|kind| kind == wanted));
+        let (blocks, tokens) = (policies.blocks, policies.push_tokens);
+        Self { preview, service: service || preview, blocks, tokens, has_badges }
+    }
+}
+
+/// A notification, still without its badge.
+#[derive(Debug)]
+pub(super) struct Notice {
+    pub(super) user: UserId,
+    pub(super) device: DeviceId,
+    pub(super) conversation: ConversationId,
+    /// The message's sequence.
+    pub(super) seq: u64,
+    pub(super) event: Value,
+}
+
+/// What one look gave.
+#[derive(Debug, Default)]
+pub(super) struct Notices {
+    pub(super) found: Vec<Notice>,
+    /// Users whose unread count may be lower, and from when on, in milliseconds since the Unix epoch.
+    pub(super) lowered: Vec<(UserId, u64)>,
+    /// The member of the event's conversation after whom the next look goes on.
+    pub(super) next: Option<UserId>,
+}
+
+/// The last of the events above `after` that is due, of so many.
+pub(super) fn due(view: &View<'_>, after: u64, most: usize, now_ms: u64) -> Result<u64, Fault> {
+    let page = view.queue_page(&UserId::feed(), after, most, now_ms)?;
+    let is_due = |item: &&Item| match &item.content {
+        ItemContent::Message { message, .. } => {
+            now_ms.saturating_sub(message.at_ms) >= GRACE.as_millis() as u64
+        }
+        _ => true,
+    };
+    Ok(page.items.iter().take_while(is_due).last().map_or(after, |item| item.seq))
+}
+
+/// What an event means for devices, for some of its conversation's members; `seq` is the event's place in the feed.
+pub(super) fn look(
+    view: &View<'_>,
+    source: &Source,
+    seq: u64,
+    after: Option<&UserId>,
+    style: Style,
+    now_ms: u64,
+) -> Result<Notices, Fault> {
+    let page = view.queue_page(&UserId::feed(), seq - 1, 1, now_ms)?;
+    let Some(item) = page.items.into_iter().next().filter(|item| item.seq == seq) else {
+        return Ok(Notices::default());
+    };
+    let id = source.event_id(seq);
+    let mut look = Look { view, id: &id, style, notices: Notices::default() };
+    let lowered = match item.content {
+        ItemContent::Message { conversation, message } => {
+            if message.counts() {
+                look.message(&conversation, &message, after)?;
+            }
+            // Whoever writes has read all that came before.
+            vec![message.sender]
+        }
+        ItemContent::Read { conversation, user, seq } if !style.has_badges => {
+            let fields = json!({ "conversation": conversation, "withdrawn": seq });
+            look.user(&user, (&conversation, seq), &fields, || Ok(true))?;
+            Vec::new()
+        }
+        ItemContent::Member { change: MemberChange::Joined, .. } => Vec::new(),
+        ItemContent::Read { user, .. } | ItemContent::Member { user, .. } => vec![user],
+        ItemContent::Recalled { conversation, .. }
+        | ItemContent::Conversation { conversation, .. } => look.members(&conversation, after)?,
+        _ => Vec::new(),
+    };
+    look.notices.lowered.extend(lowered.into_iter().map(|user| (user, now_ms)));
+    Ok(look.notices)
+}
+
+struct Look<'a> {
+    view: &'a View<'a>,
+    id: &'a str,
+    style: Style,
+    notices: Notices,
+}
+
+impl Look<'_> {
+    /// The next members of a conversation.
+    fn members(
+        &mut self,
+        id: &ConversationId,
+        after: Option<&UserId>,
+    ) -> Result<Vec<UserId>, Fault> {
+        let members = self.view.members_after(id, after, MEMBERS + 1)?;
+        let more = members.len() > MEMBERS;
+        let members: Vec<UserId> =
+            members.into_iter().take(MEMBERS).map(|(user, _)| user).collect();
+        self.notices.next = members.last().filter(|_| more).cloned();
+        Ok(members)
+    }
+
+    fn message(
+        &mut self,
+        conversation: &ConversationId,
+        message: &Message,
+        after: Option<&UserId>,
+    ) -> Result<(), Fault> {
+        let (view, style, seq) = (self.view, self.style, message.seq);
+        let Some(record) = view.conversation(conversation)? else { return Ok(()) };
+        let mut fields = json!({
+            "conversation": conversation, "seq": seq, "sender": message.sender,
+            "at_ms": message.at_ms,
+        });
+        let mut texts = vec![("preview", beginning(message).filter(|_| style.preview))];
+        if style.service {
+            let profile = view.note(&About::User(message.sender.clone()))?;
+            let profile = profile.and_then(|note| serde_json::from_slice::<Profile>(&note).ok());
+            fields["conversation_kind"] = json!(conversation_kind_out(record.kind));
+            texts.extend([
+                ("sender_name", profile.and_then(|profile| profile.name).map(String::from)),
+                ("conversation_name", record.name.clone()),
+                ("content_type", message.content_type.as_deref().map(String::from)),
+            ]);
+        }
+        for (name, text) in texts {
+            if let Some(text) = text {
+                fields[name] = text.into();
+            }
+        }
+        // Only members have wishes: those of the next ones are among the next wishes.
+        let wishes = view.wishes_of_members(conversation, after, MEMBERS)?;
+        let mentions = message.more.as_ref().map_or(&[][..], |more| &more.extras.mentions);
+        for user in self.members(conversation, after)? {
+            let is_mentioned = mentions.contains(&user);
+            let own = wishes.binary_search_by(|(member, _)| member.cmp(&user));
+            let is_quiet = own.is_ok_and(|place| wishes[place].1.is_quiet);
+            if user == message.sender
+                || is_quiet && !(is_mentioned && view.mentions_only(conversation, &user)?)
+            {
+                continue;
+            }
+            if style.service {
+                fields["mentioned"] = is_mentioned.into();
+            }
+            let is_wanted = || {
+                Ok(view.read_up_to(&user, conversation)?.is_some_and(|read| read < seq)
+                    && view.first_for(conversation, &record, &user)? <= seq
+                    && view.access(&user)?.suspended_at_ms.is_none()
+                    && !(style.blocks == Blocks::Strict
+                        && view.relation(&user, &message.sender)?.blocks))
+            };
+            if self.user(&user, (conversation, seq), &fields, is_wanted)? {
+                self.notices.lowered.extend(message.expires_at_ms.map(|ms| (user, ms)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a user's devices that have a push token and have not acknowledged a message; says whether there were any.
+    fn user(
+        &mut self,
+        user: &UserId,
+        (conversation, seq): (&ConversationId, u64),
+        fields: &Value,
+        is_wanted: impl FnOnce() -> Result<bool, Fault>,
+    ) -> Result<bool, Fault> {
+        let (view, before) = (self.view, self.notices.found.len());
+        let notes = view.notes_of_devices(user)?;
+        if notes.is_empty() || !is_wanted()? {
+            return Ok(false);
+        }
+        for (device, note) in notes {
+            if let Some(token) = PushToken::read(view, self.style.tokens, (user, &device), &note)?
+                && view.awaits(user, &device, conversation, seq)?
+            {
+                let id = format!("{}-{}", self.id, name(user, &device));
+                let event = token.event(&id, (user, &device), fields.clone());
+                let (user, conversation) = (user.clone(), conversation.clone());
+                self.notices.found.push(Notice { user, device, conversation, seq, event });
+            }
+        }
+        Ok(self.notices.found.len() > before)
+    }
+}
+
+/// A short name for a device, the same in each repetition.
+fn name(user: &UserId, device: &DeviceId) -> String {
+    let hash = Sha256::new()
+        .chain_update([u8::try_from(user.as_str().len()).unwrap_or(u8::MAX)])
+        .chain_update(user.as_str())
+        .chain_update(device.as_str())
+        .finalize();
+    hash[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The beginning of a message that is a text.
+fn beginning(message: &Message) -> Option<String> {
+    let is_text = message.content_type.as_ref().is_none_or(|kind| kind.starts_with("text/"));
+    let text = std::str::from_utf8(&message.body).ok().filter(|_| is_text)?;
+    Some(text.chars().take(PREVIEW).collect())
+}

@@ -1,0 +1,434 @@
+//! A word before a message is stored: the application's back end is asked what is to become of what its users send and
+//! edit.
+//!
+//! It is asked by the node that took the request, before anything is proposed: the log knows only what came of it. A
+//! repetition is not asked about, since it changes nothing. Who gives no answer holds nobody up for long: after some
+//! failures in a row the rule for that case holds at once, with a call now and then to see whether it is back.
+
+mod question;
+
+use std::collections::BTreeSet;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roost_protocol::{CompactString, ErrorBody, ErrorCode};
+use roost_storage::command::{Command, Wanted};
+use roost_storage::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES};
+use roost_storage::model::{Extras, SettingId};
+use roost_storage::note::About;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout};
+
+pub use self::question::Kind;
+use self::question::question;
+use super::Service;
+use super::convert::message_body;
+use super::errors::error;
+use super::events::call::{Call, Caller, Outcome};
+use super::settings::active::Active;
+
+/// Failures in a row after which nobody waits for the filter any more.
+const FAILURES: u32 = 5;
+/// How long until it is asked again then.
+const REST: Duration = Duration::from_secs(5);
+/// Calls of one node at a time. Who comes beyond finds the filter silent.
+const MAX_CALLS: usize = 1_024;
+/// Fields of an answer by which a filter may try to change what is no message.
+const CONTENT: [&str; 7] = ["body", "body_base64", "name", "picture", "data", "text", "reaction"];
+
+/// What an administrator says of the filter; the cluster keeps it as a note.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settings {
+    /// Who is asked.
+    pub url: String,
+    /// What the questions are signed with, the newest first.
+    pub secrets: Vec<String>,
+    /// How long it may take.
+    pub timeout_ms: u64,
+    /// What becomes of a message where it gives no answer.
+    pub otherwise: Otherwise,
+    /// Whether it is asked about what back ends send, too.
+    pub back_ends: bool,
+    /// What it is asked about besides messages and edits.
+    #[serde(default)]
+    pub kinds: BTreeSet<Kind>,
+}
+
+/// The rule for a filter without an answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Otherwise {
+    /// The message is stored as it is.
+    Pass,
+    /// It is refused; the sender may try again.
+    Refuse,
+}
+
+impl Settings {
+    /// Where the cluster keeps them.
+    pub fn about() -> About {
+        About::Setting(SettingId::new("filter").expect("a short name"))
+    }
+}
+
+/// How questions went at this node.
+#[derive(Debug, Clone, Default)]
+pub struct Standing {
+    /// Why the last one had no answer, if it had none.
+    pub error: Option<String>,
+    failures: u32,
+    /// When the filter is asked again, while it rests.
+    resumes: Option<Instant>,
+}
+
+impl Standing {
+    pub fn is_resting(&self) -> bool {
+        self.resumes.is_some_and(|at| at > Instant::now())
+    }
+
+    /// Whether somebody may ask now. Of those who come after a rest, the first one does.
+    fn admit(&mut self) -> Result<(), String> {
+        if self.is_resting() {
+            return Err(self.error.clone().unwrap_or_default());
+        }
+        if self.resumes.is_some() {
+            self.resumes = Some(Instant::now() + REST);
+        }
+        Ok(())
+    }
+
+    fn heard(&mut self, failure: Option<&String>) {
+        self.error = failure.cloned();
+        self.failures = if failure.is_some() { self.failures + 1 } else { 0 };
+        self.resumes = (self.failures >= FAILURES).then(|| Instant::now() + REST);
+    }
+}
+
+/// This node's calls of the filter.
+pub struct Filter {
+    caller: OnceLock<Caller>,
+    standing: Mutex<Standing>,
+    calls: Semaphore,
+}
+
+impl Default for Filter {
+    fn default() -> Self {
+        let (caller, standing) = Default::default();
+        Self { caller, standing, calls: Semaphore::new(MAX_CALLS) }
+    }
+}
+
+/// Who wants to send or edit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum By {
+    User,
+    BackEnd,
+}
+
+/// What the filter says.
+#[derive(Debug, PartialEq, Eq)]
+enum Verdict {
+    Pass,
+    Change(Change),
+    Refuse(ErrorBody),
+}
+
+/// What a message becomes.
+#[derive(Debug, PartialEq, Eq)]
+struct Change {
+    body: bytes::Bytes,
+    content_type: Option<CompactString>,
+}
+
+impl Filter {
+    /// Says once how the filter is called.
+    pub(crate) fn call_with(&self, caller: Caller) {
+        self.caller.get_or_init(|| caller);
+    }
+
+    /// Forgets how calls went: the filter has changed.
+    pub(crate) fn reset(&self) {
+        *self.standing.lock() = Standing::default();
+    }
+
+    pub fn standing(&self) -> Standing {
+        self.standing.lock().clone()
+    }
+
+    async fn hear(
+        &self,
+        settings: &Settings,
+        kind: Kind,
+        question: &Value,
+    ) -> Result<Verdict, String> {
+        let caller = self.caller.get().ok_or("outgoing requests are disabled on this node")?;
+        let Ok(_place) = self.calls.try_acquire() else {
+            return Err("too many requests are waiting for the filter".to_owned());
+        };
+        self.standing.lock().admit()?;
+        let found = call(settings, caller, question).await;
+        let found = found.and_then(|answer| read(kind, question, &answer));
+        self.standing.lock().heard(found.as_ref().err());
+        found
+    }
+}
+
+/// Whether a command is of a kind that a filter sees.
+pub(crate) fn is_content(command: &Command) -> bool {
+    Kind::of(command).is_some()
+}
+
+/// The filter, if it has a word in a command of this origin.
+pub(crate) fn concerned<'a>(active: &'a Active, command: &Command, by: By) -> Option<&'a Settings> {
+    let set = active.filter.as_ref().filter(|set| by == By::User || set.back_ends)?;
+    Kind::of(command)
+        .is_some_and(|kind| kind.has_body() || set.kinds.contains(&kind))
+        .then_some(set)
+}
+
+/// Asks a filter that is [`concerned`] what is to become of a command.
+///
+/// # Errors
+/// What the sender is told of a refusal.
+pub(crate) async fn ask(
+    service: &Service,
+    settings: &Settings,
+    command: Command,
+) -> Result<Command, ErrorBody> {
+    let Some(kind) = Kind::of(&command) else { return Ok(command) };
+    if is_repetition(service, &command).await? {
+        return Ok(command);
+    }
+    let began = Instant::now();
+    let verdict = service.filter.hear(settings, kind, &question(kind, &command)).await;
+    let (outcome, result) = match (verdict, settings.otherwise) {
+        (Ok(Verdict::Pass), _) => ("passed", Ok(command)),
+        (Ok(Verdict::Change(change)), _) => ("changed", Ok(changed(command, change))),
+        (Ok(Verdict::Refuse(why)), _) => ("refused", Err(why)),
+        (Err(_), Otherwise::Pass) => ("silent", Ok(command)),
+        (Err(_), Otherwise::Refuse) => {
+            let message = "the message filter is unavailable";
+            ("silent", Err(error(ErrorCode::NotAvailable, message)))
+        }
+    };
+    service.metrics.filtered(outcome, began.elapsed());
+    result
+}
+
+/// Whether the answer to a request is known already: it will be given again.
+pub(crate) async fn is_repetition(service: &Service, command: &Command) -> Result<bool, ErrorBody> {
+    let (Command::Send { sender: user, client_id, .. }
+    | Command::Post { user, client_id, .. }
+    | Command::Revise { user, client_id, .. }
+    | Command::CreateConversation { owner: user, client_id, .. }) = command
+    else {
+        return Ok(false);
+    };
+    let (user, client_id, clock_ms) = (user.clone(), client_id.clone(), service.cluster.unix_ms());
+    service.reads.view(move |view| view.remembers(&user, &client_id, clock_ms)).await
+}
+
+async fn call(settings: &Settings, caller: &Caller, question: &Value) -> Result<Vec<u8>, String> {
+    let id = format!("flt_{:032x}", rand::random::<u128>());
+    let Settings { url, secrets, timeout_ms, .. } = settings;
+    let call = Call { url, secrets, id: &id, body: question.to_string(), is_asked: true };
+    match timeout(Duration::from_millis(*timeout_ms), caller.call(call)).await {
+        Ok(Outcome::Taken { answer }) => Ok(answer),
+        Ok(Outcome::Gone) => Err("the endpoint returned 410 Gone".to_owned()),
+        Ok(Outcome::Failed(why)) => Err(why),
+        Err(_) => Err(format!("no response within {timeout_ms} ms")),
+    }
+}
+
+#[derive(Deserialize)]
+struct Answer {
+    refuse: Option<Refusal>,
+    body: Option<String>,
+    body_base64: Option<String>,
+    content_type: Option<CompactString>,
+}
+
+/// For the sender: a text, with one of the protocol's codes if the filter likes.
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Refusal {
+    Text(String),
+    Coded { code: Option<String>, message: String },
+}
+
+fn read(kind: Kind, question: &Value, answer: &[u8]) -> Result<Verdict, String> {
+    let answer = answer.strip_prefix("\u{feff}".as_bytes()).unwrap_or(answer).trim_ascii();
+    // What web frameworks send for a handler that returns nothing, or only a status.
+    let empty = ["", "null", "ok", "\"ok\"", "created", "accepted"];
+    if empty.iter().any(|word| answer.eq_ignore_ascii_case(word.as_bytes())) {
+        return Ok(Verdict::Pass);
+    }
+    let wrong = |why: &str| format!("invalid response: {why}");
+    let Ok(answer @ Value::Object(_)) = serde_json::from_slice(answer) else {
+        return Err(wrong("it is neither empty nor a JSON object"));
+    };
+    let wants_change = match kind.has_body() {
+        true => rewrites_extras(question, &answer),
+        false => CONTENT.iter().any(|field| !answer[field].is_null()),
+    };
+    let failure = answer["error"]
+        .as_str()
+        .filter(|why| !why.is_empty())
+        .map(|_| wrong("it reports an `error`"));
+    let Answer { refuse, body, body_base64, content_type } =
+        serde_json::from_value(answer).map_err(|why| wrong(&why.to_string()))?;
+    if let Some(refusal) = refuse {
+        let (code, message) = match refusal {
+            Refusal::Text(message) => (None, message),
+            Refusal::Coded { code, message } => (code, message),
+        };
+        let code = code.map_or(ErrorCode::Forbidden, |code| ErrorCode::from_text(&code));
+        if code == ErrorCode::Other {
+            return Err(wrong("its `code` is not a protocol error code"));
+        }
+        return Ok(Verdict::Refuse(error(code, message)));
+    }
+    if wants_change {
+        // It cannot be changed, and the filter did not want it as it is.
+        return Ok(Verdict::Refuse(error(ErrorCode::Forbidden, "rejected by the filter")));
+    }
+    if body.is_none() && body_base64.is_none() {
+        return failure.map_or(Ok(Verdict::Pass), Err);
+    }
+    let body = message_body(body, body_base64).map_err(|why| wrong(&why.message))?.into_bytes();
+    let type_bytes = content_type.as_ref().map_or(0, |text| text.len());
+    if body.len() > MAX_BODY_BYTES || type_bytes > MAX_CONTENT_TYPE_BYTES {
+        return Err(wrong("the rewritten message is too long"));
+    }
+    Ok(Verdict::Change(Change { body, content_type }))
+}
+
+/// Whether an answer has other values for a message's `data` or `mentions`. Any other `data` is the filter's own.
+fn rewrites_extras(question: &Value, answer: &Value) -> bool {
+    let differs =
+        |asked: &Value, told: &Value| !asked.is_null() && !told.is_null() && asked != told;
+    let mut data = question["data"].as_object().into_iter().flatten();
+    differs(&question["mentions"], &answer["mentions"])
+        || data.any(|(name, value)| differs(value, &answer["data"][name]))
+}
+
+/// The command with what the filter made of it. What the user asked for stays what tells a repetition.
+fn changed(command: Command, change: Change) -> Command {
+    let Some(asked) = command.fingerprint() else { return command };
+    let Change { body, content_type: new_type } = change;
+    let (user, client_id, attempt, wanted) = match command {
+        Command::Send { sender, target, client_id, attempt, content_type, ttl_ms, .. } => {
+            let (content_type, extras) = (new_type.or(content_type), Extras::default());
+            (
+                sender,
+                client_id,
+                attempt,
+                Wanted::Message { target, body, content_type, ttl_ms, extras },
+            )
+        }
+        Command::Post {
+            user,
+            client_id,
+            attempt,
+            wanted: Wanted::Message { target, content_type, ttl_ms, extras, .. },
+            ..
+        } => {
+            let content_type = new_type.or(content_type);
+            (
+                user,
+                client_id,
+                attempt,
+                Wanted::Message { target, body, content_type, ttl_ms, extras },
+            )
+        }
+        Command::Revise { user, conversation, seq, client_id, attempt, .. } => {
+            (user, client_id, attempt, Wanted::Edit { conversation, seq, body })
+        }
+        other => return other,
+    };
+    Command::Post { user, client_id, attempt, asked: Some(asked), wanted }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::sleep;
+
+    use super::*;
+
+    fn read(kind: Kind, answer: &[u8]) -> Result<Verdict, String> {
+        let question = serde_json::json!({ "data": { "k": "bad" }, "mentions": ["bob"] });
+        super::read(kind, &question, answer)
+    }
+
+    #[test]
+    fn an_answer_passes_changes_or_refuses() {
+        let read = |answer: &[u8]| read(Kind::Message, answer);
+        for pass in
+            ["", " \r\n", "ok", "OK\n", "null", "{}", r#"{"ok": true}"#, r#"{"refuse": null}"#]
+        {
+            assert_eq!(read(pass.as_bytes()), Ok(Verdict::Pass), "{pass}");
+        }
+        let changed = read(br#"{"body": "****"}"#);
+        let body = bytes::Bytes::from_static(b"****");
+        assert_eq!(changed, Ok(Verdict::Change(Change { body, content_type: None })));
+        for (answer, code) in [
+            (r#"{"refuse": "no links"}"#, ErrorCode::Forbidden),
+            (r#"{"refuse": {"message": "no links"}}"#, ErrorCode::Forbidden),
+            (r#"{"refuse": {"code": "blocked", "message": "no links"}}"#, ErrorCode::Blocked),
+        ] {
+            assert_eq!(read(answer.as_bytes()), Ok(Verdict::Refuse(error(code, "no links"))));
+        }
+        let long = format!(r#"{{"body": "{}"}}"#, "x".repeat(MAX_BODY_BYTES + 1));
+        for wrong in [r#"{"body": 7}"#, r#"{"refuse": {"code": "xyz", "message": ""}}"#, &long] {
+            assert!(read(wrong.as_bytes()).is_err());
+        }
+    }
+
+    #[test]
+    fn an_unreadable_answer_is_a_failure() {
+        for wrong in
+            [r#"{"refuse": "no lin"#, "<html></html>", "[]", "false", "\"no\"", "0", "{} {}"]
+        {
+            assert!(read(Kind::Message, wrong.as_bytes()).is_err(), "{wrong}");
+        }
+        assert!(read(Kind::Message, br#"{"error": "the model is down"}"#).is_err());
+        let marked = read(Kind::Message, "\u{feff}{\"refuse\": \"no\"}".as_bytes());
+        assert!(matches!(marked, Ok(Verdict::Refuse(_))));
+    }
+
+    #[test]
+    fn what_cannot_be_changed_is_refused_instead() {
+        for answer in [r#"{"name": "****"}"#, r#"{"body": "****"}"#] {
+            assert!(matches!(read(Kind::Profile, answer.as_bytes()), Ok(Verdict::Refuse(_))));
+        }
+        assert_eq!(read(Kind::Profile, br#"{"ok": true}"#), Ok(Verdict::Pass));
+        for answer in [r#"{"body": "***", "data": {"k": "***"}}"#, r#"{"mentions": []}"#] {
+            assert!(matches!(read(Kind::Message, answer.as_bytes()), Ok(Verdict::Refuse(_))));
+        }
+        for answer in
+            [r#"{"data": {"k": "bad"}, "mentions": ["bob"]}"#, r#"{"data": {"score": 0}}"#]
+        {
+            assert_eq!(read(Kind::Message, answer.as_bytes()), Ok(Verdict::Pass), "{answer}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn nobody_waits_for_a_filter_that_is_down_and_one_sees_when_it_is_back() {
+        let mut standing = Standing::default();
+        let why = "it is down".to_owned();
+        for _ in 0..FAILURES {
+            standing.admit().unwrap();
+            standing.heard(Some(&why));
+        }
+        assert_eq!(standing.admit(), Err(why.clone()));
+        sleep(REST).await;
+        standing.admit().unwrap();
+        assert!(standing.admit().is_err(), "one asks, the others go on");
+        standing.heard(None);
+        standing.admit().unwrap();
+        standing.admit().unwrap();
+    }
+}

@@ -1,0 +1,131 @@
+//! What the filter is told of a command: everything in it that other users will see.
+
+use roost_storage::command::{Actor, Command, Description, Relating, Revision, Target, Wanted};
+use roost_storage::model::{Extras, Tone};
+use roost_storage::note::About;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::convert::body_field;
+
+/// What a question is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kind {
+    Message,
+    Edit,
+    /// A user's name, picture and data.
+    Profile,
+    /// A conversation's name, picture and data.
+    Conversation,
+    /// A contact request, or its acceptance.
+    Relation,
+    Reaction,
+}
+
+impl Kind {
+    /// The kind of a command that shows something to other users.
+    pub(super) fn of(command: &Command) -> Option<Self> {
+        Some(match command {
+            Command::Send { .. } | Command::Post { wanted: Wanted::Message { .. }, .. } => {
+                Self::Message
+            }
+            Command::Revise { revision: Revision::Edit { .. }, .. }
+            | Command::Post { wanted: Wanted::Edit { .. }, .. } => Self::Edit,
+            Command::Note { about: About::User(_), value: Some(_) } => Self::Profile,
+            Command::CreateConversation { name: Some(_), .. } => Self::Conversation,
+            Command::Describe { wanted: Description { name, picture, data, terms: _ }, .. }
+                if name.is_some() || picture.is_some() || data.is_some() =>
+            {
+                Self::Conversation
+            }
+            Command::Relate { wanted: Relating { contact: Some(true), .. }, .. } => Self::Relation,
+            Command::React { on: true, .. } => Self::Reaction,
+            _ => return None,
+        })
+    }
+
+    /// Whether every filter is asked about it, and may replace its body.
+    pub(super) fn has_body(self) -> bool {
+        matches!(self, Self::Message | Self::Edit)
+    }
+}
+
+/// The question about a command of this kind.
+pub(super) fn question(kind: Kind, command: &Command) -> Value {
+    let mut told = match command {
+        Command::Send { sender, target, client_id, body, content_type, ttl_ms, .. }
+        | Command::Post {
+            user: sender,
+            client_id,
+            wanted: Wanted::Message { target, body, content_type, ttl_ms, .. },
+            ..
+        } => {
+            let place = match target {
+                Target::Conversation(id) => ("conversation", id.as_str()),
+                Target::User(id) => ("to", id.as_str()),
+            };
+            let (field, body) = body_field(body);
+            json!({
+                "sender": sender, "client_id": client_id, place.0: place.1, field: body,
+                "content_type": content_type, "ttl_ms": ttl_ms,
+            })
+        }
+        Command::Revise {
+            user,
+            conversation,
+            seq,
+            client_id,
+            revision: Revision::Edit { body },
+            ..
+        }
+        | Command::Post {
+            user, client_id, wanted: Wanted::Edit { conversation, seq, body }, ..
+        } => {
+            let (field, body) = body_field(body);
+            json!({
+                "sender": user, "client_id": client_id, "conversation": conversation, "seq": seq,
+                field: body,
+            })
+        }
+        Command::Note { about: About::User(user), value: Some(profile) } => {
+            let mut told = serde_json::from_slice(profile).map_or(json!({}), Value::Object);
+            told["sender"] = json!(user);
+            told
+        }
+        Command::CreateConversation { owner, members, name, client_id, .. } => {
+            json!({ "sender": owner, "client_id": client_id, "members": members, "name": name })
+        }
+        Command::Describe { actor, conversation, wanted, .. } => {
+            let Description { name, picture, data, terms: _ } = wanted;
+            let sender = match actor {
+                Actor::User(user) => Some(user),
+                Actor::Admin => None,
+            };
+            json!({
+                "sender": sender, "conversation": conversation, "name": name, "picture": picture,
+                "data": data,
+            })
+        }
+        Command::Relate { user, other, wanted } => {
+            json!({ "sender": user, "to": other, "text": wanted.text })
+        }
+        Command::React { user, conversation, seq, reaction, .. } => {
+            json!({ "sender": user, "conversation": conversation, "seq": seq, "reaction": reaction })
+        }
+        _ => json!({}),
+    };
+    if let Command::Post { wanted: Wanted::Message { extras, .. }, .. } = command {
+        let Extras { reply_to, mentions, data, tone } = extras;
+        told["reply_to"] = json!(reply_to);
+        told["mentions"] = json!((!mentions.is_empty()).then_some(mentions));
+        told["data"] = json!((!data.is_empty()).then_some(data));
+        told["silent"] = json!((*tone == Tone::Silent).then_some(true));
+        told["system"] = json!((*tone == Tone::System).then_some(true));
+    }
+    told["kind"] = json!(kind);
+    if let Some(fields) = told.as_object_mut() {
+        fields.retain(|_, value| !value.is_null());
+    }
+    told
+}

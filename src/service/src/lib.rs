@@ -1,0 +1,246 @@
+//! Every operation of a node, whatever interface it comes by: its validation, authorization and execution.
+//!
+//! WebSocket, QUIC and HTTP (in `roost-edge`) and bots ([`events`]) are adapters to [`Service`]. It holds no state that
+//! matters: queues, cursors and conversations are the cluster's, so a client may go to any node at any time.
+//!
+//! | module | |
+//! | --- | --- |
+//! | [`caller`] | who calls, and which checks apply |
+//! | [`commands`] | validates requests and turns them into commands |
+//! | [`submit`] | the one path of a command to the log |
+//! | [`budget`] | limits the commands in flight |
+//! | [`reads`] | answers queries: pages, fresh enough and cut to a frame |
+//! | [`devices`] | admits connected devices, and keeps their commands in order |
+//! | [`signals`] | who is connected, presence, typing, and waking sessions |
+//! | [`events`] | the event feed, webhooks and bots |
+//! | [`filter`], [`policies`] | what the application allows |
+//! | [`settings`] | what administrators set for all nodes at once |
+//! | [`signers`], [`providers`] | the keys that sign tokens |
+//! | [`authority`], [`acme`], [`tls`] | the cluster's certificate authority, and the HTTPS certificate |
+//! | [`backups`] | scheduled backups |
+//! | [`metrics`], [`warnings`], [`traces`] | what a node tells its operator |
+
+mod options;
+pub mod errors;
+pub mod convert;
+mod caller;
+pub mod commands;
+pub mod submit;
+mod budget;
+pub mod reads;
+pub mod devices;
+pub mod signals;
+pub mod events;
+pub mod filter;
+pub mod policies;
+pub mod settings;
+pub mod signers;
+pub mod providers;
+pub mod authority;
+mod acme;
+pub mod tls;
+pub mod backups;
+mod timed;
+mod outbound;
+mod process;
+pub mod metrics;
+pub mod warnings;
+pub mod traces;
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use roost_cluster::{Cluster, host};
+use roost_config::auth::Auth;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+
+use authority::OnRenewal;
+use budget::Budget;
+use events::webhooks::{self, Networks, Standings};
+use filter::Filter;
+use metrics::Metrics;
+use reads::Reads;
+use signals::presence;
+use signals::typing::Typists;
+use traces::Traces;
+
+pub use caller::Caller;
+pub use events::call::LocalReceiver;
+pub use options::{EdgeOptions, Supervisor};
+pub use signals::hub::Hub;
+pub use tls::Certificate;
+
+/// The operations of one node, and the state that they share.
+pub struct Service {
+    /// The replicated state.
+    pub cluster: Cluster,
+    /// Who is connected here.
+    pub hub: Arc<Hub>,
+    /// The keys for tokens.
+    pub auth: Auth,
+    providers: providers::Providers,
+    /// Unset where there is no TLS listener, as in the simulation.
+    certificates: OnceLock<Arc<tls::Certificates>>,
+    /// The node's addresses, limits and timeouts.
+    pub options: EdgeOptions,
+    /// Queries of the local store.
+    pub reads: Reads,
+    /// What `/metrics` shows.
+    pub metrics: Metrics,
+    /// Set if the node exports traces.
+    pub traces: Option<Traces>,
+    budget: Arc<Budget>,
+    typists: Typists,
+    /// How the calls of each webhook went.
+    pub webhooks: Standings,
+    /// The message filter's client.
+    pub filter: Filter,
+    /// This node's copy of the cluster's settings.
+    pub(crate) settings: settings::active::Cache,
+    /// Held during a change of a setting.
+    changing_settings: tokio::sync::Mutex<()>,
+    /// Held while a backup is moved to its destination, so that a shutdown can wait for the abort.
+    uploading: tokio::sync::Mutex<()>,
+    paces: policies::Paces,
+    /// Called, on a thread that may block, when the store has passed a full check.
+    pub on_check_passed: OnceLock<Arc<dyn Fn() + Send + Sync>>,
+    began: Instant,
+    /// True once the node stops.
+    shutdown: watch::Sender<bool>,
+}
+
+/// Why the service could not start.
+#[derive(Debug)]
+pub enum StartError {
+    /// What `webhook_authorities` names is no certificate.
+    Authority(String),
+    /// Traces can't be sent as the `OTEL_` variables say.
+    Traces(String),
+}
+
+impl Service {
+    /// Starts the service and its background tasks. `hub` is the one that observes `cluster`. HTTPS clients are shown
+    /// `https`, and `on_renewal` is given the node's certificate whenever that replaces `certificate`.
+    ///
+    /// # Errors
+    /// [`StartError`] if a setting cannot be used.
+    pub fn run(
+        (cluster, hub): (Cluster, Arc<Hub>),
+        auth: Auth,
+        options: EdgeOptions,
+        certificate: Certificate,
+        https: Arc<tls::Certificates>,
+        on_renewal: OnRenewal,
+    ) -> Result<Arc<Self>, StartError> {
+        let networks = Networks::new(&options.webhook_networks);
+        let client = webhooks::Caller::new(networks, &options.webhook_authorities);
+        let client = client.map_err(StartError::Authority)?;
+        let traces = options.otlp.as_ref().map(|otlp| Traces::start(otlp, &cluster));
+        let traces = traces.transpose().map_err(StartError::Traces)?;
+        let service = Self::new(cluster, hub, auth, options, traces);
+        service.certificates.get_or_init(|| Arc::clone(&https));
+        service.filter.call_with(client.clone());
+        // A key that was retired before this start counts for nobody. If this fails, each request tries again.
+        let _ = settings::active::load(&service);
+        let trusted = Vec::new();
+        let in_use =
+            authority::InUse { certificate, trusted, https: Arc::clone(&https), on_renewal };
+        host::spawn(authority::follow(Arc::clone(&service), in_use));
+        host::spawn(settings::follow(Arc::clone(&service)));
+        host::spawn(providers::follow(Arc::clone(&service)));
+        host::spawn(acme::follow(Arc::clone(&service), https));
+        host::spawn(backups::follow(Arc::clone(&service)));
+        host::spawn(webhooks::run(Arc::clone(&service), client));
+        host::spawn(presence::run(Arc::clone(&service)));
+        Ok(service)
+    }
+
+    /// Starts a service that uses neither files nor the network, for the simulation.
+    pub fn run_local(
+        cluster: Cluster,
+        hub: Arc<Hub>,
+        auth: Auth,
+        options: EdgeOptions,
+    ) -> Arc<Self> {
+        let service = Self::new(cluster, hub, auth, options, None);
+        host::spawn(presence::run(Arc::clone(&service)));
+        service
+    }
+
+    /// Has a [local](Self::run_local) service call webhooks while this node leads. All calls go to `receiver`.
+    pub fn call_webhooks(self: &Arc<Self>, receiver: LocalReceiver) {
+        host::spawn(webhooks::run(Arc::clone(self), webhooks::Caller::Local(receiver)));
+    }
+
+    fn new(
+        cluster: Cluster,
+        hub: Arc<Hub>,
+        auth: Auth,
+        options: EdgeOptions,
+        traces: Option<Traces>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            reads: Reads::new(cluster.clone()),
+            providers: providers::Providers::new(&options.token_jwks),
+            certificates: OnceLock::new(),
+            budget: Budget::new(&options),
+            typists: Typists::default(),
+            webhooks: Standings::default(),
+            filter: Filter::default(),
+            settings: settings::active::Cache::default(),
+            changing_settings: tokio::sync::Mutex::default(),
+            uploading: tokio::sync::Mutex::default(),
+            paces: policies::Paces::default(),
+            on_check_passed: OnceLock::new(),
+            began: Instant::now(),
+            metrics: Metrics::new(options.data.clone()),
+            cluster,
+            hub,
+            auth,
+            options,
+            traces,
+            shutdown: watch::Sender::new(false),
+        })
+    }
+
+    /// By when a request that begins now has its answer.
+    pub fn deadline(&self) -> Instant {
+        Instant::now() + self.options.request_timeout
+    }
+
+    /// Waits until this node shows all that was acknowledged to anybody, unless the caller accepts `local` state.
+    pub async fn refreshed(&self, local: bool) -> Result<(), roost_protocol::ErrorBody> {
+        if local { Ok(()) } else { events::refresh(self).await }
+    }
+
+    /// Whether the node stops.
+    pub fn is_stopping(&self) -> bool {
+        *self.shutdown.borrow()
+    }
+
+    /// Returns once the node stops.
+    pub async fn stopping(&self) {
+        // An error would say that the sender is gone, and it is ours.
+        let _ = self.shutdown.subscribe().wait_for(|stopping| *stopping).await;
+    }
+
+    /// Tells everything that the node stops, and waits for `clients_gone`, at most `grace` long.
+    pub async fn stop(&self, clients_gone: impl Future<Output = ()>, grace: Duration) {
+        self.shutdown.send_replace(true);
+        let gone = async {
+            clients_gone.await;
+            presence::tell_moved(self).await;
+        };
+        // Who does not leave in time is cut off.
+        let _ = timeout(grace, gone).await;
+    }
+
+    /// After [`stop`](Self::stop): lets a backup abort its upload, and exports the last traces.
+    pub async fn flush(&self) {
+        drop(timeout(roost_backups::ABORT_GRACE, self.uploading.lock()).await);
+        if let Some(traces) = &self.traces {
+            traces.stop().await;
+        }
+    }
+}

@@ -1,0 +1,499 @@
+//! What this node counts, for `/metrics` in the formats of OpenMetrics and Prometheus.
+//!
+//! Counters are counted where things happen; positions and sizes are asked of the cluster and the
+//! store when somebody looks.
+
+mod certificate;
+
+use std::collections::HashMap;
+use std::path::PathBuf;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use prometheus_client::encoding::{EncodeLabelSet, text};
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::metrics::info::Info;
+use prometheus_client::registry::Registry;
+use roost_cluster::{ClockTrust, Cluster};
+use roost_protocol::{ErrorCode, OperationKind};
+use roost_storage::model::WebhookId;
+
+use self::certificate::CertificateMetrics;
+use super::events::webhooks::lag;
+use super::process::ProcessCosts;
+use super::timed::Timed;
+
+type Gauge64 = Gauge<u64, AtomicU64>;
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct RequestLabels {
+    operation: &'static str,
+    code: &'static str,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct TransportLabels {
+    transport: &'static str,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct KindLabels {
+    kind: &'static str,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct HttpLabels {
+    method: String,
+    route: String,
+    status: u16,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct WebhookLabels {
+    webhook: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct CallLabels {
+    webhook: String,
+    outcome: &'static str,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct OutcomeLabels {
+    outcome: &'static str,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct PeerLabels {
+    peer: u64,
+}
+
+/// The edge's counters and gauges.
+#[derive(Debug)]
+pub struct Metrics {
+    registry: Registry,
+    /// The operating system's figures, whose names have no prefix.
+    process: Registry,
+    requests: Family<RequestLabels, Counter>,
+    /// The counters of answers without an error, by the operation's number: nearly all answers.
+    done: Vec<Counter>,
+    sessions: Family<TransportLabels, Gauge>,
+    opened: Family<TransportLabels, Counter>,
+    http: Family<HttpLabels, Counter>,
+    webhook_lag: Family<WebhookLabels, Gauge64>,
+    webhook_calls: Family<CallLabels, Counter>,
+    filtered: Family<OutcomeLabels, Counter>,
+    filter_seconds: Histogram,
+    /// Items that were pushed.
+    pub pushed_items: Counter,
+    /// Connections that were closed because the client did not read.
+    pub slow_clients: Counter,
+    /// Connections that were refused because there were too many.
+    pub refused: Counter,
+    devices: Gauge64,
+    stored: Family<KindLabels, Gauge64>,
+    position: Family<KindLabels, Gauge64>,
+    bytes: Family<KindLabels, Gauge64>,
+    term: Gauge64,
+    is_leader: Gauge64,
+    clock_wrong: Gauge64,
+    settled_ms: Gauge64,
+    alarm: Gauge64,
+    data_limit: Gauge64,
+    eviction_blocked: Gauge64,
+    reached: Family<PeerLabels, Gauge64>,
+    clock_ahead_ms: Family<PeerLabels, Gauge>,
+    peer_lag: Family<PeerLabels, Gauge64>,
+    apply_lag: Gauge64,
+    /// The HTTPS certificate's dates.
+    pub certificate: CertificateMetrics,
+    acknowledged: Timed,
+    synced: Timed,
+    backed_up_ms: Gauge64,
+    backup_scheduled: Gauge64,
+    backup_failing: Gauge64,
+}
+
+impl Metrics {
+    /// All at zero, for a node with this data folder.
+    pub(crate) fn new(data: Option<PathBuf>) -> Self {
+        let mut process = Registry::default();
+        process.register_collector(Box::new(ProcessCosts::new(data)));
+        let requests = Family::default();
+        let mut metrics = Self {
+            registry: Registry::with_prefix("roost"),
+            process,
+            done: OperationKind::ALL.iter().map(|kind| done(&requests, *kind)).collect(),
+            requests,
+            sessions: Family::default(),
+            opened: Family::default(),
+            http: Family::default(),
+            webhook_lag: Family::default(),
+            webhook_calls: Family::default(),
+            filtered: Family::default(),
+            filter_seconds: Histogram::new(exponential_buckets(0.001, 2.0, 14)),
+            pushed_items: Counter::default(),
+            slow_clients: Counter::default(),
+            refused: Counter::default(),
+            devices: Gauge64::default(),
+            stored: Family::default(),
+            position: Family::default(),
+            bytes: Family::default(),
+            term: Gauge64::default(),
+            is_leader: Gauge64::default(),
+            clock_wrong: Gauge64::default(),
+            settled_ms: Gauge64::default(),
+            alarm: Gauge64::default(),
+            data_limit: Gauge64::default(),
+            eviction_blocked: Gauge64::default(),
+            reached: Family::default(),
+            clock_ahead_ms: Family::default(),
+            peer_lag: Family::default(),
+            apply_lag: Gauge64::default(),
+            certificate: CertificateMetrics::default(),
+            acknowledged: Timed::default(),
+            synced: Timed::default(),
+            backed_up_ms: Gauge64::default(),
+            backup_scheduled: Gauge64::default(),
+            backup_failing: Gauge64::default(),
+        };
+        metrics.register();
+        metrics
+    }
+
+    fn register(&mut self) {
+        let r = &mut self.registry;
+        r.register(
+            "requests",
+            "Client requests completed, by operation and result code (ok or an error code)",
+            self.requests.clone(),
+        );
+        r.register("sessions", "Open client connections, by transport", self.sessions.clone());
+        r.register("connections", "Client connections opened, by transport", self.opened.clone());
+        r.register(
+            "http_requests",
+            "HTTP requests completed, by method, route and status",
+            self.http.clone(),
+        );
+        r.register(
+            "webhook_lag_events",
+            "Events not yet delivered to a webhook, by webhook",
+            self.webhook_lag.clone(),
+        );
+        r.register(
+            "webhook_calls",
+            "Webhook requests sent by this node, by webhook and outcome",
+            self.webhook_calls.clone(),
+        );
+        r.register(
+            "filtered",
+            "Messages and edits submitted to the filter, by outcome",
+            self.filtered.clone(),
+        );
+        r.register(
+            "filter_seconds",
+            "Time that messages and edits waited for the filter, in seconds",
+            self.filter_seconds.clone(),
+        );
+        r.register("pushed_items", "Queue items pushed to clients", self.pushed_items.clone());
+        r.register(
+            "slow_clients",
+            "Connections closed because the client read too slowly",
+            self.slow_clients.clone(),
+        );
+        r.register(
+            "refused_connections",
+            "Connections refused because a connection limit was reached",
+            self.refused.clone(),
+        );
+        r.register("devices", "Devices connected to this node", self.devices.clone());
+        r.register("stored", "Records in the store, by kind", self.stored.clone());
+        r.register(
+            "log_position",
+            "Raft log indexes of this node, such as committed and applied, by kind",
+            self.position.clone(),
+        );
+        r.register(
+            "store_bytes",
+            "Size of the store in bytes, by tier: dirty and warm in memory, cold on disk",
+            self.bytes.clone(),
+        );
+        r.register("term", "Current Raft term", self.term.clone());
+        r.register(
+            "is_leader",
+            "1 if this node is the Raft leader, otherwise 0",
+            self.is_leader.clone(),
+        );
+        r.register(
+            "clock_wrong",
+            "1 while this node's clock disagrees with a majority of the nodes",
+            self.clock_wrong.clone(),
+        );
+        r.register(
+            "settled_time_ms",
+            "Cluster time up to which expired messages may be deleted from disk, in milliseconds since the Unix epoch",
+            self.settled_ms.clone(),
+        );
+        r.register(
+            "states_differ",
+            "1 once the nodes' state digests differ and no majority can decide which is correct",
+            self.alarm.clone(),
+        );
+        r.register(
+            "data_limit_bytes",
+            "Size in bytes that the data directory may reach before sends are refused",
+            self.data_limit.clone(),
+        );
+        r.register(
+            "eviction_blocked",
+            "1 while this node is low on disk space and eviction is enabled but cannot help",
+            self.eviction_blocked.clone(),
+        );
+        r.register(
+            "peer_reached",
+            "1 while the peer responds to this node, otherwise 0",
+            self.reached.clone(),
+        );
+        r.register(
+            "peer_clock_ahead_ms",
+            "Last measured offset of the peer's clock from this node's, in milliseconds; positive if the peer is \
+             ahead",
+            self.clock_ahead_ms.clone(),
+        );
+        r.register(
+            "peer_lag_entries",
+            "Raft log entries not yet replicated to the peer; reported only by the leader",
+            self.peer_lag.clone(),
+        );
+        r.register(
+            "apply_lag_entries",
+            "Committed Raft log entries that this node has not applied yet",
+            self.apply_lag.clone(),
+        );
+        self.certificate.register(r);
+        r.register(
+            "acknowledge_seconds",
+            "Time from submitting a write on this node until its outcome is known, in seconds",
+            self.acknowledged.clone(),
+        );
+        r.register(
+            "fsync_seconds",
+            "Time to fsync Raft log entries to disk, in seconds",
+            self.synced.clone(),
+        );
+        r.register(
+            "last_backup_time_ms",
+            "Time of the cluster's last successful scheduled full backup, in milliseconds since the Unix epoch; 0 \
+             if there is none",
+            self.backed_up_ms.clone(),
+        );
+        r.register(
+            "backup_scheduled",
+            "1 while a backup schedule is active",
+            self.backup_scheduled.clone(),
+        );
+        r.register(
+            "backup_failing",
+            "1 while scheduled backups are failing",
+            self.backup_failing.clone(),
+        );
+        let build =
+            [("version", env!("CARGO_PKG_VERSION")), ("build", roost_config::BUILD_VERSION)];
+        r.register(
+            "build",
+            "Version and build of Roost that this node runs, as labels",
+            Info::new(build.to_vec()),
+        );
+    }
+
+    /// Counts an answer.
+    pub fn answered(&self, operation: Option<OperationKind>, error: Option<ErrorCode>) {
+        if let (Some(operation), None) = (operation, error) {
+            self.done[operation as usize].inc();
+            return;
+        }
+        let operation = operation.map_or("unknown", OperationKind::as_str);
+        let code = error.map_or("ok", ErrorCode::as_str);
+        self.requests.get_or_create(&RequestLabels { operation, code }).inc();
+    }
+
+    /// Counts an HTTP answer. `route` is the route's pattern, not what was asked for: labels are
+    /// bounded.
+    pub fn http_answered(&self, method: &str, route: &str, status: u16) {
+        let (method, route) = (method.to_owned(), route.to_owned());
+        self.http.get_or_create(&HttpLabels { method, route, status }).inc();
+    }
+
+    /// Counts a question to the filter.
+    pub(crate) fn filtered(&self, outcome: &'static str, took: Duration) {
+        self.filtered.get_or_create(&OutcomeLabels { outcome }).inc();
+        self.filter_seconds.observe(took.as_secs_f64());
+    }
+
+    /// Counts a call of a webhook, `taken` or `failed`.
+    pub(crate) fn webhook_called(&self, webhook: &WebhookId, outcome: &'static str) {
+        let webhook = webhook.as_str().to_owned();
+        self.webhook_calls.get_or_create(&CallLabels { webhook, outcome }).inc();
+    }
+
+    /// Notes how the backup schedule is doing, if there is one.
+    pub(crate) fn backups(&self, health: Option<&roost_backups::Health>) {
+        use roost_backups::State;
+        let state = health.map(|health| health.state);
+        self.backed_up_ms.set(health.and_then(|health| health.last_ms).unwrap_or(0));
+        self.backup_scheduled.set(u64::from(state.is_some_and(|state| state != State::Paused)));
+        self.backup_failing.set(u64::from(state == Some(State::Failing)));
+    }
+
+    /// Counts a connection until the guard is dropped.
+    pub fn connection(&self, transport: &'static str) -> OpenConnection {
+        let labels = TransportLabels { transport };
+        self.opened.get_or_create(&labels).inc();
+        let sessions = self.sessions.get_or_create(&labels).clone();
+        sessions.inc();
+        OpenConnection(sessions)
+    }
+
+    /// The exposition.
+    pub fn exposition(&self, cluster: &Cluster, devices: usize) -> String {
+        self.refresh(cluster, devices);
+        let mut out = String::new();
+        text::encode_registry(&mut out, &self.registry)
+            .and_then(|()| text::encode(&mut out, &self.process))
+            .expect("a string takes every write");
+        out
+    }
+
+    fn refresh(&self, cluster: &Cluster, devices: usize) {
+        let set = |family: &Family<KindLabels, Gauge64>, kind, value| {
+            family.get_or_create(&KindLabels { kind }).set(value);
+        };
+        let counts = cluster.store().counts();
+        set(&self.stored, "users", counts.users);
+        set(&self.stored, "conversations", counts.conversations);
+        set(&self.stored, "messages", counts.messages);
+        set(&self.stored, "references", counts.references);
+        set(&self.stored, "devices", counts.devices);
+        set(&self.stored, "dedup", counts.dedup);
+        let tiers = cluster.store().tier_stats();
+        set(&self.bytes, "dirty", tiers.dirty_bytes as u64);
+        set(&self.bytes, "warm", tiers.warm_bytes as u64);
+        set(&self.bytes, "cold", tiers.cold_bytes);
+        self.webhook_lag.clear();
+        for (id, hook) in cluster.store().feed().webhooks {
+            if let Some(lag) = lag(cluster.store(), &hook) {
+                let labels = WebhookLabels { webhook: id.as_str().to_owned() };
+                self.webhook_lag.get_or_create(&labels).set(lag);
+            }
+        }
+        let status = cluster.status();
+        for (kind, position) in [
+            ("last_log", status.last_log),
+            ("committed", status.committed),
+            ("applied", status.applied),
+            ("checkpoint", status.checkpoint),
+            ("purged", status.purged),
+        ] {
+            set(&self.position, kind, position.unwrap_or(0));
+        }
+        self.term.set(status.term);
+        self.is_leader.set(u64::from(status.leader == Some(status.node)));
+        self.devices.set(devices as u64);
+        self.clock_wrong.set(u64::from(status.time.clock == ClockTrust::Contradicted));
+        self.settled_ms.set(status.time.settled_ms);
+        self.alarm.set(u64::from(status.alarm.is_some()));
+        self.data_limit.set(status.room.map_or(0, |room| room.most));
+        self.eviction_blocked.set(u64::from(status.eviction_blocked.is_some()));
+        let behind = |ahead: Option<u64>, at| ahead.unwrap_or(0).saturating_sub(at);
+        self.apply_lag.set(behind(status.committed, status.applied.unwrap_or(0)));
+        self.peer_lag.clear();
+        if status.leader == Some(status.node) {
+            for (&peer, info) in status.nodes.iter().filter(|(id, _)| **id != status.node) {
+                let lag = behind(status.last_log, info.matched.map_or(0, |matched| matched.index));
+                self.peer_lag.get_or_create(&PeerLabels { peer }).set(lag);
+            }
+        }
+        self.reached.clear();
+        self.clock_ahead_ms.clear();
+        for (peer, status) in status.peers {
+            let labels = PeerLabels { peer };
+            self.reached.get_or_create(&labels).set(u64::from(status.reached));
+            if let Some(ahead_ms) = status.clock_ahead_ms {
+                self.clock_ahead_ms.get_or_create(&labels).set(ahead_ms);
+            }
+        }
+        self.acknowledged.refresh(cluster.acknowledged());
+        self.synced.refresh(cluster.syncs());
+    }
+}
+
+/// OpenMetrics in the older text format, which all tools read. There a counter's type and help stand under the name
+/// that its lines have; and what has no type in the other is one of our counters whose name does not end as it should.
+/// That format has no `info` type, so such a metric is a gauge.
+pub fn as_prometheus_text(openmetrics: &str) -> String {
+    let types =
+        openmetrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));
+    let types: HashMap<&str, &str> = types.collect();
+    let mut text = String::with_capacity(openmetrics.len() + types.len() * 16);
+    for line in openmetrics.lines() {
+        let about =
+            ["# HELP ", "# TYPE "].iter().find_map(|key| Some((key, line.strip_prefix(key)?)));
+        match about.and_then(|(key, rest)| Some((key, rest.split_once(' ')?))) {
+            Some((key, (name, rest))) => {
+                let end = match types.get(name).copied() {
+                    Some("counter") => "_total",
+                    Some("info") => "_info",
+                    _ => "",
+                };
+                let rest = match rest {
+                    "unknown" => "counter",
+                    "info" => "gauge",
+                    other => other,
+                };
+                text.extend([key, name, end, " ", rest, "\n"]);
+            }
+            None => text.extend([line, "\n"]),
+        }
+    }
+    text
+}
+
+fn done(requests: &Family<RequestLabels, Counter>, kind: OperationKind) -> Counter {
+    let labels = RequestLabels { operation: kind.as_str(), code: "ok" };
+    requests.get_or_create(&labels).clone()
+}
+
+/// An open connection, as long as it is held.
+#[derive(Debug)]
+pub struct OpenConnection(Gauge);
+
+impl Drop for OpenConnection {
+    fn drop(&mut self) {
+        self.0.dec();
+    }
+}
+
+#[cfg(test)]
+mod reference;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn in_the_older_format_types_stand_under_the_names_of_their_lines() {
+        let text = as_prometheus_text(
+            "# HELP a Sends.\n# TYPE a counter\na_total{x=\"1\"} 5\n# HELP b Terms.\n# TYPE b gauge\nb 1\n\
+             # HELP c Bytes.\n# TYPE c unknown\nc 7\n# TYPE d info\nd_info 1\n# EOF\n",
+        );
+        assert_eq!(
+            text,
+            "# HELP a_total Sends.\n# TYPE a_total counter\na_total{x=\"1\"} 5\n# HELP b Terms.\n# TYPE b gauge\n\
+             b 1\n# HELP c Bytes.\n# TYPE c counter\nc 7\n# TYPE d_info gauge\nd_info 1\n# EOF\n"
+        );
+    }
+}

@@ -1,0 +1,187 @@
+//! How the edge is set up.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use ipnet::IpNet;
+use roost_cluster::NodeId;
+use roost_config::{NodeConfig, Otlp, PlainHttp, TlsFiles, open_files};
+use roost_protocol::limits::{CONNECT_TIMEOUT_MS, IDLE_TIMEOUT_MS, KEEP_ALIVE_MS};
+use tokio::sync::mpsc;
+use url::Url;
+
+/// Connections of each kind that are possible however few files may be open.
+const FEW: usize = 8;
+
+/// Whoever runs the nodes, and kills those that it is told.
+pub type Supervisor = mpsc::UnboundedSender<NodeId>;
+
+/// Addresses, bounds and times of the edge.
+#[derive(Debug, Clone)]
+pub struct EdgeOptions {
+    /// Where clients connect: HTTP and WebSocket on TCP, QUIC on UDP, the same port.
+    pub listen: SocketAddr,
+    /// The data folder.
+    pub data: Option<PathBuf>,
+    /// What clients that speak TLS on TCP are shown, besides the node's own certificate.
+    pub tls: Option<TlsFiles>,
+    /// Names for which the cluster gets a certificate itself, and where.
+    pub acme_domains: Vec<String>,
+    /// The authority's directory.
+    pub acme_directory: String,
+    /// From where HTTP and WebSocket may come without TLS.
+    pub plain_http: PlainHttp,
+    /// Where sets of keys are whose tokens are accepted: files and addresses.
+    pub token_jwks: Vec<String>,
+    /// What the settings leave open by not checking the issuer of those tokens.
+    pub unchecked_issuer: Option<String>,
+    /// The HTTP proxy for requests to the ACME directory and to identity providers.
+    pub outbound_proxy: Option<Url>,
+    /// The key folder, which may have the cluster's authority.
+    pub keys: Option<PathBuf>,
+    /// Origins that a browser may connect from, besides the node's own; `*` for any.
+    pub allowed_origins: Vec<String>,
+    /// Networks that webhooks may be called in; empty for all.
+    pub webhook_networks: Vec<IpNet>,
+    /// PEM files with authorities for the certificates of webhooks' receivers, besides the system's.
+    pub webhook_authorities: Vec<PathBuf>,
+    /// Where traces go.
+    pub otlp: Option<Otlp>,
+    /// On `roost dev`, who kills the nodes that the chat page names.
+    pub supervisor: Option<Supervisor>,
+    /// Most sessions at a time; a client beyond is told `overloaded`.
+    pub max_sessions: usize,
+    /// Most WebSockets among them: each needs an open file.
+    pub max_websockets: usize,
+    /// Most QUIC sessions among them: each takes eight times the memory of a WebSocket.
+    pub max_quic_sessions: usize,
+    /// Bytes that may wait for all clients together; past that, each connection may leave only a little.
+    pub max_unsent_bytes: usize,
+    /// Most commands that are taken in and have no outcome yet; one beyond is told `overloaded`.
+    pub max_commands: usize,
+    /// Most bytes of these.
+    pub max_command_bytes: usize,
+    /// Most TCP connections at a time that have said nothing yet, or wait for a place. Past that,
+    /// who has been there for a second makes room for the next.
+    pub max_arrivals: usize,
+    /// Most TCP connections beside these that are no session; idle ones make room for others. A
+    /// client beyond waits a second, and is told `overloaded` then.
+    pub max_http_connections: usize,
+    /// Most QUIC handshakes at a time; a client beyond is refused. Past half of it, clients must
+    /// prove their address first.
+    pub max_handshakes: usize,
+    /// Whether clients on this machine's own addresses may take all places, and not only an
+    /// address's share: a proxy here brings everybody's.
+    pub spare_loopback: bool,
+    /// Time for a handshake, for the first request after it, and for the head of any HTTP request.
+    pub connect_timeout: Duration,
+    /// Time for a request. HTTP's have half as much again, for their bodies.
+    pub request_timeout: Duration,
+    /// Time for a fresh look at the cluster in `connect`.
+    pub barrier_timeout: Duration,
+    /// Time between probes of a silent connection.
+    pub keep_alive: Duration,
+    /// Silence after which a connection is closed.
+    pub idle_timeout: Duration,
+    /// Silence between HTTP requests after which a connection is closed.
+    pub http_idle_timeout: Duration,
+    /// Time for a client to take over what is written to it: a frame, or an HTTP answer.
+    pub write_timeout: Duration,
+    /// Time between looks at the queue without a hint.
+    pub look_interval: Duration,
+    /// Time for a closing frame to arrive.
+    pub linger: Duration,
+}
+
+impl EdgeOptions {
+    /// The defaults, on an address.
+    pub fn on(listen: SocketAddr) -> Self {
+        Self {
+            listen,
+            data: None,
+            tls: None,
+            acme_domains: Vec::new(),
+            acme_directory: String::new(),
+            plain_http: PlainHttp::Anywhere,
+            token_jwks: Vec::new(),
+            unchecked_issuer: None,
+            outbound_proxy: None,
+            keys: None,
+            allowed_origins: Vec::new(),
+            webhook_networks: Vec::new(),
+            webhook_authorities: Vec::new(),
+            otlp: None,
+            supervisor: None,
+            max_sessions: 50_000,
+            max_websockets: 50_000,
+            max_quic_sessions: 50_000,
+            max_unsent_bytes: 128 * 1024 * 1024,
+            max_commands: 16_384,
+            max_command_bytes: 64 * 1024 * 1024,
+            max_arrivals: 512,
+            max_http_connections: 1_024,
+            max_handshakes: 512,
+            spare_loopback: true,
+            connect_timeout: Duration::from_millis(CONNECT_TIMEOUT_MS),
+            request_timeout: Duration::from_secs(10),
+            barrier_timeout: Duration::from_secs(2),
+            keep_alive: Duration::from_millis(KEEP_ALIVE_MS),
+            idle_timeout: Duration::from_millis(IDLE_TIMEOUT_MS),
+            // Longer than proxies keep theirs, so that it is never the node that closes one in use.
+            http_idle_timeout: Duration::from_secs(120),
+            write_timeout: Duration::from_secs(20),
+            look_interval: Duration::from_secs(15),
+            linger: Duration::from_secs(2),
+        }
+    }
+}
+
+impl From<&NodeConfig> for EdgeOptions {
+    fn from(config: &NodeConfig) -> Self {
+        let defaults = Self::on(config.listen);
+        // Each connection on TCP is an open file, whatever it does: these three are all there are.
+        let files = open_files::for_clients();
+        let arrivals = (files / 8).clamp(FEW, defaults.max_arrivals);
+        let http = (files / 4).clamp(FEW, defaults.max_http_connections);
+        let websockets = files.saturating_sub(arrivals + http).max(FEW);
+        Self {
+            data: Some(config.data.clone()),
+            tls: config.tls(),
+            acme_domains: config.acme_domains.clone(),
+            acme_directory: config.acme_directory.clone(),
+            plain_http: config.plain_http,
+            token_jwks: config.token_jwks.clone(),
+            unchecked_issuer: config.unchecked_issuer(),
+            outbound_proxy: config.outbound_proxy.clone(),
+            keys: Some(config.keys_folder()),
+            allowed_origins: config.allowed_origins.clone(),
+            webhook_networks: config.webhook_networks.clone(),
+            webhook_authorities: config.webhook_authorities.clone(),
+            otlp: config.otlp.clone(),
+            max_arrivals: arrivals,
+            max_http_connections: http,
+            max_websockets: websockets.min(config.memory.websockets(defaults.max_sessions)),
+            max_quic_sessions: config.memory.quic_sessions(defaults.max_quic_sessions),
+            max_command_bytes: config.memory.buffer_bytes(defaults.max_command_bytes),
+            max_unsent_bytes: config.memory.buffer_bytes(defaults.max_unsent_bytes),
+            ..defaults
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use roost_config::{ByteSize, Settings};
+
+    use super::*;
+
+    #[test]
+    fn the_memory_budget_sizes_buffers_and_connections() {
+        let settings = Settings { memory: Some(ByteSize(256 << 20)), ..Settings::default() };
+        let edge = EdgeOptions::from(&settings.resolve().unwrap());
+        assert_eq!((edge.max_command_bytes, edge.max_unsent_bytes), (16 << 20, 16 << 20));
+        assert_eq!(edge.max_quic_sessions, 1_024);
+        assert!(edge.max_websockets <= 4_096);
+    }
+}

@@ -1,0 +1,64 @@
+//! What `blocks=strict` keeps from a blocked user: the blocker's typing and read marks.
+
+use std::sync::Arc;
+
+use roost_storage::Fault;
+use roost_storage::command::Command;
+use roost_storage::model::{ConversationId, Members, UserId};
+use roost_storage::store::{MemberSummary, View};
+
+use super::{Blocks, Policies};
+use crate::{Service, settings};
+
+/// The command that does what a user's command means under these policies.
+pub(crate) fn adapt(service: &Service, set: &Policies, command: Command) -> Command {
+    match command {
+        Command::Read { user, conversation, seq }
+            if set.blocks == Blocks::Strict && service.cluster.store().rules() >= 7 =>
+        {
+            Command::ReadPrivately { user, conversation, seq }
+        }
+        other => other,
+    }
+}
+
+/// Whether blocks are strict, by the same state that the blocks are read from.
+fn are_blocks_strict(view: &View<'_>) -> Result<bool, Fault> {
+    let set: Option<Policies> = settings::decode(view.note(&Policies::about())?.as_ref());
+    Ok(set.is_some_and(|set| set.blocks == Blocks::Strict))
+}
+
+/// The members who may be told that this one is typing.
+pub(crate) fn typing_audience(
+    view: &View<'_>,
+    conversation: &ConversationId,
+    typist: &UserId,
+) -> Result<Arc<Members>, Fault> {
+    let members = view.company(conversation)?;
+    if !are_blocks_strict(view)? {
+        return Ok(members);
+    }
+    let mut audience = Arc::clone(&members);
+    for member in members.keys() {
+        if view.relation(typist, member)?.blocks {
+            Arc::make_mut(&mut audience).remove(member);
+        }
+    }
+    Ok(audience)
+}
+
+/// Takes the read positions that a reader may not see out of a page of members.
+pub(crate) fn hide_read_marks(
+    view: &View<'_>,
+    reader: &UserId,
+    members: &mut [MemberSummary],
+) -> Result<(), Fault> {
+    if are_blocks_strict(view)? {
+        for member in members {
+            if view.relation(&member.user, reader)?.blocks {
+                member.read = 0;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,217 @@
+//! The keys of identity providers, which change them without notice: fetched periodically, and when a token names one
+//! that is not known. Such a token waits for that fetch, and gets a retryable error if the fetch fails.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use reqwest::Client;
+use roost_config::auth::{AuthError, Identity, Verifier};
+use roost_config::read_text;
+use roost_protocol::{ErrorBody, ErrorCode};
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::Service;
+use super::errors::error;
+use super::outbound::{self, with_cause};
+
+/// Between two fetches.
+const LOOK_EVERY: Duration = Duration::from_secs(5 * 60);
+/// Whatever tokens name, a set is fetched once in this time on average, after a burst of [`BURST`] fetches.
+const PAUSE: Duration = Duration::from_secs(10);
+const BURST: u32 = 4;
+/// The pause after a first failed fetch. It doubles up to [`PAUSE`].
+const FIRST_RETRY: Duration = Duration::from_secs(1);
+/// Time for an answer.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// How long a token waits for a fetch.
+const WAIT: Duration = Duration::from_secs(2);
+/// When a client should try again, in milliseconds.
+const RETRY_AFTER_MS: u64 = 1_000;
+const MAX_SET_BYTES: usize = 256 * 1024;
+
+/// The key sets that the settings name.
+pub(crate) struct Providers(Vec<Source>);
+
+struct Source {
+    /// A URL or a file.
+    location: String,
+    /// Told when a token needs a key that is not known.
+    wanted: Notify,
+    state: watch::Sender<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// How many fetches have ended.
+    fetches: u64,
+    /// Whether any of them succeeded.
+    loaded: bool,
+    /// Why the last one failed.
+    failure: Option<String>,
+    /// Whether the next one has to wait for the rate limit.
+    throttled: bool,
+}
+
+impl Providers {
+    pub(crate) fn new(locations: &[String]) -> Self {
+        let source = |location: &String| Source {
+            location: location.clone(),
+            wanted: Notify::new(),
+            state: watch::Sender::default(),
+        };
+        Self(locations.iter().map(source).collect())
+    }
+
+    /// Whether every set was loaded at least once.
+    pub(crate) fn has_all_sets(&self) -> bool {
+        self.0.iter().all(|source| source.state.borrow().loaded)
+    }
+
+    /// The sets whose last fetch failed, each with the reason.
+    pub(crate) fn failures(&self) -> Vec<String> {
+        self.0.iter().filter_map(|source| source.state.borrow().failure.clone()).collect()
+    }
+}
+
+impl Source {
+    /// Has the set fetched again, as far as the rate limit allows. Returns whether this node's copy is current.
+    async fn refresh(&self) -> bool {
+        let mut state = self.state.subscribe();
+        let fetches = state.borrow().fetches;
+        self.wanted.notify_one();
+        let settled = |now: &State| now.fetches > fetches || now.throttled || now.failure.is_some();
+        let state = timeout(WAIT, state.wait_for(settled)).await;
+        state.is_ok_and(|state| state.is_ok_and(|state| state.failure.is_none()))
+    }
+
+    async fn follow(&self, verifier: &Verifier, http: &Client) {
+        // A leaky bucket: each fetch moves this on by a pause.
+        let mut drained_at = Instant::now();
+        let mut retry = FIRST_RETRY;
+        loop {
+            let location = &self.location;
+            let found = look(http, location).await;
+            let taken = found.and_then(|set| verifier.accept_set(location, &set));
+            let failure = taken.err().map(|why| format!("{location} {why}"));
+            let (has_failed, now) = (failure.is_some(), Instant::now());
+            if !has_failed {
+                drained_at = drained_at.max(now) + PAUSE;
+            }
+            let throttle = drained_at.saturating_duration_since(now + PAUSE * (BURST - 1));
+            self.state.send_modify(|state| {
+                match &failure {
+                    Some(why) if state.failure != failure => tracing::warn!("token_jwks: {why}"),
+                    None if state.failure.is_some() => {
+                        tracing::info!("token_jwks: {location} is available again");
+                    }
+                    _ => {}
+                }
+                let (fetches, loaded) = (state.fetches + 1, state.loaded || !has_failed);
+                *state = State { fetches, loaded, failure, throttled: !throttle.is_zero() };
+            });
+            if has_failed {
+                sleep(retry).await;
+                retry = (retry * 2).min(PAUSE);
+                continue;
+            }
+            retry = FIRST_RETRY;
+            if !throttle.is_zero() {
+                sleep_until(now + throttle).await;
+                self.state.send_modify(|state| state.throttled = false);
+            }
+            // Either will do.
+            let _ = timeout(LOOK_EVERY, self.wanted.notified()).await;
+        }
+    }
+}
+
+/// Who a token speaks for. Every way into the node checks tokens here.
+///
+/// # Errors
+/// `not_available` if only a provider that cannot be reached could tell; otherwise `unauthorized`.
+pub(crate) async fn verify(service: &Service, token: &str) -> Result<Identity, ErrorBody> {
+    // Read first: a set may arrive between a refusal and the question why.
+    let has_all_sets = service.providers.has_all_sets();
+    let verifier = &service.auth.verifier;
+    let unauthorized = |why: AuthError| error(ErrorCode::Unauthorized, why.to_string());
+    let sources = &service.providers.0;
+    match verifier.verify(token) {
+        Err(why)
+            if !sources.is_empty() && verifier.may_need_provider_key(token, why, has_all_sets) => {}
+        settled => return settled.map_err(unauthorized),
+    }
+    let is_current = join_all(sources.iter().map(Source::refresh)).await.iter().all(|it| *it);
+    verifier.verify(token).map_err(|why| {
+        if is_current || !verifier.may_need_provider_key(token, why, has_all_sets) {
+            return unauthorized(why);
+        }
+        let message =
+            "the token cannot be checked now: this node cannot fetch the identity provider's keys";
+        error(ErrorCode::NotAvailable, message).after_ms(RETRY_AFTER_MS)
+    })
+}
+
+/// Whether a set is to be asked for over the network.
+fn is_address(source: &str) -> bool {
+    let scheme = source.split_once("://").map(|(scheme, _)| scheme.to_ascii_lowercase());
+    matches!(scheme.as_deref(), Some("http" | "https"))
+}
+
+/// Follows the sets that the settings name, as long as the node runs. A slow provider does not delay the others.
+pub(crate) async fn follow(service: Arc<Service>) {
+    let sources = &service.providers.0;
+    if sources.is_empty() {
+        return;
+    }
+    let http = match outbound::client(&service.options, PATIENCE) {
+        Ok(http) => http,
+        Err(why) => {
+            return tracing::error!(%why, "cannot create the HTTP client for identity providers");
+        }
+    };
+    let all = join_all(sources.iter().map(|source| source.follow(&service.auth.verifier, &http)));
+    tokio::select! {
+        _ = all => {}
+        () = service.stopping() => {}
+    }
+}
+
+async fn look(http: &Client, source: &str) -> Result<String, String> {
+    if !is_address(source) {
+        return read(Path::new(source));
+    }
+    let unreached =
+        |why: reqwest::Error| format!("does not respond: {}", with_cause(&why.without_url()));
+    let mut answer = http.get(source).send().await.map_err(unreached)?;
+    if !answer.status().is_success() {
+        return Err(format!("returned {}", answer.status()));
+    }
+    let mut set = Vec::new();
+    while let Some(part) = answer.chunk().await.map_err(unreached)? {
+        set.extend_from_slice(&part);
+        if set.len() > MAX_SET_BYTES {
+            return Err(format!("is longer than {MAX_SET_BYTES} bytes"));
+        }
+    }
+    String::from_utf8(set).map_err(|_| "is not text".to_owned())
+}
+
+/// Takes up the sets that are files.
+///
+/// # Errors
+/// Which can't be used, and why.
+pub fn accept_files(verifier: &Verifier, sources: &[String]) -> Result<(), String> {
+    for file in sources.iter().filter(|source| !is_address(source)) {
+        let taken = read(Path::new(file)).and_then(|set| verifier.accept_set(file, &set));
+        taken.map_err(|why| format!("token-jwks: {file} {why}"))?;
+    }
+    Ok(())
+}
+
+fn read(path: &Path) -> Result<String, String> {
+    let text = read_text(path).map_err(|why| format!("can't be read: {why}"))?;
+    Ok(text.as_str().to_owned())
+}

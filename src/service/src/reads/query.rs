@@ -1,0 +1,68 @@
+//! What clients read: their queries, and the pages that are pushed to them.
+
+use roost_protocol::request::{
+    Conversations, History, Members, OneConversation, OperationKind, Pull, QueryPresence,
+    QueryProfiles, Reactions, Relations, Typing, Unread,
+};
+use roost_protocol::{CompactString, Item};
+
+/// A page of the queue, ready for clients.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PushPage {
+    /// The queue's oldest sequence.
+    pub head: u64,
+    /// In ascending order.
+    pub items: Vec<Item>,
+    /// The queue's newest sequence.
+    pub tail: u64,
+    /// The log index that the node had applied.
+    pub applied: u64,
+    /// The mark to keep with the items.
+    pub mark: Option<CompactString>,
+}
+
+/// What a client asked for that changes nothing in the store.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Query {
+    /// A page of the queue.
+    Pull(Pull),
+    /// A page of a conversation.
+    History(History),
+    /// A page of the user's conversations.
+    Conversations(Conversations),
+    /// A page of a conversation's members.
+    Members(Members),
+    /// Telling that the user is typing.
+    Typing(Typing),
+    /// Who is online.
+    Presence(QueryPresence),
+    /// What users show of themselves.
+    Profiles(QueryProfiles),
+    /// A page of the user's relations.
+    Relations(Relations),
+    /// One conversation of the user's.
+    Conversation(OneConversation),
+    /// How much the user has not read.
+    Unread(Unread),
+    /// A page of those who react to a message.
+    Reactions(Reactions),
+}
+
+impl Query {
+    /// Which operation it is.
+    pub fn operation(&self) -> OperationKind {
+        match self {
+            Self::Pull(_) => OperationKind::Pull,
+            Self::History(_) => OperationKind::History,
+            Self::Conversations(_) => OperationKind::Conversations,
+            Self::Members(_) => OperationKind::Members,
+            Self::Typing(_) => OperationKind::Typing,
+            Self::Presence(_) => OperationKind::Presence,
+            Self::Profiles(_) => OperationKind::Profiles,
+            Self::Relations(_) => OperationKind::Relations,
+            Self::Conversation(_) => OperationKind::Conversation,
+            Self::Unread(_) => OperationKind::Unread,
+            Self::Reactions(_) => OperationKind::Reactions,
+        }
+    }
+}

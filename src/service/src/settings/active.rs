@@ -1,0 +1,90 @@
+//! The settings that requests are checked against: this node's copy, with the version that it was read at.
+//!
+//! The copy may be stale, so it alone never decides a request. A command that the copy lets pass unexamined carries
+//! the version to the log, which refuses it if the settings have changed since. Every other check uses [`fresh`].
+
+use std::sync::Arc;
+
+use parking_lot::{Mutex, RwLock};
+use roost_protocol::ErrorBody;
+use roost_storage::command::Command;
+use roost_storage::model::UserId;
+use tokio::time::Instant;
+
+use super::stored;
+use crate::errors::submit_error;
+use crate::policies::Policies;
+use crate::{Service, filter, signers};
+
+/// The policies and the filter at one version.
+#[derive(Debug, Default)]
+pub struct Active {
+    /// The settings version; `None` before the first read, and under rules that have none.
+    pub(crate) version: Option<u64>,
+    /// The newest log index that was applied when they were read.
+    applied: Option<u64>,
+    pub policies: Policies,
+    pub filter: Option<filter::Settings>,
+}
+
+/// This node's copy.
+#[derive(Debug, Default)]
+pub(crate) struct Cache {
+    active: RwLock<Arc<Active>>,
+    /// Held while the store is read, so that an older read never replaces a newer one.
+    loading: Mutex<()>,
+}
+
+impl Cache {
+    /// The copy as it is.
+    pub(crate) fn get(&self) -> Arc<Active> {
+        Arc::clone(&self.active.read())
+    }
+}
+
+/// Brings the copy, and the accepted token keys, up to date with this node's store.
+pub fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
+    let (cache, store) = (&service.settings, service.cluster.store());
+    let known = cache.get();
+    if known.version.is_some() && known.version == store.settings_version() {
+        return Ok(known);
+    }
+    let _loading = cache.loading.lock();
+    // Both before the notes, which are then at least as new.
+    let applied = store.applied_state().applied.map(|position| position.index);
+    let version = store.settings_version();
+    let known = cache.get();
+    if known.version == version && (version.is_some() || known.applied == applied) {
+        return Ok(known);
+    }
+    let policies = stored(service, &Policies::about())?.unwrap_or_default();
+    let filter = stored(service, &filter::Settings::about())?;
+    signers::take_up(service)?;
+    if filter != known.filter {
+        service.filter.reset();
+    }
+    let active = Arc::new(Active { version, applied, policies, filter });
+    *cache.active.write() = Arc::clone(&active);
+    Ok(active)
+}
+
+/// The settings with every change that was acknowledged, at any node, before this call.
+///
+/// # Errors
+/// `not_available` if this node cannot confirm that by the deadline.
+pub async fn fresh(service: &Service, deadline: Instant) -> Result<Arc<Active>, ErrorBody> {
+    service.cluster.read_barrier(deadline).await.map_err(|why| submit_error(&why))?;
+    load(service)
+}
+
+/// [`fresh`] for a command, which counts against the node's budget while it waits.
+pub(crate) async fn fresh_for(
+    service: &Service,
+    command: &Command,
+    deadline: Instant,
+) -> Result<Arc<Active>, ErrorBody> {
+    // Without references, it takes nothing of any user's share.
+    let waiting = service.budget.take(&UserId::feed(), command, 0, Instant::now());
+    let _waiting = waiting.map_err(|why| submit_error(&why))?;
+    fresh(service, deadline).await
+}

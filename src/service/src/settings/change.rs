@@ -1,0 +1,137 @@
+//! Changing settings by compare-and-set: read, decide, write if it is still what was read, otherwise again.
+
+use bytes::Bytes;
+use roost_cluster::SubmitError;
+use roost_protocol::ErrorBody;
+use roost_storage::command::{Command, Condition, Rejection};
+use roost_storage::feed::WebhookSettings;
+use roost_storage::model::WebhookId;
+use roost_storage::note::About;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::time::timeout_at;
+
+use super::{active, decode};
+use crate::Service;
+use crate::errors::{bad_request, submit_error};
+
+/// A command, and what was read to decide on it; `None` if nothing is to change.
+pub(crate) type Write = Option<(Command, Condition)>;
+
+/// Calls `plan` on a fresh state and submits its write, until no concurrent change gets in between.
+///
+/// It does not count against the command budget: an overloaded node must still take a rate limit. One change at a
+/// time is under way at a node, which also keeps conflicts few.
+pub(crate) async fn update<R, E: From<ErrorBody>>(
+    service: &Service,
+    mut plan: impl FnMut() -> Result<(Write, R), E>,
+) -> Result<R, E> {
+    let deadline = service.deadline();
+    let failed = |why: SubmitError| E::from(submit_error(&why));
+    let turn = timeout_at(deadline, service.changing_settings.lock()).await;
+    let _turn = turn.map_err(|_| failed(SubmitError::NotAvailable))?;
+    loop {
+        service.cluster.read_barrier(deadline).await.map_err(failed)?;
+        let (write, answer) = plan()?;
+        let Some((command, condition)) = write else { return Ok(answer) };
+        match service.propose(guarded(service, command.clone(), condition), deadline).await {
+            Ok(done) => {
+                // Token keys change here before the answer. If this fails, the change is committed all the same.
+                let _ = service.cluster.wait_applied(done.index, deadline).await;
+                let _ = active::load(service);
+                return Ok(answer);
+            }
+            Err(SubmitError::Rejected(Rejection::Changed)) => {}
+            // A command that is repeated after a change of leader may conflict with its own first attempt.
+            Err(SubmitError::DeadlineExceeded)
+                if service.cluster.read_barrier(deadline).await.is_ok()
+                    && is_in_place(service, &command) =>
+            {
+                return Ok(answer);
+            }
+            Err(why) => return Err(failed(why)),
+        }
+    }
+}
+
+/// A command with its condition; without it while some node runs a version that knows no conditions.
+pub(crate) fn guarded(service: &Service, command: Command, condition: Condition) -> Command {
+    match service.cluster.store().settings_version() {
+        Some(_) => command.only_if(condition),
+        None => command,
+    }
+}
+
+/// Whether the state is what a command would make it.
+fn is_in_place(service: &Service, command: &Command) -> bool {
+    match command {
+        Command::Note { about, value } => service.reads.note(about).is_ok_and(|now| now == *value),
+        Command::SetWebhook { id, settings, after: None } => {
+            webhook(service, id).as_ref() == Some(settings)
+        }
+        _ => false,
+    }
+}
+
+/// Replaces a note by what `change` makes of it; `None` is no note.
+pub async fn change_note<R, E: From<ErrorBody>>(
+    service: &Service,
+    about: About,
+    mut change: impl FnMut(Option<&Bytes>) -> Result<(Option<Bytes>, R), E>,
+) -> Result<R, E> {
+    update(service, || {
+        let old = service.reads.note(&about)?;
+        let (new, answer) = change(old.as_ref())?;
+        Ok((swap(&about, old, new), answer))
+    })
+    .await
+}
+
+/// The write that turns a note from `old` into `new`.
+pub(crate) fn swap(about: &About, old: Option<Bytes>, new: Option<Bytes>) -> Write {
+    (old != new).then(|| {
+        let command = Command::Note { about: about.clone(), value: new };
+        (command, Condition::Note { about: about.clone(), value: old })
+    })
+}
+
+/// Changes a setting that is stored as JSON, in place; `None` is no setting.
+pub async fn change<T: Serialize + DeserializeOwned, R, E: From<ErrorBody>>(
+    service: &Service,
+    about: About,
+    mut change: impl FnMut(&mut Option<T>) -> Result<R, E>,
+) -> Result<R, E> {
+    change_note(service, about, |old| {
+        let mut value = decode(old);
+        let answer = change(&mut value)?;
+        Ok((value.as_ref().map(encode).transpose()?, answer))
+    })
+    .await
+}
+
+/// A setting as it is stored.
+pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, ErrorBody> {
+    serde_json::to_vec(value).map(Bytes::from).map_err(|why| bad_request(why.to_string()))
+}
+
+/// Replaces a webhook's settings by what `change` makes of them, with the event after which it goes on, if that changes.
+pub async fn change_webhook<R, E: From<ErrorBody>>(
+    service: &Service,
+    id: &WebhookId,
+    mut change: impl FnMut(Option<WebhookSettings>) -> Result<(WebhookSettings, Option<u64>, R), E>,
+) -> Result<R, E> {
+    update(service, || {
+        let old = webhook(service, id);
+        let (settings, after, answer) = change(old.clone())?;
+        let command = Command::SetWebhook { id: id.clone(), settings, after };
+        let condition = Condition::Webhook { id: id.clone(), settings: old.map(Box::new) };
+        Ok((Some((command, condition)), answer))
+    })
+    .await
+}
+
+/// A webhook's settings, as this node has them.
+pub(crate) fn webhook(service: &Service, id: &WebhookId) -> Option<WebhookSettings> {
+    let mut webhooks = service.cluster.store().feed().webhooks.into_iter();
+    webhooks.find(|(known, _)| known == id).map(|(_, hook)| hook.settings)
+}

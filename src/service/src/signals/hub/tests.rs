@@ -1,0 +1,147 @@
+//! The hub's seats and marks.
+
+use std::future::poll_fn;
+
+use roost_protocol::CloseCode;
+
+use super::*;
+use crate::signals::signal::Marks;
+
+fn user(name: &str) -> UserId {
+    UserId::new(name).unwrap()
+}
+
+fn sit(hub: &Arc<Hub>, name: &str, device: &str) -> (Arc<Signal>, Registration) {
+    let signal = Arc::new(Signal::default());
+    let device = DeviceId::new(device).unwrap();
+    let device = (&device, DeviceKind::App);
+    let when = (hub.arrival(), Some(SINCE));
+    let registration = hub.register(&user(name), device, when, Arc::clone(&signal));
+    (signal, registration)
+}
+
+const SINCE: ClaimTime = ClaimTime { term: 7, count: 1_000 };
+
+fn grew(name: &str, seq: u64) -> Effect {
+    Effect::QueueGrew { user: user(name), seq }
+}
+
+#[test]
+fn only_the_users_own_sessions_are_woken() {
+    let hub = Hub::new();
+    let (alice, _a) = sit(&hub, "alice", "phone");
+    let (other, _b) = sit(&hub, "alice", "laptop");
+    let (bob, _c) = sit(&hub, "bob", "phone");
+    hub.applied(1, &[grew("alice", 7), grew("carol", 1)]);
+    assert_eq!(
+        alice.take(),
+        Marks { tail: 7, look: false, replaced: false, mail: false, end: None }
+    );
+    assert_eq!(other.take().tail, 7);
+    assert_eq!(bob.take().tail, 0);
+}
+
+#[test]
+fn the_same_device_is_replaced_and_others_stay() {
+    let hub = Hub::new();
+    let (old, old_seat) = sit(&hub, "alice", "phone");
+    let (laptop, _b) = sit(&hub, "alice", "laptop");
+    let (new, _c) = sit(&hub, "alice", "phone");
+    assert_eq!(old.take().end, Some(CloseCode::Replaced));
+    assert_eq!(laptop.take().end, None);
+    drop(old_seat);
+    assert_eq!(hub.devices(), 2);
+    hub.applied(1, &[grew("alice", 1)]);
+    assert_eq!(new.take().tail, 1);
+}
+
+#[test]
+fn who_came_earlier_and_was_let_in_later_leaves_the_seat_to_the_other() {
+    let hub = Hub::new();
+    let device = DeviceId::new("phone").unwrap();
+    let (gave_up, signal) = ((hub.arrival(), Some(SINCE)), Arc::new(Signal::default()));
+    let (living, _seat) = sit(&hub, "alice", "phone");
+    let sits = (&device, DeviceKind::App);
+    let late = hub.register(&user("alice"), sits, gave_up, Arc::clone(&signal));
+    assert_eq!(signal.take().end, Some(CloseCode::Replaced));
+    drop(late);
+    assert_eq!((living.take().end, hub.devices()), (None, 1));
+}
+
+#[test]
+fn a_device_claimed_elsewhere_loses_its_seat_here() {
+    let hub = Hub::new();
+    let (phone, _a) = sit(&hub, "alice", "phone");
+    let (laptop, _b) = sit(&hub, "alice", "laptop");
+    let device = DeviceId::new("phone").unwrap();
+    hub.device_claimed(&user("alice"), &device, ClaimTime { term: 7, count: 999 });
+    hub.device_claimed(&user("alice"), &device, ClaimTime { term: 6, count: 2_000 });
+    assert_eq!(phone.take().end, None, "the claim came late: the device is back here since");
+    hub.device_claimed(&user("alice"), &device, ClaimTime { term: 8, count: 1 });
+    assert_eq!(phone.take().end, Some(CloseCode::Replaced));
+    assert_eq!(laptop.take().end, None);
+}
+
+#[test]
+fn a_seat_taken_without_a_leader_yields_to_a_later_claim_only() {
+    let hub = Hub::new();
+    let device = DeviceId::new("phone").unwrap();
+    for (claimed, dated, replaced) in [(5, 6, false), (6, 5, true)] {
+        let signal = Arc::new(Signal::default());
+        let sits = (&device, DeviceKind::App);
+        let when = (hub.arrival(), None);
+        let seat = hub.register(&user("alice"), sits, when, Arc::clone(&signal));
+        let undated = seat.undated();
+        hub.device_claimed(&user("alice"), &device, ClaimTime { term: 1, count: claimed });
+        assert_eq!(signal.take().end, None, "nobody knows yet who came later");
+        assert!(undated.date(ClaimTime { term: 1, count: dated }));
+        assert_eq!(signal.take().end.is_some(), replaced);
+        drop(seat);
+        assert!(!undated.is_taken() && !undated.date(SINCE));
+    }
+}
+
+#[tokio::test]
+async fn who_left_without_a_word_gives_no_sign_of_life() {
+    let hub = Hub::new();
+    for leaves in [false, true] {
+        let (signal, seat) = sit(&hub, "alice", "phone");
+        let undated = seat.undated();
+        let (lives, ()) = tokio::join!(undated.lives(), async {
+            poll_fn(|cx| signal.poll_marks(cx)).await;
+            assert!(signal.wants_sign());
+            if leaves { drop(seat) } else { signal.heard() }
+        });
+        assert_eq!(lives, !leaves);
+    }
+}
+
+#[test]
+fn a_replaced_state_and_a_stop_reach_everybody() {
+    let hub = Hub::new();
+    let (alice, _a) = sit(&hub, "alice", "phone");
+    let (bob, _b) = sit(&hub, "bob", "phone");
+    hub.state_replaced();
+    for marks in [alice.take(), bob.take()] {
+        assert!(marks.look && marks.replaced);
+    }
+    Observer::stopped(&*hub, "disk");
+    assert_eq!(alice.take().end, Some(CloseCode::ShuttingDown));
+    assert_eq!(hub.stopped().borrow().as_deref(), Some("disk"));
+}
+
+#[tokio::test]
+async fn a_mark_set_before_the_wait_is_not_lost() {
+    let hub = Hub::new();
+    let (alice, _a) = sit(&hub, "alice", "phone");
+    hub.applied(1, &[grew("alice", 1)]);
+    hub.applied(2, &[grew("alice", 2)]);
+    assert_eq!(poll_fn(|cx| alice.poll_marks(cx)).await.tail, 2);
+}
+
+#[test]
+fn an_empty_user_leaves_nothing_behind() {
+    let hub = Hub::new();
+    drop(sit(&hub, "alice", "phone"));
+    assert!(hub.users.lock().is_empty());
+}

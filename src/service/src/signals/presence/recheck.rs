@@ -1,0 +1,121 @@
+//! Ends open watches that the `presence` policy no longer allows.
+//!
+//! The apply path only notes whose contacts or memberships have ended; the store is asked here. A change of the policy,
+//! and a snapshot, which has no effects, put all watches in doubt.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roost_protocol::ErrorBody;
+use roost_storage::model::UserId;
+use tokio::sync::Notify;
+use tokio::time::sleep;
+
+use crate::policies::Whom;
+use crate::settings::active;
+use crate::signals::signal::Signal;
+use crate::{Service, policies};
+
+/// The pause before another attempt when the store cannot be read.
+const RETRY: Duration = Duration::from_millis(200);
+
+/// The watches that are to be checked again.
+#[derive(Debug, Default)]
+pub(in crate::signals) struct Doubts {
+    waiting: Mutex<Waiting>,
+    added: Notify,
+    round: AtomicU64,
+}
+
+#[derive(Debug, Default)]
+struct Waiting {
+    all: bool,
+    /// Those that these users have, and those of them.
+    users: BTreeSet<UserId>,
+}
+
+impl Doubts {
+    /// Has the watches that a user has, and the watches of that user, checked again.
+    pub(in crate::signals) fn add(&self, user: &UserId) {
+        self.waiting.lock().users.insert(user.clone());
+        self.added.notify_one();
+    }
+
+    /// Has all watches checked again.
+    pub(in crate::signals) fn add_all(&self) {
+        self.waiting.lock().all = true;
+        self.added.notify_one();
+    }
+
+    /// How many rechecks have begun.
+    pub(super) fn round(&self) -> u64 {
+        self.round.load(Ordering::SeqCst)
+    }
+
+    fn take(&self) -> Waiting {
+        self.round.fetch_add(1, Ordering::SeqCst);
+        std::mem::take(&mut self.waiting.lock())
+    }
+}
+
+/// Checks watches again whenever they are in doubt; it never returns.
+pub(super) async fn run(service: &Service) {
+    let doubts = &service.hub.presence.doubts;
+    let mut settings = service.hub.settings_changed();
+    let mut checked = Whom::Anyone;
+    loop {
+        tokio::select! {
+            () = doubts.added.notified() => {}
+            Ok(()) = settings.changed() => {}
+        }
+        match recheck(service, doubts.take(), checked).await {
+            Ok(policy) => checked = policy,
+            Err(_) => {
+                sleep(RETRY).await;
+                doubts.add_all();
+            }
+        }
+    }
+}
+
+/// Ends those of the waiting watches that are not allowed, and of all if the policy is no longer `checked`. Returns the
+/// policy.
+async fn recheck(service: &Service, waiting: Waiting, checked: Whom) -> Result<Whom, ErrorBody> {
+    let presence = &service.hub.presence;
+    let policy = active::load(service)?.policies.presence;
+    if waiting.all || policy != checked {
+        let all = presence.state.lock().watches.watchers();
+        for signal in all {
+            check(service, policy, &signal, signal.mail.watched()).await?;
+        }
+    } else if policy != Whom::Anyone {
+        for user in &waiting.users {
+            let watchers = presence.state.lock().watches.watchers_of(user).to_vec();
+            for signal in watchers {
+                check(service, policy, &signal, vec![user.clone()]).await?;
+            }
+            for signal in service.hub.signals(&[user]) {
+                check(service, policy, &signal, signal.mail.watched()).await?;
+            }
+        }
+    }
+    Ok(policy)
+}
+
+/// Ends a session's watches of those of these users whom it may not see. They are in the order of their ids.
+async fn check(
+    service: &Service,
+    policy: Whom,
+    signal: &Arc<Signal>,
+    users: Vec<UserId>,
+) -> Result<(), ErrorBody> {
+    let Some(watcher) = signal.mail.watcher() else { return Ok(()) };
+    let visible = policies::visible(service, policy, &watcher, users.clone()).await?;
+    for user in users.iter().filter(|user| visible.binary_search(user).is_err()) {
+        service.hub.presence.hide(signal, user);
+    }
+    Ok(())
+}

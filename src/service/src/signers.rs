@@ -1,0 +1,242 @@
+//! Whose tokens the cluster's nodes accept of each other. Each signs with a key of its own, and publishes the other half of
+//! that, and of the key in its key folder, as a setting of the cluster. A key stays valid until it is retired, also after
+//! its node has left; it is retired for good.
+
+use std::collections::BTreeMap;
+
+use roost_cluster::{NodeId, host};
+use roost_config::keys;
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::model::SettingId;
+use roost_storage::note::About;
+use roost_storage::store::Store;
+use roost_storage::{Fault, Gather as _};
+
+use super::Service;
+use super::errors::{bad_request, error};
+use super::events::refresh;
+use super::settings::change::{Write, encode, swap, update};
+use super::settings::{decode, stored};
+
+/// Settings that hold keys, some forty each. The next one begins when one is full.
+const PAGES: usize = 16;
+/// Bytes that a new key leaves free in a setting, for the numbers of further nodes that hold its keys.
+const SPARE_BYTES: usize = 512;
+
+/// Public keys by their names, each as the `x` of its JWK with the nodes that hold it, `x@3@4`; empty for one that is
+/// retired.
+type Page = BTreeMap<String, String>;
+
+/// All keys, setting by setting.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+pub struct Signers(Vec<Page>);
+
+/// What is known of a key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Key {
+    /// The `x` of its JWK; empty once it is retired.
+    x: String,
+    /// The nodes that hold its private half, or did; none once it is retired.
+    pub nodes: Vec<NodeId>,
+}
+
+impl Key {
+    fn of(value: &str) -> Self {
+        let mut parts = value.split('@');
+        let x = parts.next().unwrap_or_default().to_owned();
+        Self { x, nodes: parts.filter_map(|node| node.parse().ok()).collect() }
+    }
+
+    pub fn is_retired(&self) -> bool {
+        self.x.is_empty()
+    }
+}
+
+impl Signers {
+    /// The keys by their names. A key that two nodes published at once in two settings is retired if one says so.
+    pub fn keys(&self) -> BTreeMap<String, Key> {
+        let mut keys = BTreeMap::new();
+        for (kid, value) in self.0.iter().flatten() {
+            if value.is_empty() || !keys.contains_key(kid) {
+                keys.insert(kid.clone(), Key::of(value));
+            }
+        }
+        keys
+    }
+
+    fn entry(&mut self, kid: &str) -> Option<&mut String> {
+        self.0.iter_mut().find_map(|page| page.get_mut(kid))
+    }
+
+    /// Records that a node holds a key, unless that is retired.
+    fn publish(&mut self, kid: &str, x: &str, node: NodeId) -> Result<(), ErrorBody> {
+        if let Some(value) = self.entry(kid) {
+            if !value.is_empty() && !Key::of(value).nodes.contains(&node) {
+                *value = format!("{value}@{node}");
+            }
+            return Ok(());
+        }
+        let value = format!("{x}@{node}");
+        let bytes = |kid: &str, value: &str| kid.len() + value.len() + r#""":"","#.len();
+        let fits = |page: &Page| {
+            let used: usize = page.iter().map(|(kid, value)| bytes(kid, value)).sum();
+            used + bytes(kid, &value) + SPARE_BYTES <= MAX_NOTE_BYTES
+        };
+        let place = self.0.iter().position(fits).unwrap_or(self.0.len());
+        if place == PAGES {
+            let message = "the cluster has too many token keys: retire those of removed nodes";
+            return Err(error(ErrorCode::TooLarge, message));
+        }
+        self.0.resize_with(self.0.len().max(place + 1), Page::new);
+        self.0[place].insert(kid.to_owned(), value);
+        Ok(())
+    }
+
+    fn retire(&mut self, kid: &str) -> Result<(), ErrorBody> {
+        let is_last = self.keys().iter().all(|(other, key)| other == kid || key.is_retired());
+        match self.entry(kid) {
+            None => Err(error(ErrorCode::NotFound, "no node of this cluster has such a key")),
+            Some(_) if is_last => Err(bad_request("this is the only key that signs tokens")),
+            Some(value) => {
+                value.clear();
+                Ok(())
+            }
+        }
+    }
+}
+
+fn about(page: usize) -> About {
+    let name = if page == 0 { "signers".to_owned() } else { format!("signers-{}", page + 1) };
+    About::Setting(SettingId::new(name).expect("a short name"))
+}
+
+/// All keys, as this node has them.
+fn known(service: &Service) -> Result<Signers, ErrorBody> {
+    let pages = (0..PAGES).map_while(|page| stored(service, &about(page)).transpose());
+    pages.collect::<Result<_, _>>().map(Signers)
+}
+
+/// The names of the keys whose tokens a store accepts.
+pub fn valid_in(store: &Store) -> Result<Vec<String>, Fault> {
+    let notes = (0..PAGES).map_while(|page| store.view(|view| view.note(&about(page))).transpose());
+    let pages = notes.map(|note| Ok(decode(Some(&note?)).unwrap_or_default()));
+    let keys = Signers(pages.collect::<Result<_, Fault>>()?).keys().into_iter();
+    Ok(keys.filter(|(_, key)| !key.is_retired()).map(|(kid, _)| kid).collect())
+}
+
+/// The write that makes a change of one key.
+fn plan(
+    service: &Service,
+    change: impl FnOnce(&mut Signers) -> Result<(), ErrorBody>,
+) -> Result<(Write, ()), ErrorBody> {
+    let notes = (0..PAGES).map_while(|page| service.reads.note(&about(page)).transpose());
+    let notes: Vec<_> = notes.collect::<Result<_, _>>()?;
+    let old = Signers(notes.iter().map(|note| decode(Some(note)).unwrap_or_default()).collect());
+    let mut new = old.clone();
+    change(&mut new)?;
+    let mut pages = new.0.iter().enumerate();
+    let Some((place, page)) = pages.find(|(place, page)| old.0.get(*place) != Some(page)) else {
+        return Ok((None, ()));
+    };
+    Ok((swap(&about(place), notes.get(place).cloned(), Some(encode(page)?)), ()))
+}
+
+/// Accepts the tokens of the keys that this node knows of.
+pub(crate) fn take_up(service: &Service) -> Result<(), ErrorBody> {
+    let keys = known(service)?.keys().into_iter().map(|(kid, key)| (kid, key.x));
+    service.auth.follow_nodes(&keys.gather());
+    Ok(())
+}
+
+/// Publishes this node's keys where they are missing; whether none is missing any more.
+pub(crate) async fn follow(service: &Service) -> bool {
+    let Ok(known) = known(service) else { return false };
+    note_retired(service, &known).await;
+    let node = service.cluster.node_id();
+    for key in service.auth.signers() {
+        let publish = |all: &mut Signers| all.publish(key.kid(), key.public_x(), node);
+        let mut wanted = known.clone();
+        if publish(&mut wanted).is_ok() && wanted == known {
+            continue;
+        }
+        // Older rules know no settings; the next look tries again.
+        if let Err(why) = update(service, || plan(service, publish)).await {
+            if why.code == ErrorCode::TooLarge {
+                tracing::error!(why = why.message, "this node's token key cannot be published");
+                continue;
+            }
+            tracing::debug!(why = why.message, "this node's token keys can't be published yet");
+            return false;
+        }
+    }
+    true
+}
+
+/// Tells who signs tokens on this machine that the key folder's key is retired.
+async fn note_retired(service: &Service, known: &Signers) {
+    let shared = service.auth.signers().next().map(|key| key.kid().to_owned());
+    let retired = shared.filter(|kid| known.keys().get(kid).is_some_and(Key::is_retired));
+    let (Some(kid), Some(data)) = (retired, service.options.data.clone()) else { return };
+    let noted = host::apart(move || {
+        if keys::is_retired(&data, &kid) { Ok(()) } else { keys::note_retired(&data, &kid) }
+    });
+    if let Ok(Err(why)) = noted.await {
+        tracing::warn!(%why, "cannot tell `roost token` on this machine that its key is retired");
+    }
+}
+
+/// All keys.
+pub async fn all(service: &Service) -> Result<Signers, ErrorBody> {
+    refresh(service).await?;
+    known(service)
+}
+
+/// Has all nodes refuse the tokens of a key, from now on and for good.
+pub async fn retire(service: &Service, kid: &str) -> Result<(), ErrorBody> {
+    update(service, || plan(service, |all| all.retire(kid))).await
+}
+
+/// The valid keys that a node holds and no other member does, by this node's state.
+pub fn only_of(service: &Service, node: NodeId) -> Result<Vec<String>, ErrorBody> {
+    let members = service.cluster.status().nodes;
+    let stays = |holder: &NodeId| *holder != node && members.contains_key(holder);
+    let keys = known(service)?.keys().into_iter();
+    let own = keys.filter(|(_, key)| key.nodes.contains(&node) && !key.nodes.iter().any(stays));
+    // This node may not have published its keys yet.
+    let is_here = |kid: &String| service.auth.signers().any(|key| key.kid() == kid);
+    let here_stays = service.cluster.node_id() != node;
+    Ok(own.map(|(kid, _)| kid).filter(|kid| !(here_stays && is_here(kid))).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_key_is_forgotten_however_many_nodes_came_and_went() {
+        let (mut all, x) = (Signers::default(), "x".repeat(43));
+        let kid = |node: u64| format!("{node:043}");
+        let published =
+            (1..).take_while(|node| all.publish(&kid(*node), &x, *node).is_ok()).count();
+        assert!(published > 500, "{published}");
+        assert_eq!(all.keys().len(), published);
+        assert!(all.0.iter().all(|page| encode(page).unwrap().len() <= MAX_NOTE_BYTES));
+        // Retired keys make room, and stay retired.
+        (1..=4).for_each(|node| all.retire(&kid(node)).unwrap());
+        all.publish(&kid(9_999), &x, 9_999).unwrap();
+        all.publish(&kid(1), &x, 1).unwrap();
+        assert!(all.keys()[&kid(1)].is_retired());
+    }
+
+    #[test]
+    fn a_key_names_each_of_its_holders_once() {
+        let mut all = Signers::default();
+        for node in [1, 2, 1] {
+            all.publish("shared", "x", node).unwrap();
+        }
+        assert_eq!(all.keys()["shared"], Key { x: "x".to_owned(), nodes: vec![1, 2] });
+        assert_eq!(all.retire("shared").unwrap_err().code, ErrorCode::BadRequest);
+        assert_eq!(all.retire("other").unwrap_err().code, ErrorCode::NotFound);
+    }
+}

@@ -1,0 +1,43 @@
+//! How long things take, as `/metrics` shows it.
+
+use std::collections::HashMap;
+use std::fmt;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use prometheus_client::encoding::{EncodeMetric, MetricEncoder};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::exemplar::Exemplar;
+use roost_storage::timings::Timings;
+
+type NoLabels = [(&'static str, &'static str); 0];
+
+/// What was counted elsewhere, when somebody looked. Clones share it.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Timed(Arc<Mutex<Counted>>);
+
+#[derive(Debug, Default)]
+struct Counted {
+    seconds: f64,
+    counts: Vec<(f64, u64)>,
+}
+
+impl Timed {
+    /// Takes what was counted so far.
+    pub(crate) fn refresh(&self, timings: &Timings) {
+        *self.0.lock() = Counted { seconds: timings.total_seconds(), counts: timings.counts() };
+    }
+}
+
+impl EncodeMetric for Timed {
+    fn encode(&self, mut encoder: MetricEncoder<'_>) -> Result<(), fmt::Error> {
+        let Counted { seconds, counts } = &*self.0.lock();
+        let all = counts.iter().map(|(_, count)| count).sum();
+        let no_examples: Option<&HashMap<usize, Exemplar<NoLabels, f64>>> = None;
+        encoder.encode_histogram(*seconds, all, counts, no_examples)
+    }
+
+    fn metric_type(&self) -> MetricType {
+        MetricType::Histogram
+    }
+}

@@ -1,0 +1,381 @@
+//! TLS on the port where HTTP and WebSocket are: which certificate whom is shown.
+//!
+//! Who asks for the cluster's own names gets the certificate that its authority signed, as on QUIC. All others get the
+//! one of the settings, if there is one, or the one that the cluster got itself. Files are read again and again, so that a
+//! renewed one needs no restart. A working certificate is replaced only by one that works too ([`Validity`]).
+
+pub(crate) mod validity;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::RwLock;
+use roost_cluster::host;
+use roost_config::keys::CLUSTER_NAME;
+use roost_config::keys::NodeKeys;
+use roost_config::{TlsFiles, read_text};
+use roost_storage::Gather as _;
+use rustls::crypto::ring;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+use tokio::time::sleep;
+pub use tokio_rustls::TlsAcceptor;
+
+use crate::tls::validity::Validity;
+
+/// Between two looks at the files.
+const LOOK_EVERY: Duration = Duration::from_secs(10);
+
+/// What is spoken in TLS on this port.
+const HTTP_1: &[u8] = b"http/1.1";
+/// What an authority speaks that looks whether a name is this node's (RFC 8737): nothing but a handshake.
+const ACME: &[u8] = b"acme-tls/1";
+
+/// The certificate that clients see on QUIC, and in TLS on TCP unless there is another one.
+#[derive(Debug)]
+pub struct Certificate {
+    /// The certificate, and those that lead to its authority.
+    pub chain: Vec<CertificateDer<'static>>,
+    /// Its key.
+    pub key: PrivateKeyDer<'static>,
+}
+
+impl Certificate {
+    /// A second one with the same key.
+    pub fn copy(&self) -> Self {
+        Self { chain: self.chain.clone(), key: self.key.clone_key() }
+    }
+}
+
+impl From<&NodeKeys> for Certificate {
+    fn from(keys: &NodeKeys) -> Self {
+        Self { chain: keys.chain.clone(), key: keys.key.clone_key() }
+    }
+}
+
+/// A certificate with its key, from the settings' files.
+#[derive(Debug)]
+struct Own {
+    key: Arc<CertifiedKey>,
+    validity: Validity,
+}
+
+impl Own {
+    fn new(
+        chain: Vec<CertificateDer<'static>>,
+        key: PrivateKeyDer<'static>,
+    ) -> Result<Self, String> {
+        let validity = Validity::of(&chain)?;
+        let key = CertifiedKey::from_der(chain, key, &ring::default_provider());
+        Ok(Self { key: Arc::new(key.map_err(|why| why.to_string())?), validity })
+    }
+}
+
+/// What clients are shown.
+#[derive(Debug)]
+pub struct Certificates {
+    clusters: RwLock<Arc<CertifiedKey>>,
+    own: RwLock<Option<Own>>,
+    /// Why that one could not be obtained or renewed, for the operator.
+    problem: RwLock<Option<String>>,
+    /// What authorities are shown, by the name that they ask for.
+    answers: RwLock<BTreeMap<String, Arc<CertifiedKey>>>,
+}
+
+impl Certificates {
+    /// Serves this certificate for `names` from now on.
+    ///
+    /// # Errors
+    /// Why it is unusable, or worse than the one in use, which then stays.
+    pub(crate) fn show(
+        &self,
+        chain: Vec<CertificateDer<'static>>,
+        key: PrivateKeyDer<'static>,
+        names: &[String],
+    ) -> Result<(), String> {
+        self.replace(Own::new(chain, key)?, names).map(drop)
+    }
+
+    /// Returns whether the certificate changed.
+    fn replace(&self, new: Own, names: &[String]) -> Result<bool, String> {
+        let mut own = self.own.write();
+        if let Some(old) = &*own {
+            if old.key.cert == new.key.cert {
+                return Ok(false);
+            }
+            new.validity.may_replace(&old.validity, names, host::unix_ms())?;
+        }
+        *own = Some(new);
+        Ok(true)
+    }
+
+    /// The dates and names of the certificate from the files or from ACME, if one is in use.
+    pub(crate) fn validity(&self) -> Option<Validity> {
+        self.own.read().as_ref().map(|own| own.validity.clone())
+    }
+
+    /// Why the last attempt to obtain or renew the certificate failed.
+    pub(crate) fn problem(&self) -> Option<String> {
+        self.problem.read().clone()
+    }
+
+    /// Records the outcome of such an attempt. Returns whether it differs from the last one.
+    pub(crate) fn set_problem(&self, problem: Option<&str>) -> bool {
+        let before = std::mem::replace(&mut *self.problem.write(), problem.map(str::to_owned));
+        before.as_deref() != problem
+    }
+
+    /// Replaces the certificate that the cluster's authority signed.
+    pub(crate) fn set_clusters(
+        &self,
+        Certificate { chain, key }: Certificate,
+    ) -> Result<(), String> {
+        let key = CertifiedKey::from_der(chain, key, &ring::default_provider());
+        *self.clusters.write() = Arc::new(key.map_err(|why| why.to_string())?);
+        Ok(())
+    }
+
+    /// Shows these certificates to authorities that ask for these names, and no others.
+    pub(crate) fn answer(
+        &self,
+        answers: impl Iterator<Item = (String, CertificateDer<'static>, PrivateKeyDer<'static>)>,
+    ) {
+        let provider = ring::default_provider();
+        let certified = answers.filter_map(|(name, certificate, key)| {
+            // It has a critical extension that a check of certificates does not know.
+            let key = provider.key_provider.load_private_key(key).ok()?;
+            Some((name, Arc::new(CertifiedKey::new(vec![certificate], key))))
+        });
+        *self.answers.write() = certified.gather();
+    }
+}
+
+impl ResolvesServerCert for Certificates {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        if hello.alpn().is_some_and(|mut spoken| spoken.any(|protocol| protocol == ACME)) {
+            return self.answers.read().get(hello.server_name()?).cloned();
+        }
+        let own = self.own.read();
+        let own = own.as_ref().filter(|own| match hello.server_name() {
+            Some(name) => !is_clusters(name),
+            None => own.validity.names_addresses,
+        });
+        Some(own.map_or_else(|| Arc::clone(&self.clusters.read()), |own| Arc::clone(&own.key)))
+    }
+}
+
+/// Whether a name is one of those that the cluster's authority gives to nodes.
+fn is_clusters(name: &str) -> bool {
+    let last = name.rsplit('.').next().unwrap_or(name);
+    last.eq_ignore_ascii_case(CLUSTER_NAME) || name.eq_ignore_ascii_case("localhost")
+}
+
+/// What takes up TLS connections, and what it shows.
+///
+/// # Errors
+/// What is wrong with the node's certificate or with the files, in words.
+pub fn acceptor(
+    certificate: Certificate,
+    files: Option<TlsFiles>,
+) -> Result<(TlsAcceptor, Arc<Certificates>), String> {
+    let provider = ring::default_provider();
+    let clusters = CertifiedKey::from_der(certificate.chain, certificate.key, &provider)
+        .map_err(|why| why.to_string())?;
+    let own = files.as_ref().map(read).transpose()?;
+    if let Some(Err(why)) = own.as_ref().map(|own| own.validity.check(host::unix_ms())) {
+        tracing::error!("tls_certificate: clients will reject it: {why}");
+    }
+    let (clusters, own) = (RwLock::new(Arc::new(clusters)), RwLock::new(own));
+    let certificates = Arc::new(Certificates {
+        clusters,
+        own,
+        problem: RwLock::default(),
+        answers: RwLock::default(),
+    });
+    if let Some(files) = files {
+        host::spawn(follow(Arc::downgrade(&certificates), files));
+    }
+    let mut config = rustls::ServerConfig::builder_with_provider(Arc::new(provider))
+        .with_safe_default_protocol_versions()
+        .map_err(|why| why.to_string())?
+        .with_no_client_auth()
+        .with_cert_resolver(certificates.clone());
+    config.alpn_protocols = vec![HTTP_1.to_vec(), ACME.to_vec()];
+    Ok((TlsAcceptor::from(Arc::new(config)), certificates))
+}
+
+/// Takes up what the files hold once that is another certificate, as long as somebody shows it.
+async fn follow(certificates: Weak<Certificates>, files: TlsFiles) {
+    loop {
+        sleep(LOOK_EVERY).await;
+        let asked = files.clone();
+        let Ok(found) = host::apart(move || read(&asked)).await else { return };
+        let Some(certificates) = certificates.upgrade() else { return };
+        let file = files.certificate.display();
+        let replaced = found.and_then(|found| {
+            certificates.replace(found, &[]).map_err(|why| format!("{file} is not used: {why}"))
+        });
+        let is_news = certificates.set_problem(replaced.as_ref().err().map(String::as_str));
+        match replaced {
+            Ok(true) => tracing::info!(%file, "a new certificate is in use"),
+            // Whoever renews it writes two files: a moment later they fit. Each cause is told once.
+            Err(why) if is_news => tracing::warn!("keeping the current certificate: {why}"),
+            _ => {}
+        }
+    }
+}
+
+/// Whether the files can be used, and if so, why clients would reject the certificate now.
+///
+/// # Errors
+/// What is wrong with them, in words.
+pub fn check(files: &TlsFiles) -> Result<Option<String>, String> {
+    Ok(read(files)?.validity.check(host::unix_ms()).err())
+}
+
+fn read(TlsFiles { certificate, key }: &TlsFiles) -> Result<Own, String> {
+    let text = |path: &PathBuf| {
+        read_text(path).map_err(|why| format!("{} can't be read: {why}", path.display()))
+    };
+    let (chain_text, key_text) = (text(certificate)?, text(key)?);
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain_text.as_bytes()).collect();
+    let chain = chain.ok().filter(|chain| !chain.is_empty());
+    let chain =
+        chain.ok_or_else(|| format!("{} holds no certificate in PEM", certificate.display()))?;
+    let parsed = PrivateKeyDer::from_pem_slice(key_text.as_bytes()).map_err(|_| {
+        let cause = if key_text.contains("ENCRYPTED") {
+            "has a password-protected key: remove the password (openssl pkey)"
+        } else {
+            "holds no private key in PEM"
+        };
+        format!("{} {cause}", key.display())
+    })?;
+    Own::new(chain, parsed)
+        .map_err(|why| format!("{} does not match {}: {why}", key.display(), certificate.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_clusters_names_are_its_own() {
+        for name in ["roost", "node-3.roost", "localhost", "Roost"] {
+            assert!(is_clusters(name), "{name}");
+        }
+        for name in ["chat.example.org", "roost.example.org", "myroost"] {
+            assert!(!is_clusters(name), "{name}");
+        }
+    }
+
+    /// Whether clients that believe this certificate alone, and ask for its name, are content.
+    async fn shows(acceptor: &TlsAcceptor, certificate: &CertificateDer<'static>) -> bool {
+        let mut roots = rustls::RootCertStore::empty();
+        roots.add(certificate.clone()).unwrap();
+        let config =
+            rustls::ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+                .with_safe_default_protocol_versions()
+                .unwrap()
+                .with_root_certificates(roots)
+                .with_no_client_auth();
+        let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
+        let (ours, theirs) = tokio::io::duplex(64 * 1024);
+        let name = "a.org".try_into().unwrap();
+        tokio::join!(acceptor.accept(ours), connector.connect(name, theirs)).1.is_ok()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_renewed_certificate_is_taken_up_once_its_key_is_there() {
+        let folder = tempfile::tempdir().unwrap();
+        let [clusters, old, new] =
+            [(); 3].map(|()| rcgen::generate_simple_self_signed(["a.org".into()]).unwrap());
+        let files = TlsFiles { certificate: folder.path().join("c"), key: folder.path().join("k") };
+        std::fs::write(&files.certificate, old.cert.pem()).unwrap();
+        std::fs::write(&files.key, old.signing_key.serialize_pem()).unwrap();
+        let key = PrivateKeyDer::try_from(clusters.signing_key.serialize_der()).unwrap();
+        let nodes = Certificate { chain: vec![clusters.cert.der().clone()], key };
+        let (acceptor, _) = acceptor(nodes, Some(files.clone())).unwrap();
+        assert!(shows(&acceptor, old.cert.der()).await);
+        assert!(!shows(&acceptor, clusters.cert.der()).await);
+
+        std::fs::write(&files.certificate, new.cert.pem()).unwrap();
+        sleep(LOOK_EVERY * 3).await;
+        assert!(shows(&acceptor, old.cert.der()).await, "half of a renewal changes nothing");
+        std::fs::write(&files.key, new.signing_key.serialize_pem()).unwrap();
+        sleep(LOOK_EVERY * 3).await;
+        assert!(shows(&acceptor, new.cert.der()).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_certificate_that_would_not_work_does_not_replace_one_that_does() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("both.pem");
+        let write = |name: &str, from: i32, until: i32| {
+            let key = rcgen::KeyPair::generate().unwrap();
+            let mut params = rcgen::CertificateParams::new([name.to_owned()]).unwrap();
+            params.not_before = rcgen::date_time_ymd(from, 1, 1);
+            params.not_after = rcgen::date_time_ymd(until, 1, 1);
+            let certificate = params.self_signed(&key).unwrap();
+            std::fs::write(&file, certificate.pem() + &key.serialize_pem()).unwrap();
+            (certificate.der().clone(), PrivateKeyDer::try_from(key.serialize_der()).unwrap())
+        };
+        let (node, key) = write("roost", 2000, 3000);
+        write("b.org", 2000, 2001);
+        let files = TlsFiles { certificate: file.clone(), key: file.clone() };
+        assert!(check(&files).unwrap().unwrap().contains("expired on 2001"));
+        let (acceptor, shown) =
+            acceptor(Certificate { chain: vec![node], key }, Some(files)).unwrap();
+
+        let (good, _) = write("a.org", 2000, 3000);
+        sleep(LOOK_EVERY * 3).await;
+        assert!(shows(&acceptor, &good).await, "an expired one makes way for any name");
+        for (name, from, until, cause) in [
+            ("a.org", 2000, 2001, "expired on 2001"),
+            ("a.org", 2999, 3000, "not valid before 2999"),
+            ("b.org", 2000, 3000, "is for b.org"),
+        ] {
+            write(name, from, until);
+            sleep(LOOK_EVERY * 3).await;
+            assert!(shows(&acceptor, &good).await, "{cause}");
+            assert!(shown.problem().unwrap().contains(cause), "{:?}", shown.problem());
+        }
+        let (renewed, _) = write("a.org", 2001, 3001);
+        sleep(LOOK_EVERY * 3).await;
+        assert!(shows(&acceptor, &renewed).await);
+        assert_eq!(shown.problem(), None);
+    }
+
+    #[test]
+    fn files_that_can_not_be_used_name_the_cause() {
+        let folder = tempfile::tempdir().unwrap();
+        let [one, other] =
+            [1, 2].map(|_| rcgen::generate_simple_self_signed(["a.org".into()]).unwrap());
+        let path = |name: &str| folder.path().join(name);
+        let write = |name: &str, text: &str| std::fs::write(path(name), text).unwrap();
+        write("good.crt", &format!("\u{feff}{}", one.cert.pem().replace('\n', "\r\n")));
+        write("good.key", &one.signing_key.serialize_pem());
+        write("other.key", &other.signing_key.serialize_pem());
+        write(
+            "locked.key",
+            "-----BEGIN ENCRYPTED PRIVATE KEY-----\nMA==\n-----END ENCRYPTED PRIVATE KEY-----\n",
+        );
+        let tried = |certificate: &str, key: &str| {
+            check(&TlsFiles { certificate: path(certificate), key: path(key) })
+        };
+        assert_eq!(tried("good.crt", "good.key"), Ok(None));
+        for (certificate, key, cause) in [
+            ("none.crt", "good.key", "none.crt can't be read"),
+            ("good.key", "good.key", "good.key holds no certificate"),
+            ("good.crt", "good.crt", "good.crt holds no private key"),
+            ("good.crt", "locked.key", "password-protected"),
+            ("good.crt", "other.key", "does not match"),
+        ] {
+            let why = tried(certificate, key).unwrap_err();
+            assert!(why.contains(cause), "{why}");
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! OpenTelemetry traces: one span for a request, from its frame to its answer, and below it what each node did with its
+//! entry of the log ([`Cluster::trace`]).
+//!
+//! The edge begins and ends the spans; [`export`] brings them to the collector. They hold kinds, codes and
+//! numbers: no bodies, tokens or names of users.
+
+mod export;
+
+use std::time::Duration;
+
+use opentelemetry::trace::{
+    Span as _, SpanBuilder, SpanContext, TraceContextExt as _, TraceFlags, TraceState,
+    TracerProvider as _,
+};
+use opentelemetry::{KeyValue, SpanId, TraceId};
+use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider};
+use parking_lot::Mutex;
+use roost_cluster::{Cluster, Step, Traced, TracedStep, host};
+use roost_config::Otlp;
+use tokio::time::Instant;
+
+use super::policies::Pace;
+
+/// How long a node that stops waits for its last spans to be taken.
+const LAST_EXPORT: Duration = Duration::from_secs(1);
+
+/// What a node has that sends traces.
+pub struct Traces {
+    provider: SdkTracerProvider,
+    pub tracer: SdkTracer,
+    /// Traces that it begins in a minute, at most.
+    rate: u32,
+    pace: Mutex<Pace>,
+}
+
+impl Traces {
+    /// Begins to send traces.
+    pub(crate) fn start(otlp: &Otlp, cluster: &Cluster) -> Result<Self, String> {
+        let provider = export::provider(&otlp.url, cluster.node_id())?;
+        let tracer = provider.tracer("roost");
+        let of_steps = tracer.clone();
+        cluster.report_steps(Box::new(move |step| report(&of_steps, &step)));
+        Ok(Self { provider, tracer, rate: otlp.rate, pace: Mutex::default() })
+    }
+
+    /// Whether another request may be traced: all are while there are few, and the cost stays the same under load.
+    pub fn samples(&self, now: Instant) -> bool {
+        self.rate > 0 && self.pace.lock().take(self.rate, now).is_ok()
+    }
+
+    /// Sends what is left.
+    pub(crate) async fn stop(&self) {
+        let provider = self.provider.clone();
+        let flush =
+            move || provider.shutdown_with_timeout(LAST_EXPORT).map_err(std::io::Error::other);
+        if let Err(why) = host::blocking(flush).await {
+            tracing::debug!(%why, "the last spans were not sent");
+        }
+    }
+}
+
+tokio::task_local! {
+    /// The span of the request that is being answered.
+    static REQUEST: SpanContext;
+}
+
+/// Runs `work` so that the log entries that it writes become a part of this span.
+pub async fn in_request<T>(span: SpanContext, work: impl Future<Output = T>) -> T {
+    REQUEST.scope(span, work).await
+}
+
+/// Adds an entry to the trace of the request that is being answered, if that is traced.
+pub(crate) fn follow_request(cluster: &Cluster, index: u64) {
+    let _ = REQUEST.try_with(|span| follow(cluster, span, index));
+}
+
+/// Has all nodes add their steps with an entry to a request's span.
+pub fn follow(cluster: &Cluster, request: &SpanContext, index: u64) {
+    let (trace, span) = (request.trace_id().to_bytes(), request.span_id().to_bytes());
+    cluster.trace(Traced { trace, span, index });
+}
+
+fn report(tracer: &SdkTracer, TracedStep { of, step, time, leads }: &TracedStep) {
+    let (trace, span) = (TraceId::from_bytes(of.trace), SpanId::from_bytes(of.span));
+    let request = SpanContext::new(trace, span, TraceFlags::SAMPLED, true, TraceState::NONE);
+    let name = match step {
+        Step::Write => "write log",
+        Step::Apply => "apply",
+    };
+    SpanBuilder::from_name(name)
+        .with_start_time(time.start)
+        .with_attributes([
+            KeyValue::new("roost.log.index", of.index.cast_signed()),
+            KeyValue::new("roost.leader", *leads),
+        ])
+        .start_with_context(
+            tracer,
+            &opentelemetry::Context::new().with_remote_span_context(request),
+        )
+        .end_with_timestamp(time.end);
+}

@@ -1,0 +1,64 @@
+//! What a node tells its operator in `GET /v1/cluster`. `roost status` and the console show each warning as it is.
+
+use roost_api::Warning;
+use roost_cluster::host::unix_ms;
+
+use super::Service;
+use crate::tls::Certificates;
+use crate::tls::validity::date;
+
+/// What to do about a provider whose issuer is not checked.
+pub const SET_ISSUERS: &str = "Set token_issuers to the provider's `iss` value on every node; its tokens \
+     then have user rights unless token_provider_rights grants more";
+
+/// How long before its expiry a certificate gets a warning, as in `monitoring/alerts.yml`.
+const EXPIRY_NOTICE_MS: u64 = 14 * 86_400_000;
+
+/// This node's warnings.
+pub fn all(service: &Service) -> Vec<Warning> {
+    let mut all = Vec::new();
+    if let Some(open) = &service.options.unchecked_issuer {
+        all.push(Warning::new("issuer_unchecked", open.clone(), SET_ISSUERS, false));
+    }
+    let failures = service.providers.failures();
+    if !failures.is_empty() {
+        let message = format!("token_jwks: {}", failures.join("; "));
+        let action = "Check the provider and the network. Tokens whose key this node lacks get a retryable error";
+        let unhealthy = !service.providers.has_all_sets();
+        all.push(Warning::new("provider_unavailable", message, action, unhealthy));
+    }
+    if let Some(shown) = service.certificates.get() {
+        all.extend(certificate(shown, !service.options.acme_domains.is_empty()));
+    }
+    all
+}
+
+fn certificate(shown: &Certificates, by_acme: bool) -> Option<Warning> {
+    let (problem, now_ms) = (shown.problem(), unix_ms());
+    let action = match by_acme {
+        true => {
+            "The leader orders it and retries. Check that port 443 of each name reaches the nodes"
+        }
+        false => "Put a valid certificate and its key in tls_certificate and tls_key",
+    };
+    let (code, state, unhealthy) = match shown.validity() {
+        None if !by_acme => return None,
+        None => ("certificate_missing", "has not been obtained yet".to_owned(), problem.is_some()),
+        Some(validity) => {
+            // ACME renews with a third of the lifetime left, however short that is.
+            let lifetime_ms = validity.until_ms.saturating_sub(validity.from_ms);
+            let notice_ms = EXPIRY_NOTICE_MS.min(if by_acme { lifetime_ms / 4 } else { u64::MAX });
+            let expires = format!("expires on {}", date(validity.until_ms));
+            match validity.check(now_ms) {
+                Err(why) => ("certificate_invalid", format!("is invalid: {why}"), true),
+                Ok(()) if now_ms + notice_ms > validity.until_ms => {
+                    ("certificate_expiring", expires, false)
+                }
+                Ok(()) if problem.is_some() => ("certificate_not_renewed", expires, false),
+                Ok(()) => return None,
+            }
+        }
+    };
+    let cause = problem.map(|why| format!("; {why}")).unwrap_or_default();
+    Some(Warning::new(code, format!("the HTTPS certificate {state}{cause}"), action, unhealthy))
+}

@@ -1,0 +1,115 @@
+//! What commands show to nodes, and which nodes they believe by HTTPS.
+
+use std::sync::{Arc, OnceLock};
+
+use roost_config::keys::CLUSTER_NAME;
+use rustls::client::WebPkiServerVerifier;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+};
+
+/// A token, and the authority of the cluster that it is for, where that is known.
+#[derive(Clone, Default)]
+pub struct Access {
+    /// Empty for questions that anybody may ask.
+    pub token: Arc<str>,
+    /// Two during a rotation.
+    pub authorities: Vec<CertificateDer<'static>>,
+}
+
+impl Access {
+    /// TLS that believes the cluster's nodes, by whichever address, and whoever the system believes.
+    pub(crate) fn tls(&self) -> anyhow::Result<ClientConfig> {
+        let provider = Arc::new(ring::default_provider());
+        let mut roots = RootCertStore::empty();
+        for authority in &self.authorities {
+            roots.add(authority.clone())?;
+        }
+        let cluster = (!roots.is_empty()).then(|| verifier(roots, &provider)).transpose()?;
+        let known = Known { cluster, public: OnceLock::new(), provider: Arc::clone(&provider) };
+        Ok(ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(known))
+            .with_no_client_auth())
+    }
+}
+
+fn verifier(
+    roots: RootCertStore,
+    provider: &Arc<CryptoProvider>,
+) -> anyhow::Result<Arc<WebPkiServerVerifier>> {
+    let builder =
+        WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider));
+    Ok(builder.build()?)
+}
+
+#[derive(Debug)]
+struct Known {
+    cluster: Option<Arc<WebPkiServerVerifier>>,
+    /// The system's authorities: read when they are first needed, which is rare.
+    public: OnceLock<Option<Arc<WebPkiServerVerifier>>>,
+    provider: Arc<CryptoProvider>,
+}
+
+impl Known {
+    fn public(&self) -> Option<&Arc<WebPkiServerVerifier>> {
+        let read = || {
+            let mut roots = RootCertStore::empty();
+            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+            verifier(roots, &self.provider).ok()
+        };
+        self.public.get_or_init(read).as_ref()
+    }
+}
+
+impl ServerCertVerifier for Known {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        if let Some(cluster) = &self.cluster {
+            // Every node's certificate has this name, whatever it is reached by.
+            let any_node = ServerName::try_from(CLUSTER_NAME).expect("it is a name");
+            let verified = cluster.verify_server_cert(certificate, chain, &any_node, ocsp, now);
+            if verified.is_ok() {
+                return verified;
+            }
+        }
+        match self.public() {
+            Some(public) => public.verify_server_cert(certificate, chain, name, ocsp, now),
+            None => Err(CertificateError::UnknownIssuer.into()),
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        let algorithms = &self.provider.signature_verification_algorithms;
+        verify_tls12_signature(message, certificate, signed, algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        let algorithms = &self.provider.signature_verification_algorithms;
+        verify_tls13_signature(message, certificate, signed, algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.provider.signature_verification_algorithms.supported_schemes()
+    }
+}

@@ -1,0 +1,438 @@
+//! The administrators' HTTP API, as commands use it: any node will do, and what may succeed later
+//! is tried again until a deadline.
+//!
+//! A call that is repeated must be one that may be: a read, or a change with a `client_id`.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use reqwest::header::{ETAG, HeaderMap, HeaderValue, IF_MATCH};
+use reqwest::{Method, RequestBuilder, Response, StatusCode};
+use roost_config::host_of;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::access::Access;
+use super::connect::DOWN_FOR;
+
+/// Time for one attempt.
+const ATTEMPT: Duration = Duration::from_secs(5);
+/// Time for a question that a node answers without the others, or within a second.
+const LOOK: Duration = Duration::from_secs(3);
+/// The first pause between attempts; it doubles up to the longest.
+const FIRST_PAUSE: Duration = Duration::from_millis(20);
+const LONGEST_PAUSE: Duration = Duration::from_millis(500);
+
+/// Whether a node says yes to one of the questions that anybody may ask, `/healthz` or `/readyz`;
+/// else why not.
+pub(crate) async fn is_good(address: &str, path: &str, access: &Access) -> Result<(), String> {
+    let api = Api::new(&[address.to_owned()], access).map_err(|error| error.to_string())?;
+    match api.attempt(0, Method::GET, path, None, Instant::now() + LOOK).await {
+        Attempt::Answered(..) => Ok(()),
+        Attempt::Later { reason, .. } => Err(reason),
+        Attempt::Refused(error) => Err(format!("{address}: {error}")),
+    }
+}
+
+/// Why a call has no answer.
+#[derive(Debug, thiserror::Error)]
+pub enum ApiError {
+    /// A node refused it, and would again.
+    #[error("{message} ({code})")]
+    Refused {
+        /// The protocol's code.
+        code: String,
+        /// What the node said.
+        message: String,
+    },
+    /// The setting has changed since it was read.
+    #[error("the setting has changed since it was read")]
+    Changed,
+    /// No node answered in time; the last reason.
+    #[error("no node answers: {0}")]
+    NoAnswer(String),
+    /// A node answered something else than the API says.
+    #[error("unexpected response from {address}: {reason}")]
+    Unexpected {
+        /// Which node.
+        address: String,
+        /// What is wrong with it.
+        reason: String,
+    },
+}
+
+/// An answer's origin and bytes.
+#[derive(Debug)]
+pub(crate) struct Answer {
+    /// Which node answered, as an index into the addresses.
+    pub(crate) node: usize,
+    /// How many attempts it took.
+    pub(crate) attempts: u32,
+    /// The JSON.
+    pub(crate) body: Bytes,
+    /// Its `ETag`.
+    pub(crate) tag: Option<HeaderValue>,
+}
+
+/// What one attempt gave.
+enum Attempt {
+    Answered(Bytes, Option<HeaderValue>),
+    Later { reason: String, after: Option<Duration>, down: bool },
+    Refused(ApiError),
+}
+
+#[derive(Deserialize)]
+struct ErrorAnswer {
+    error: ErrorBody,
+}
+
+#[derive(Deserialize)]
+struct ErrorBody {
+    code: String,
+    #[serde(default)]
+    message: String,
+    #[serde(default)]
+    retry: bool,
+    #[serde(default)]
+    retry_after_ms: Option<u64>,
+}
+
+/// Handle to the API of all nodes; cheap to clone.
+#[derive(Clone)]
+pub struct Api {
+    http: reqwest::Client,
+    addresses: Arc<[String]>,
+    token: Arc<str>,
+    /// Whether nodes elsewhere are asked by HTTPS unless an address says otherwise.
+    secured: bool,
+    /// Whether any node ever answered.
+    met: Arc<AtomicBool>,
+    /// Sent with each call.
+    headers: HeaderMap,
+}
+
+impl Api {
+    /// Speaks to these nodes, `host:port`, perhaps with `https://` or `http://` before it.
+    pub fn new(addresses: &[String], access: &Access) -> anyhow::Result<Self> {
+        let http = reqwest::Client::builder()
+            .no_proxy()
+            .use_preconfigured_tls(access.tls()?)
+            .connect_timeout(Duration::from_secs(2))
+            .tcp_nodelay(true)
+            .pool_idle_timeout(Duration::from_secs(30))
+            .build()?;
+        Ok(Self {
+            http,
+            addresses: addresses.into(),
+            token: access.token.clone(),
+            secured: !access.authorities.is_empty(),
+            met: Arc::default(),
+            headers: HeaderMap::new(),
+        })
+    }
+
+    /// The same nodes, for a change that holds only if the setting still has this `ETag`. Older nodes give none.
+    pub(crate) fn if_match(&self, tag: Option<HeaderValue>) -> Self {
+        Self { headers: tag.map(|tag| (IF_MATCH, tag)).into_iter().collect(), ..self.clone() }
+    }
+
+    /// The nodes' addresses.
+    pub(crate) fn addresses(&self) -> &[String] {
+        &self.addresses
+    }
+
+    /// Calls until a node answers, starting with node `first`, at most until `deadline`.
+    pub(crate) async fn call(
+        &self,
+        first: usize,
+        method: Method,
+        path: &str,
+        json: Option<Bytes>,
+        deadline: Instant,
+    ) -> Result<Answer, ApiError> {
+        let started = Instant::now();
+        let mut pause = FIRST_PAUSE;
+        let mut attempts = 0;
+        let mut all_down = true;
+        loop {
+            let node = (first + attempts as usize) % self.addresses.len();
+            attempts += 1;
+            let (reason, after) =
+                match self.attempt(node, method.clone(), path, json.clone(), deadline).await {
+                    Attempt::Answered(body, tag) => {
+                        self.met.store(true, Ordering::Relaxed);
+                        return Ok(Answer { node, attempts, body, tag });
+                    }
+                    Attempt::Refused(error) => return Err(error),
+                    Attempt::Later { reason, after, down } => {
+                        all_down &= down;
+                        (reason, after)
+                    }
+                };
+            // The other nodes first, then a pause before the next round.
+            let round_is_over = (attempts as usize).is_multiple_of(self.addresses.len());
+            let wait = after.unwrap_or(if round_is_over { pause } else { Duration::ZERO });
+            // Nodes that answered before come back; where nothing ever did, there is none.
+            let hopeless =
+                all_down && !self.met.load(Ordering::Relaxed) && started.elapsed() >= DOWN_FOR;
+            if hopeless || Instant::now() + wait >= deadline {
+                return Err(ApiError::NoAnswer(reason));
+            }
+            sleep(wait).await;
+            if round_is_over {
+                pause = (pause * 2).min(LONGEST_PAUSE);
+            }
+        }
+    }
+
+    /// [`Api::call`] with the answer decoded.
+    pub async fn ask<T: DeserializeOwned>(
+        &self,
+        first: usize,
+        method: Method,
+        path: &str,
+        json: Option<Bytes>,
+        deadline: Instant,
+    ) -> Result<T, ApiError> {
+        let answer = self.call(first, method, path, json, deadline).await?;
+        self.decode(&answer)
+    }
+
+    /// Reads an answer, borrowing from it where the type can.
+    pub(crate) fn decode<'a, T: Deserialize<'a>>(&self, answer: &'a Answer) -> Result<T, ApiError> {
+        serde_json::from_slice(&answer.body).map_err(|error| ApiError::Unexpected {
+            address: self.addresses[answer.node].clone(),
+            reason: error.to_string(),
+        })
+    }
+
+    /// Reads a long answer line by line as it comes, from the first node that begins one.
+    pub(crate) async fn each_line(
+        &self,
+        path: &str,
+        mut each: impl FnMut(&str) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let mut rest = Vec::new();
+        self.each_part(path, |part| {
+            rest.extend_from_slice(part);
+            while let Some(end) = rest.iter().position(|byte| *byte == b'\n') {
+                let line: Vec<u8> = rest.drain(..=end).collect();
+                each(std::str::from_utf8(&line[..end])?)?;
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Reads a long answer as it comes, from the first node that begins one.
+    pub async fn each_part(
+        &self,
+        path: &str,
+        mut each: impl FnMut(&[u8]) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        // Who can't answer that knows why, and so does whoever asks the same in short.
+        let mut reason = ApiError::NoAnswer("there is none".to_owned());
+        for address in self.addresses.iter() {
+            let request = self.send(address, |url| self.http.get(format!("{url}{path}")));
+            let mut answer = match timeout_at(Instant::now() + ATTEMPT, request).await {
+                Ok(Ok(answer)) if answer.status().is_success() => answer,
+                Ok(Ok(answer)) => {
+                    let status = answer.status();
+                    match refusal(address, status, &answer.bytes().await.unwrap_or_default()) {
+                        Attempt::Refused(why) => return Err(why.into()),
+                        Attempt::Later { reason: why, .. } => reason = ApiError::NoAnswer(why),
+                        Attempt::Answered(..) => {}
+                    }
+                    continue;
+                }
+                Ok(Err(error)) => {
+                    reason = ApiError::NoAnswer(format!("{address}: {}", root_cause(&error)));
+                    continue;
+                }
+                Err(_) => {
+                    reason = ApiError::NoAnswer(format!("{address}: no answer in time"));
+                    continue;
+                }
+            };
+            while let Some(part) = answer.chunk().await? {
+                each(&part)?;
+            }
+            return Ok(());
+        }
+        Err(reason.into())
+    }
+
+    /// Sends a request to a node: to one elsewhere by HTTPS if its certificate can be judged, unless a proxy or an
+    /// older node there knows HTTP alone.
+    async fn send(
+        &self,
+        address: &str,
+        request: impl Fn(&str) -> RequestBuilder,
+    ) -> Result<Response, reqwest::Error> {
+        let send = |url: &str| request(url).bearer_auth(&self.token).send();
+        if address.contains("://") {
+            return send(address).await;
+        }
+        if self.secured && !is_loopback(address) {
+            match send(&format!("https://{address}")).await {
+                Err(error) if knows_no_tls(&error) => {}
+                answer => return answer,
+            }
+        }
+        send(&format!("http://{address}")).await
+    }
+
+    async fn attempt(
+        &self,
+        node: usize,
+        method: Method,
+        path: &str,
+        json: Option<Bytes>,
+        deadline: Instant,
+    ) -> Attempt {
+        let address = &self.addresses[node];
+        let request = |url: &str| {
+            let request = self.http.request(method.clone(), format!("{url}{path}"));
+            let request = request.headers(self.headers.clone());
+            match &json {
+                Some(json) => request.header("content-type", "application/json").body(json.clone()),
+                None => request,
+            }
+        };
+        let exchange = async {
+            let response = self.send(address, request).await?;
+            let tag = response.headers().get(ETAG).cloned();
+            Ok::<_, reqwest::Error>((response.status(), tag, response.bytes().await?))
+        };
+        let until = deadline.min(Instant::now() + ATTEMPT);
+        match timeout_at(until, exchange).await {
+            Ok(Ok((status, tag, body))) if status.is_success() => Attempt::Answered(body, tag),
+            Ok(Ok((StatusCode::PRECONDITION_FAILED, ..))) => Attempt::Refused(ApiError::Changed),
+            Ok(Ok((status, _, body))) => refusal(address, status, &body),
+            Ok(Err(error)) => {
+                let reason = format!("{address}: {}", root_cause(&error));
+                Attempt::Later { reason, after: None, down: error.is_connect() }
+            }
+            Err(_) => {
+                let reason = format!("{address}: no answer in time");
+                Attempt::Later { reason, after: None, down: false }
+            }
+        }
+    }
+}
+
+pub(crate) fn is_loopback(address: &str) -> bool {
+    host_of(address).is_some_and(|host| {
+        host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+    })
+}
+
+/// Whether somebody answered the greeting of TLS with something else.
+fn knows_no_tls(error: &reqwest::Error) -> bool {
+    let cause = root_cause(error);
+    cause.contains("corrupt message") || cause.contains("handshake eof")
+}
+
+/// Sorts an answer that is not a success.
+fn refusal(address: &str, status: StatusCode, body: &[u8]) -> Attempt {
+    match serde_json::from_slice::<ErrorAnswer>(body) {
+        Ok(ErrorAnswer { error }) if error.retry => Attempt::Later {
+            reason: format!("{address}: {} ({})", error.message, error.code),
+            after: error.retry_after_ms.map(Duration::from_millis),
+            down: false,
+        },
+        Ok(ErrorAnswer { error: ErrorBody { code, message, .. } }) => {
+            Attempt::Refused(ApiError::Refused { code, message })
+        }
+        Err(_) if status.is_server_error() => {
+            Attempt::Later { reason: format!("{address}: {status}"), after: None, down: false }
+        }
+        Err(_) => Attempt::Refused(ApiError::Unexpected {
+            address: address.to_owned(),
+            reason: status.to_string(),
+        }),
+    }
+}
+
+/// The innermost reason: "connection refused" rather than "error sending request".
+fn root_cause(error: &dyn std::error::Error) -> String {
+    let mut cause = error;
+    while let Some(source) = cause.source() {
+        cause = source;
+    }
+    cause.to_string()
+}
+
+/// The body of `POST` to [`messages_path`].
+#[derive(Debug, Serialize)]
+pub(crate) struct NewMessage<'a> {
+    /// On whose behalf.
+    pub(crate) sender: &'a str,
+    /// Names the send for its sender.
+    pub(crate) client_id: &'a str,
+    /// The text.
+    pub(crate) body: &'a str,
+}
+
+/// Where a conversation takes messages.
+pub(crate) fn messages_path(conversation: &str) -> String {
+    format!("/v1/conversations/{}/messages", path_segment(conversation))
+}
+
+/// An id as one segment of a path (RFC 3986: everything but the unreserved is escaped).
+pub(crate) fn path_segment(id: &str) -> String {
+    let mut segment = String::with_capacity(id.len());
+    for byte in id.bytes() {
+        if byte.is_ascii_alphanumeric() || b"-_~".contains(&byte) || byte == b'.' && id.len() > 2 {
+            segment.push(char::from(byte));
+        } else {
+            segment.push_str(&format!("%{byte:02X}"));
+        }
+    }
+    segment
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_are_escaped_in_paths() {
+        assert_eq!(path_segment("g-0-1a"), "g-0-1a");
+        assert_eq!(path_segment("a/b?c d"), "a%2Fb%3Fc%20d");
+        assert_eq!(path_segment(".."), "%2E%2E");
+        assert_eq!(path_segment("ü"), "%C3%BC");
+    }
+
+    fn sorted(status: u16, body: &str) -> Attempt {
+        refusal("a:1", StatusCode::from_u16(status).unwrap(), body.as_bytes())
+    }
+
+    #[test]
+    fn what_may_succeed_later_is_told_from_what_may_not() {
+        let later = r#"{"error":{"code":"not_available","message":"no leader","retry":true,"retry_after_ms":7}}"#;
+        assert!(
+            matches!(sorted(503, later), Attempt::Later { after: Some(after), .. } if after.as_millis() == 7)
+        );
+        let never =
+            r#"{"error":{"code":"not_found","message":"conversation not found","retry":false}}"#;
+        assert!(
+            matches!(sorted(404, never), Attempt::Refused(ApiError::Refused { code, .. }) if code == "not_found")
+        );
+        assert!(matches!(sorted(502, "<html>"), Attempt::Later { .. }));
+        assert!(matches!(sorted(404, "<html>"), Attempt::Refused(ApiError::Unexpected { .. })));
+    }
+
+    #[tokio::test]
+    async fn a_node_that_is_down_is_passed_over_until_the_deadline() {
+        let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let api = Api::new(&[closed.to_string()], &Access::default()).unwrap();
+        let deadline = Instant::now() + Duration::from_millis(100);
+        let error = api.call(0, Method::GET, "/healthz", None, deadline).await.unwrap_err();
+        assert!(matches!(error, ApiError::NoAnswer(_)), "{error}");
+    }
+}

@@ -1,0 +1,312 @@
+//! `roost bench`: load on a cluster, and what it bears.
+//!
+//! [`workload`] says who talks to whom, [`session`] connects, [`prepare`] makes the conversations.
+//! [`stage`] is what the phases stand on; then they come: [`send`] (by the clock in [`open_loop`]),
+//! [`push`], [`pull`], [`connect`]. [`window`] says when they measure, [`tally`] what they count,
+//! [`costs`] and [`usage`] what it cost; [`progress`] shows it while it runs, [`report`] at the end.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::bail;
+use clap::{Args, ValueEnum};
+use roost_client::protocol::limits::MAX_BODY_BYTES;
+use roost_client::{Endpoint, Transport, Trust};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+use super::output::say;
+use super::target::{Link, Target};
+
+mod workload;
+mod tally;
+mod session;
+mod costs;
+mod progress;
+mod window;
+mod usage;
+mod stage;
+mod prepare;
+mod send;
+mod open_loop;
+mod push;
+mod pull;
+mod back_end;
+mod connect;
+mod report;
+
+use back_end::BackEnd;
+use costs::Meter;
+use report::{Outcome, Setting};
+use session::{CALL_TIMEOUT, Nodes, Session};
+use stage::Stage;
+use workload::{Group, Workload};
+
+/// Most senders, connections and users that are accepted: beyond, it is a typing error.
+const MOST: usize = 10_000_000;
+/// Connections that send if nothing else is said, unless there are fewer senders.
+const DEFAULT_SENDING: usize = 64;
+/// How long nodes may take to come to rest after the conversations are made.
+const REST: Duration = Duration::from_secs(20);
+/// Connections that the phase `connect` opens if nothing else is said.
+const DEFAULT_IDLE: usize = 1_000;
+
+/// Benchmark a cluster
+///
+/// Creates conversations among many users, runs the phases, and reports throughput, latency and each node's
+/// resource use. The data stays on the nodes, so use a dedicated cluster.
+///
+/// Connections are spread over all nodes, and each belongs to one user. WebSocket connections use MessagePack.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost bench --seconds 5
+  roost bench --phase send,push,pull --group 10 --json
+  roost bench --rate 5000 --seconds 30               open-loop, at a fixed rate
+  roost bench --rate 5000 --burst 2500 --skew 1      two bursts a second, mostly to a few recipients
+  roost bench --http --phase send,pull               as an application's backend
+  roost bench --phase connect --connections 20000 --websocket --nodes 1
+  roost bench --addr 10.0.0.1:7070,10.0.0.2:7070 --keys ./keys")]
+pub struct Bench {
+    /// The phases to run, in order
+    #[arg(long, value_enum, value_name = "PHASE,…", value_delimiter = ',', default_value = "send")]
+    phase: Vec<Phase>,
+    /// The number of users
+    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = count)]
+    users: usize,
+    /// The message body size in bytes
+    #[arg(long, value_name = "BYTES", default_value_t = 200, value_parser = body)]
+    body: usize,
+    /// Members per conversation; `mix` sends half the messages to conversations of 2, and half to conversations of
+    /// 10
+    #[arg(long, value_name = "N|mix", default_value = "mix")]
+    group: Group,
+    /// Conversations of each size, at least one per connection [default: enough that each user is in five]
+    #[arg(long, value_name = "N", value_parser = count)]
+    conversations: Option<usize>,
+    /// The number of senders, each with one send in flight. In `push`, the number of pairs; in `connect`, the
+    /// connections opened at a time
+    #[arg(short, long, value_name = "N", default_value_t = 64, value_parser = count)]
+    concurrency: usize,
+    /// The number of sending connections, each for one user [default: one per sender, at most 64]. With more
+    /// connections than senders, each send uses any of its sender's connections. In `connect`, the number to open
+    /// [default: 1000]
+    #[arg(long, value_name = "N", value_parser = count)]
+    connections: Option<usize>,
+    /// Sends per second, open-loop; latency is measured from each send's scheduled time [default: each sender waits
+    /// for its previous acknowledgement]
+    #[arg(long, value_name = "N", value_parser = rate)]
+    rate: Option<f64>,
+    /// With --rate, schedule sends in bursts of this size, at the same average rate
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "rate", value_parser = count)]
+    burst: usize,
+    /// The Zipf exponent for choosing users and conversations; 0 is uniform, and 1 resembles real use
+    #[arg(long, value_name = "S", default_value_t = 0.0, value_parser = skew)]
+    skew: f64,
+    /// The number of readers in `pull`, each with one pull in flight
+    #[arg(long, value_name = "N", default_value_t = 16, value_parser = count)]
+    readers: usize,
+    /// The nodes to connect to, by position in the address list, starting at 1 [default: all]
+    #[arg(long, value_name = "N,…", value_delimiter = ',')]
+    nodes: Vec<usize>,
+    /// Seconds of measurement in each phase
+    #[arg(long, value_name = "S", default_value_t = 10.0, value_parser = seconds)]
+    seconds: f64,
+    /// Seconds of warm-up before each phase is measured
+    #[arg(long, value_name = "S", default_value_t = 2.0, value_parser = seconds)]
+    warmup: f64,
+    /// A label for this run in the JSON output
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    label: String,
+    /// Print the results as one line of JSON
+    #[arg(long)]
+    json: bool,
+    /// Send and pull over HTTP on behalf of the users, as a backend does. Each request in flight has its own
+    /// connection
+    #[arg(long, conflicts_with = "websocket")]
+    http: bool,
+    #[command(flatten)]
+    link: Link,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// What can be measured.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Phase {
+    /// Latency from send to acknowledgement
+    Send,
+    /// Latency from acknowledgement to delivery on another node
+    Push,
+    /// Reading the newest 50 items of a queue
+    Pull,
+    /// Idle connections
+    Connect,
+}
+
+fn count(text: &str) -> Result<usize, String> {
+    let number = text.parse().ok().filter(|number| (1..=MOST).contains(number));
+    number.ok_or_else(|| format!("not a number from 1 to {MOST}"))
+}
+
+fn body(text: &str) -> Result<usize, String> {
+    let roost_config::ByteSize(bytes) = text.parse()?;
+    let number = Some(bytes).filter(|number| (1..=MAX_BODY_BYTES).contains(number));
+    number.ok_or_else(|| format!("not a number from 1 to {MAX_BODY_BYTES}"))
+}
+
+fn skew(text: &str) -> Result<f64, String> {
+    let number = text.parse::<f64>().ok().filter(|number| (0.0..=4.0).contains(number));
+    number.ok_or_else(|| "not a number from 0 to 4".into())
+}
+
+fn rate(text: &str) -> Result<f64, String> {
+    let number = text.parse::<f64>().ok().filter(|number| (0.01..=1e7).contains(number));
+    number.ok_or_else(|| "not a number of sends per second".into())
+}
+
+fn seconds(text: &str) -> Result<f64, String> {
+    let number = text.parse::<f64>().ok().filter(|number| (0.0..=1e6).contains(number));
+    number.ok_or_else(|| "not a number of seconds".into())
+}
+
+impl Bench {
+    /// Prepares, measures, reports.
+    pub async fn run(self) -> anyhow::Result<()> {
+        let connections = self.connections.unwrap_or(self.concurrency.min(DEFAULT_SENDING));
+        self.check(connections)?;
+        let addresses = self.target.addresses()?;
+        let nodes = Arc::new(self.nodes(&addresses).await?);
+        raise_file_limit();
+        let mut plan = Workload::new(
+            self.users,
+            connections,
+            self.group,
+            self.conversations,
+            self.body,
+            self.skew,
+        );
+        let meter = Meter::new(&addresses)?;
+        let mut sessions = None;
+        if self.phase.contains(&Phase::Send) {
+            let open = prepare::open_sessions(&nodes, connections, "bench").await?;
+            prepare::make_conversations(&mut plan, &open).await?;
+            meter.settle(REST).await;
+            sessions = Some(open);
+        }
+        let stage = Stage {
+            nodes,
+            meter,
+            plan: Arc::new(plan),
+            concurrency: self.concurrency,
+            rate: self.rate,
+            burst: self.burst,
+            warmup: Duration::from_secs_f64(self.warmup),
+            seconds: Duration::from_secs_f64(self.seconds),
+        };
+        let setting = self.setting(connections, addresses);
+        if !self.json {
+            report::print_setting(&setting);
+        }
+        let mut outcomes = Vec::new();
+        for phase in &self.phase {
+            let sessions = sessions.as_deref().unwrap_or_default();
+            let outcome = self.measure(*phase, &stage, sessions).await?;
+            if !self.json {
+                report::print(&setting, &outcome);
+            }
+            outcomes.push(outcome);
+        }
+        if self.json {
+            say!("{}", report::line(&setting, &outcomes));
+        }
+        Ok(())
+    }
+
+    async fn measure(
+        &self,
+        phase: Phase,
+        stage: &Stage,
+        sessions: &[Arc<Session>],
+    ) -> anyhow::Result<Outcome> {
+        Ok(match phase {
+            Phase::Send => Outcome::Send(send::measure(stage, sessions.to_vec()).await?),
+            Phase::Push => Outcome::Push(push::measure(stage).await?),
+            Phase::Pull => Outcome::Pull(pull::measure(stage, self.readers).await?),
+            Phase::Connect => {
+                let count = self.connections.unwrap_or(DEFAULT_IDLE);
+                Outcome::Connect(connect::measure(stage, count).await?)
+            }
+        })
+    }
+
+    /// What flags alone do not say.
+    fn check(&self, connections: usize) -> anyhow::Result<()> {
+        if self.phase.contains(&Phase::Send) {
+            let largest = self.group.sizes().into_iter().max().unwrap_or_default();
+            let needed = largest.max(connections);
+            if self.users < needed {
+                bail!(
+                    "--users {}: at least {needed} are needed for --group and --connections",
+                    self.users
+                );
+            }
+        }
+        if self.seconds < 0.1 {
+            bail!("--seconds {}: too short to measure", self.seconds);
+        }
+        Ok(())
+    }
+
+    async fn nodes(&self, addresses: &[String]) -> anyhow::Result<Nodes> {
+        let mut endpoints = Vec::new();
+        for place in self
+            .nodes
+            .iter()
+            .copied()
+            .chain((1..=addresses.len()).take_while(|_| self.nodes.is_empty()))
+        {
+            let Some(address) = place.checked_sub(1).and_then(|index| addresses.get(index)) else {
+                bail!("--nodes {place}: there are {} nodes", addresses.len());
+            };
+            endpoints.push(address.parse::<Endpoint>()?);
+        }
+        let (transport, trust) = match self.link.websocket {
+            // A WebSocket has no certificate to check.
+            true => (Transport::WebSocketMessagePack, Trust::Insecure),
+            false => (Transport::Quic, self.target.trust(&self.link)?),
+        };
+        let back_end = match self.http {
+            true => Some(BackEnd::new(self.target.admin_token()?, CALL_TIMEOUT)?),
+            false => None,
+        };
+        Nodes::new(endpoints, trust, transport, self.target.minter()?, back_end).await
+    }
+
+    fn setting(&self, connections: usize, addresses: Vec<String>) -> Setting {
+        Setting {
+            label: self.label.clone(),
+            group: self.group,
+            concurrency: self.concurrency,
+            rate: self.rate,
+            burst: self.burst,
+            skew: self.skew,
+            users: self.users,
+            body: self.body,
+            seconds: self.seconds,
+            connections,
+            transport: match (self.http, self.link.websocket) {
+                (true, _) => "http",
+                (false, true) => "websocket",
+                (false, false) => "quic",
+            },
+            addresses,
+        }
+    }
+}
+
+/// Lets this process open as many connections as the system allows it.
+fn raise_file_limit() {
+    let limit = getrlimit(Resource::Nofile);
+    // Where that is refused, the connections that are too many fail and say why.
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
+}

@@ -1,0 +1,178 @@
+//! Connecting as a user, without silence: what a command waits for is said, and what no waiting
+//! changes ends it.
+//!
+//! The client goes on looking for a node as long as one may come back. Over QUIC it can't tell a
+//! node that is not there from a slow one; the same port on TCP can.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use roost_client::protocol::CloseCode;
+use roost_client::{Client, ClientError, ClientOptions, Endpoint, Items, Link};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::exit::{Cause, Failure};
+use super::output::{note, one_line};
+
+/// How long a call may take, with all repetitions.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+/// How long nodes may be down before a command gives up on them: one that is just being started
+/// listens by then.
+pub(crate) const DOWN_FOR: Duration = Duration::from_secs(3);
+/// Waiting that needs no explanation.
+const QUIET: Duration = Duration::from_secs(1);
+/// Between two looks at whether anything listens.
+const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Connects to the first node that answers, within the options' `call_timeout`.
+///
+/// # Errors
+/// Why the last attempt failed; after seconds if all nodes are down, at once if they belong to
+/// another cluster.
+pub(crate) async fn connect(options: ClientOptions) -> anyhow::Result<(Client, Items)> {
+    let started = Instant::now();
+    let mut prospects = Prospects::new(&options.endpoints);
+    let until = started + options.call_timeout;
+    let (client, items) = Client::start(options)?;
+    let mut link = client.link();
+    let (mut next_look, mut told) = (started + LOOK_INTERVAL, false);
+    let mut last = None;
+    loop {
+        match &*link.borrow_and_update() {
+            Link::Up(_) => break,
+            Link::Down(error) => return Err(error.clone().into()),
+            Link::Connecting(None) => {}
+            Link::Connecting(Some(error)) => last = Some(error.clone()),
+        }
+        last.iter().for_each(|error| prospects.failed(error));
+        if let Some(failure) = prospects.hopeless() {
+            return Err(failure.into());
+        }
+        if Instant::now() >= until {
+            return Err(last.unwrap_or(ClientError::DeadlineExceeded).into());
+        }
+        if !told && started.elapsed() >= QUIET {
+            let why = prospects.down().or(last.as_ref().map(ToString::to_string));
+            let why = why.unwrap_or_else(|| "no response yet".to_owned());
+            note!("still trying to connect: {}", one_line(&why));
+            told = true;
+        }
+        tokio::select! {
+            // The client's end is seen in its last state.
+            _ = link.changed() => {}
+            () = sleep_until(next_look.min(until)) => {
+                prospects.look().await;
+                next_look = Instant::now() + LOOK_INTERVAL;
+            }
+        }
+    }
+    Ok((client, items))
+}
+
+/// Does something as a user, on a device that all such commands share: where another one takes the
+/// connection over, it is this one's turn again. So it must be something that may be repeated.
+pub(crate) async fn as_user<T>(
+    options: &ClientOptions,
+    work: impl AsyncFn(&Client) -> Result<T, ClientError>,
+) -> anyhow::Result<T> {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let done = async {
+            let (client, _items) = connect(options.clone()).await?;
+            let done = work(&client).await;
+            client.close().await;
+            anyhow::Ok(done?)
+        };
+        match done.await {
+            Err(error) if was_replaced(&error) && Instant::now() < deadline => {
+                sleep(Duration::from_millis(rand::random_range(5..100))).await;
+            }
+            other => return other,
+        }
+    }
+}
+
+/// Whether another connection of the same device took the place of one's own.
+pub(crate) fn was_replaced(error: &anyhow::Error) -> bool {
+    matches!(
+        error.downcast_ref(),
+        Some(ClientError::Closed(reason) | ClientError::Lost(reason))
+            if reason.code == Some(CloseCode::Replaced)
+    )
+}
+
+/// What is known of nodes that were not reached.
+struct Prospects {
+    endpoints: Vec<Endpoint>,
+    /// Where nothing listens: since when, and what the system says.
+    down: HashMap<String, (Instant, String)>,
+    /// Which have a certificate that is not trusted, and why.
+    strangers: HashMap<String, String>,
+}
+
+impl Prospects {
+    fn new(endpoints: &[Endpoint]) -> Self {
+        Self { endpoints: endpoints.into(), down: HashMap::new(), strangers: HashMap::new() }
+    }
+
+    /// Takes in why an attempt failed.
+    fn failed(&mut self, error: &ClientError) {
+        if let ClientError::Connect { endpoint, reason } = error
+            && reason.contains("invalid peer certificate")
+        {
+            self.strangers.insert(endpoint.clone(), reason.clone());
+        }
+    }
+
+    /// Looks whether anything listens.
+    async fn look(&mut self) {
+        let tried = self.endpoints.iter().map(async |endpoint| {
+            let address = (endpoint.host.as_str(), endpoint.port);
+            let connected = timeout(LOOK_INTERVAL, TcpStream::connect(address)).await;
+            (endpoint.to_string(), connected)
+        });
+        for (endpoint, connected) in join_all(tried).await {
+            match connected {
+                Ok(Err(error)) => {
+                    self.down.entry(endpoint).or_insert((Instant::now(), error.to_string()));
+                }
+                _ => drop(self.down.remove(&endpoint)),
+            }
+        }
+    }
+
+    /// Where nothing listens, in words.
+    fn down(&self) -> Option<String> {
+        let mut down: Vec<_> =
+            self.down.iter().map(|(endpoint, (_, why))| format!("{endpoint}: {why}")).collect();
+        down.sort();
+        (!down.is_empty()).then(|| down.join(", "))
+    }
+
+    /// Why there is no use in waiting, once that is so for every node.
+    fn hopeless(&self) -> Option<Failure> {
+        let lost = |endpoint: &Endpoint| {
+            let endpoint = endpoint.to_string();
+            self.strangers.contains_key(&endpoint)
+                || self.down.get(&endpoint).is_some_and(|(since, _)| since.elapsed() >= DOWN_FOR)
+        };
+        if !self.endpoints.iter().all(lost) {
+            return None;
+        }
+        if let Some((endpoint, reason)) = self.strangers.iter().next() {
+            let message = format!(
+                "{endpoint} is not a node of the cluster whose keys are in use ({reason}); \
+                 specify its keys with --data, --keys or --ca"
+            );
+            return Some(Failure::new(Cause::Unauthorized, message));
+        }
+        let message = format!(
+            "no node answers ({}); is one running? (start one with `roost serve` or `roost dev`, \
+             or specify it with --addr or --data)",
+            self.down().unwrap_or_default()
+        );
+        Some(Failure::new(Cause::Unreachable, message))
+    }
+}

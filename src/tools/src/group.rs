@@ -1,0 +1,309 @@
+//! `roost group`: conversations and who is in them.
+//!
+//! What a user does is done as that user; members are changed as an administrator, who need not be
+//! one.
+
+use std::time::Duration;
+
+use clap::{Args, Subcommand, ValueEnum};
+use reqwest::Method;
+use roost_client::Calls as _;
+use roost_client::protocol::reply::MembersCount;
+use roost_client::protocol::request::{Conversations, CreateConversation};
+use roost_client::protocol::{CompactString, ConversationKind, Retention};
+use roost_storage::model::{ConversationId, UserId};
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use super::api::path_segment;
+use super::connect::{PATIENCE, as_user};
+use super::output::{aligned, json_line, name, say, time};
+use super::target::{Actor, Target};
+use super::webhook::ask;
+
+/// List, create and change groups and channels
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost group create --as alice --name Lunch bob carol     prints the group's id
+  roost group list --as bob
+  roost group members g-0-1
+  roost group add g-0-1 dave erin
+  roost group remove g-0-1 carol
+  roost group keep g-0-1 30d                               or forever, or until-delivered")]
+pub struct Group {
+    #[command(subcommand)]
+    command: GroupCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum GroupCommand {
+    List(List),
+    Create(Create),
+    Members(ShowMembers),
+    Add(Add),
+    Remove(Remove),
+    Keep(Keep),
+}
+
+/// List a user's conversations
+///
+/// Prints each conversation's ID and kind, the user's role, the unread count, and the name.
+#[derive(Debug, Args)]
+struct List {
+    /// Print each conversation as one line of JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    actor: Actor,
+}
+
+/// Create a group or a channel
+///
+/// Prints its ID.
+#[derive(Debug, Args)]
+struct Create {
+    /// The other members
+    #[arg(value_name = "USER")]
+    members: Vec<UserId>,
+    /// The name of the group or channel
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    name: Option<String>,
+    /// The kind of conversation: all members write in a group, only the owner and admins in a channel
+    #[arg(long, value_enum, default_value = "group")]
+    kind: Kind,
+    /// How long each message is retained, such as 30days [default: forever]
+    #[arg(long, value_name = "TIME", value_parser = roost_config::duration::parse)]
+    ttl: Option<Duration>,
+    /// Print the response as one line of JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    actor: Actor,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Kind {
+    Group,
+    Channel,
+}
+
+/// List a conversation's members
+///
+/// Prints each member's role, and when they joined.
+#[derive(Debug, Args)]
+struct ShowMembers {
+    /// The conversation ID
+    conversation: ConversationId,
+    /// Print the conversation with its members as one line of JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// Add members to a group or a channel
+#[derive(Debug, Args)]
+struct Add {
+    #[command(flatten)]
+    change: Change,
+}
+
+/// Remove members from a group or a channel
+#[derive(Debug, Args)]
+struct Remove {
+    #[command(flatten)]
+    change: Change,
+}
+
+/// Change how long a conversation retains its messages
+///
+/// Also applies to existing messages. Deleted messages cannot be recovered.
+#[derive(Debug, Args)]
+struct Keep {
+    /// The conversation ID
+    conversation: ConversationId,
+    /// A duration such as 30d, `forever`, or `until-delivered` (until all devices of all members have a message, at
+    /// most 30 days)
+    #[arg(value_parser = how_long)]
+    time: Retention,
+    /// Count the messages that this would delete now, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+fn how_long(text: &str) -> Result<Retention, String> {
+    match text.trim().to_lowercase().replace('_', "-").as_str() {
+        "forever" => Ok(Retention::Forever),
+        "until-delivered" => Ok(Retention::UntilDelivered),
+        _ => match roost_config::duration::millis(text) {
+            Ok(ttl_ms) => Ok(Retention::Ttl { ttl_ms }),
+            Err(why) => Err(format!("{why}; or use forever or until-delivered")),
+        },
+    }
+}
+
+#[derive(Debug, Args)]
+struct Change {
+    /// The conversation ID
+    conversation: ConversationId,
+    /// The members' user IDs
+    #[arg(value_name = "USER", required = true)]
+    members: Vec<UserId>,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Group {
+    /// Does what is asked for.
+    pub async fn run(self) -> anyhow::Result<()> {
+        match self.command {
+            GroupCommand::List(list) => list.run().await,
+            GroupCommand::Create(create) => create.run().await,
+            GroupCommand::Members(members) => members.run().await,
+            GroupCommand::Add(Add { change }) => change.run(&Method::PUT).await,
+            GroupCommand::Remove(Remove { change }) => change.run(&Method::DELETE).await,
+            GroupCommand::Keep(keep) => keep.run().await,
+        }
+    }
+}
+
+impl List {
+    async fn run(self) -> anyhow::Result<()> {
+        let options = self.actor.caller()?;
+        let found = as_user(&options, async |client| {
+            let (mut found, mut after) = (Vec::new(), None);
+            loop {
+                let request = Conversations { after, ..Conversations::default() };
+                let page = client.conversations(request).await?;
+                found.extend(page.conversations);
+                after = page.next;
+                if after.is_none() {
+                    return Ok(found);
+                }
+            }
+        });
+        let found = found.await?;
+        if self.json {
+            return found.iter().try_for_each(json_line);
+        }
+        let mut rows = vec![["id", "kind", "role", "unread", "name"].map(str::to_owned)];
+        rows.extend(found.iter().map(|conversation| {
+            [
+                name(&conversation.id).into_owned(),
+                conversation.kind.to_string(),
+                conversation.role.to_string(),
+                conversation.unread.to_string(),
+                conversation
+                    .name
+                    .as_deref()
+                    .map_or_else(|| "-".to_owned(), |n| name(n).into_owned()),
+            ]
+        }));
+        aligned(&rows).iter().for_each(|line| say!("{line}"));
+        Ok(())
+    }
+}
+
+impl Create {
+    async fn run(self) -> anyhow::Result<()> {
+        let options = self.actor.caller()?;
+        let ttl_ms = self.ttl.map(|ttl| u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX));
+        let request = CreateConversation {
+            kind: match self.kind {
+                Kind::Group => ConversationKind::Group,
+                Kind::Channel => ConversationKind::Channel,
+            },
+            members: self.members.iter().map(|member| member.as_str().into()).collect(),
+            name: self.name.map(CompactString::from),
+            retention: ttl_ms.map(|ttl_ms| Retention::Ttl { ttl_ms }),
+            client_id: CompactString::new(format!("cli-{:032x}", rand::random::<u128>())),
+        };
+        let made =
+            as_user(&options, async |client| client.create_conversation(request.clone()).await);
+        let made = made.await?;
+        if self.json {
+            return json_line(&made);
+        }
+        say!("{}", name(&made.conversation));
+        Ok(())
+    }
+}
+
+/// What the administrators' API says of a conversation, as far as it is shown.
+#[derive(Deserialize, Serialize)]
+struct Shown {
+    members: Vec<Member>,
+    #[serde(flatten)]
+    rest: serde_json::Map<String, serde_json::Value>,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Member {
+    user: String,
+    role: String,
+    joined_at_ms: u64,
+}
+
+impl ShowMembers {
+    async fn run(self) -> anyhow::Result<()> {
+        let api = self.target.api()?;
+        let path = format!("/v1/conversations/{}", path_segment(self.conversation.as_str()));
+        let found: Shown = api.ask(0, Method::GET, &path, None, Instant::now() + PATIENCE).await?;
+        if self.json {
+            return json_line(&found);
+        }
+        let mut rows = vec![["user", "role", "since"].map(str::to_owned)];
+        rows.extend(found.members.iter().map(|member| {
+            [
+                name(&member.user).into_owned(),
+                name(&member.role).into_owned(),
+                time(member.joined_at_ms),
+            ]
+        }));
+        aligned(&rows).iter().for_each(|line| say!("{line}"));
+        Ok(())
+    }
+}
+
+#[derive(Deserialize)]
+struct Released {
+    messages: u64,
+}
+
+impl Keep {
+    async fn run(self) -> anyhow::Result<()> {
+        let id = self.conversation.as_str();
+        let path = format!("/v1/conversations/{}/retention", path_segment(id));
+        let wanted = serde_json::json!({ "retention": self.time });
+        if self.dry_run {
+            let path = format!("{path}/dry-run");
+            let answer = ask(&self.target.api()?, Method::POST, &path, Some(wanted)).await?;
+            let Released { messages } = serde_json::from_slice(&answer)?;
+            say!("would delete {messages} messages now; nothing was changed");
+            return Ok(());
+        }
+        ask(&self.target.api()?, Method::PUT, &path, Some(wanted)).await?;
+        say!("{} was changed", name(id));
+        Ok(())
+    }
+}
+
+impl Change {
+    async fn run(self, method: &Method) -> anyhow::Result<()> {
+        let api = self.target.api()?;
+        let conversation = path_segment(self.conversation.as_str());
+        let mut count = 0;
+        for member in &self.members {
+            let member = path_segment(member.as_str());
+            let path = format!("/v1/conversations/{conversation}/members/{member}");
+            let deadline = Instant::now() + PATIENCE;
+            let now: MembersCount = api.ask(0, method.clone(), &path, None, deadline).await?;
+            count = now.members;
+        }
+        say!("{} has {count} members", name(self.conversation.as_str()));
+        Ok(())
+    }
+}

@@ -1,0 +1,74 @@
+//! `roost health`: whether this machine's node lives, for what starts it again if not.
+
+use std::io::ErrorKind;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use futures_util::future::join_all;
+use roost_config::path_parser;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::api::is_good;
+use super::exit::{Cause, Failure};
+use super::output::say;
+use super::target::{Folders, Target, without_scheme};
+
+/// How long a host may take to refuse a connection.
+const REFUSAL: Duration = Duration::from_secs(1);
+
+/// Check the health of this machine's node
+///
+/// Intended for a container's health check. Checks only the node of the data directory, which counts as healthy
+/// even while other nodes are down, because restarting it would not help. No token is needed.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost health --data /var/lib/roost
+  roost health --ready                   readiness probe: also whether it can serve
+  roost health --live                    liveness probe: fails only if the node hangs")]
+pub struct Health {
+    /// Also check that the node can serve: it knows a leader and has caught up with it
+    #[arg(long)]
+    ready: bool,
+    /// Also pass if the port is closed: a node does not listen while it starts, repairs itself or waits for disk
+    /// space
+    #[arg(long, conflicts_with = "ready")]
+    live: bool,
+    /// The data directory [default: ./roost-data]
+    #[arg(long, env = "ROOST_DATA", value_name = "DIR", value_parser = path_parser())]
+    data: Option<PathBuf>,
+    /// The node's client address [default: from the data directory, else 127.0.0.1:7070]
+    #[arg(long, value_name = "HOST:PORT")]
+    addr: Option<String>,
+}
+
+impl Health {
+    /// Asks.
+    pub async fn run(self) -> anyhow::Result<()> {
+        let folders = Folders { data: self.data, keys: None };
+        let addr = self.addr.into_iter().collect();
+        let target = Target { folders, addr, token: None };
+        let (addresses, guest) = (target.addresses()?, target.guest());
+        let path = if self.ready { "/readyz" } else { "/healthz" };
+        let (guest, live) = (&guest, self.live);
+        let answers = join_all(addresses.iter().map(|address| async move {
+            let answer = is_good(address, path, guest).await;
+            if answer.is_err() && live && is_closed(address).await { Ok(()) } else { answer }
+        }))
+        .await;
+        let ill: Vec<_> = answers.into_iter().filter_map(Result::err).collect();
+        if !ill.is_empty() {
+            return Err(Failure::new(Cause::Unhealthy, ill.join(", ")).into());
+        }
+        say!("{}", if self.ready { "ready" } else { "ok" });
+        Ok(())
+    }
+}
+
+/// Whether nothing listens at this address.
+async fn is_closed(address: &str) -> bool {
+    let connected = timeout(REFUSAL, TcpStream::connect(without_scheme(address))).await;
+    matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused)
+}

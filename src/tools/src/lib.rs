@@ -1,0 +1,43 @@
+//! The commands that work from outside a node: those that speak to a cluster, and `dev`, `bench`, `replay` and `prove`.
+//!
+//! Each command has one module, with its arguments and what they do. They share [`output`] (printing), [`exit`] (exit
+//! statuses), [`folder`] (what a data directory says of its cluster), [`target`] (which nodes a command speaks to, and as
+//! whom), [`connect`] (the client protocol), [`access`] (which certificates it trusts), [`api`] (HTTP) and [`survey`] (the
+//! status of all nodes).
+
+pub mod access;
+pub mod api;
+pub mod bench;
+mod connect;
+pub mod dev;
+pub mod disk;
+pub mod exit;
+pub mod filter;
+pub mod folder;
+pub mod group;
+pub mod health;
+pub mod history;
+pub mod invitation;
+pub mod keys;
+pub mod node;
+pub mod open;
+pub mod output;
+pub mod policy;
+pub mod prove;
+pub mod queue;
+mod reader;
+pub mod replay;
+mod rotate_ca;
+pub mod schedule;
+pub mod send;
+mod setting;
+pub mod status;
+mod survey;
+pub mod tail;
+pub mod target;
+pub mod token;
+pub mod upgrade;
+pub mod user;
+pub mod wait;
+mod watch;
+pub mod webhook;

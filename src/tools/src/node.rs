@@ -1,0 +1,264 @@
+//! `roost node`: which nodes belong to the cluster, and which one leads.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use bytes::Bytes;
+use clap::{Args, Subcommand};
+use reqwest::Method;
+use roost_config::host_of;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use super::api::is_loopback;
+use super::connect::PATIENCE;
+use super::output::{note, say};
+use super::target::Target;
+use crate::invitation::{Invitation, digest};
+
+/// Between two questions whether a new node has caught up.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Invite, add, move, replace or remove a node, or transfer leadership
+///
+/// Any node accepts these commands while the cluster has a quorum. They are safe to retry.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost node invite
+  roost node replace 3
+  roost node add 4 10.0.0.4:7071
+  roost node remove 3
+  roost node lead 2 --data /var/lib/roost")]
+pub struct Node {
+    #[command(subcommand)]
+    wish: Wish,
+}
+
+#[derive(Debug, Subcommand)]
+enum Wish {
+    /// Add a new node that is already running, and wait until it is a voter
+    Add {
+        /// The new node's ID, higher than any that the cluster has ever used
+        node: u64,
+        /// The node's peer address
+        #[arg(value_name = "HOST:PORT")]
+        peer_addr: String,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Print a single-use `roost join …` command for a new machine
+    ///
+    /// Run this on any machine whose node is running. The invitation is valid only at that node.
+    Invite {
+        /// How long the invitation is valid
+        #[arg(long, value_name = "TIME", default_value = "1h", value_parser = roost_config::duration::parse)]
+        lasts: Duration,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Print a single-use `roost join …` command for a machine that replaces a node
+    ///
+    /// The old node need not be running. It is removed when the new one becomes a voter.
+    Replace {
+        /// The ID of the node to replace
+        node: u64,
+        /// Also retire the node's token keys, so that the tokens it signed are refused
+        #[arg(long)]
+        retire_keys: bool,
+        /// How long the invitation is valid
+        #[arg(long, value_name = "TIME", default_value = "1h", value_parser = roost_config::duration::parse)]
+        lasts: Duration,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Change the peer address of a node that moved with its data
+    ///
+    /// A node announces its new address itself, unless it listens on all addresses (0.0.0.0).
+    Move {
+        /// The node ID
+        node: u64,
+        /// The node's new peer address
+        #[arg(value_name = "HOST:PORT")]
+        peer_addr: String,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Remove a node from the cluster, whether or not it is running
+    ///
+    /// The tokens that it signed stay valid, unless its keys are retired.
+    Remove {
+        /// The node ID
+        node: u64,
+        /// Also retire the node's token keys, so that the tokens it signed are refused
+        #[arg(long)]
+        retire_keys: bool,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Transfer leadership to a node
+    Lead {
+        /// The ID of the new leader
+        node: u64,
+        #[command(flatten)]
+        target: Target,
+    },
+}
+
+#[derive(Deserialize)]
+struct Added {
+    voter: bool,
+}
+
+impl Node {
+    /// Carries the wish out.
+    pub async fn run(self) -> anyhow::Result<()> {
+        match self.wish {
+            Wish::Add { node, peer_addr, target } => add(node, &peer_addr, &target).await,
+            Wish::Invite { lasts, target } => invite(None, false, lasts, &target).await,
+            Wish::Replace { node, retire_keys, lasts, target } => {
+                invite(Some(node), retire_keys, lasts, &target).await
+            }
+            Wish::Move { node, peer_addr, target } => {
+                check_address(&peer_addr)?;
+                let wish = Some(json!({ "peer_addr": peer_addr }));
+                let path = format!("/v1/cluster/nodes/{node}");
+                ask::<Value>(&target, Method::PUT, &path, wish).await?;
+                say!("the peer address of node {node} is now {peer_addr}");
+                Ok(())
+            }
+            Wish::Remove { node, retire_keys, target } => remove(node, retire_keys, &target).await,
+            Wish::Lead { node, target } => {
+                let wish = Some(json!({ "node": node }));
+                ask::<Value>(&target, Method::POST, "/v1/cluster/leader", wish).await?;
+                say!("node {node} leads");
+                Ok(())
+            }
+        }
+    }
+}
+
+#[derive(Deserialize)]
+struct Removed {
+    /// Older nodes do not say.
+    token_keys: Option<Vec<TokenKey>>,
+}
+
+#[derive(Deserialize)]
+struct TokenKey {
+    kid: String,
+}
+
+async fn remove(node: u64, retire_keys: bool, target: &Target) -> anyhow::Result<()> {
+    let query = if retire_keys { "?retire_keys=true" } else { "" };
+    let path = format!("/v1/cluster/nodes/{node}{query}");
+    let Removed { token_keys } = ask(target, Method::DELETE, &path, None).await?;
+    say!("node {node} is no longer a member of the cluster");
+    if retire_keys {
+        let keys = token_keys.context("an older node answered: the token keys were not retired")?;
+        for TokenKey { kid } in keys {
+            say!("tokens that {kid} signed are refused from now on");
+        }
+    } else if token_keys.is_none_or(|keys| !keys.is_empty()) {
+        note!(
+            "note: its token key stays valid, and so do the tokens that it signed. To retire it: roost node remove \
+             {node} --retire-keys"
+        );
+    }
+    Ok(())
+}
+
+#[derive(Deserialize)]
+struct Inviting {
+    node: u64,
+    nodes: BTreeMap<u64, Member>,
+}
+
+#[derive(Deserialize)]
+struct Member {
+    client_addr: String,
+}
+
+async fn invite(
+    replaces: Option<u64>,
+    retire_keys: bool,
+    lasts: Duration,
+    target: &Target,
+) -> anyhow::Result<()> {
+    let keys = target.folders.open_keys()?;
+    let cluster: Inviting = ask(target, Method::GET, "/v1/cluster", None).await?;
+    if let Some(node) = replaces.filter(|node| !cluster.nodes.contains_key(node)) {
+        bail!("node {node} is not a member of this cluster");
+    }
+    let told = cluster.nodes.get(&cluster.node).map(|member| member.client_addr.clone());
+    let address = told.context("the node did not report its address")?;
+    let address = match address.parse::<SocketAddr>() {
+        Ok(any) if any.ip().is_unspecified() => own_address(any.port())?,
+        _ => address,
+    };
+    let secret = keys.invite(lasts, replaces)?.to_string();
+    if retire_keys {
+        keys.retire_keys_with(&secret)?;
+    }
+    let invitation = Invitation { address, secret, authority: digest(keys.ca()) };
+    say!("roost join {invitation}");
+    if let Some(node) = replaces.filter(|_| !retire_keys) {
+        note!(
+            "note: the token key of node {node} stays valid, and so do the tokens that it signed. --retire-keys \
+             retires it when the node leaves"
+        );
+    }
+    if is_loopback(&invitation.address) {
+        note!(
+            "note: this node is reachable only from this machine. For other machines, start it \
+             with --listen and --peer-listen on an address that they can reach, and invite again"
+        );
+    }
+    Ok(())
+}
+
+/// An address of this machine that others may reach.
+fn own_address(port: u16) -> anyhow::Result<String> {
+    let found =
+        if_addrs::get_if_addrs()?.into_iter().find(|one| !one.is_loopback() && one.ip().is_ipv4());
+    let found = found.context("cannot determine this machine's address; set `advertise`")?;
+    Ok(SocketAddr::new(found.ip(), port).to_string())
+}
+
+fn check_address(peer_addr: &str) -> anyhow::Result<()> {
+    if host_of(peer_addr).is_none() {
+        bail!("{peer_addr:?} is not host:port");
+    }
+    Ok(())
+}
+
+async fn add(node: u64, peer_addr: &str, target: &Target) -> anyhow::Result<()> {
+    check_address(peer_addr)?;
+    let mut told = false;
+    loop {
+        let wish = Some(json!({ "node": node, "peer_addr": peer_addr }));
+        let added: Added = ask(target, Method::POST, "/v1/cluster/nodes", wish).await?;
+        if added.voter {
+            say!("node {node} is now a voting member of the cluster");
+            return Ok(());
+        }
+        if !std::mem::replace(&mut told, true) {
+            note!("node {node} is catching up …");
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+async fn ask<T: for<'a> Deserialize<'a>>(
+    target: &Target,
+    method: Method,
+    path: &str,
+    wish: Option<Value>,
+) -> anyhow::Result<T> {
+    let api = target.api()?;
+    let wish = wish.map(|wish| Bytes::from(wish.to_string()));
+    Ok(api.ask(0, method, path, wish, Instant::now() + PATIENCE).await?)
+}

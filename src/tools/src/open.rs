@@ -1,0 +1,87 @@
+//! `roost open`: a link that signs a browser in, and what a starting node says of its pages.
+
+use std::io::{self, IsTerminal as _};
+use std::path::Path;
+
+use bytes::Bytes;
+use clap::Args;
+use reqwest::Method;
+use serde::Deserialize;
+use serde_json::json;
+use tokio::time::Instant;
+
+use super::api::Api;
+use super::connect::PATIENCE;
+use super::output::{announce, invocation, say};
+use super::target::{Folders, Target};
+use crate::output::data_flag;
+
+/// Print a link that signs a browser in to Roost
+///
+/// The link works once, within 15 minutes. It opens the chat page, where two newly created demo users talk to each
+/// other on your cluster. With --console, it opens the administrators' console.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost open
+  roost open --console
+  roost open --console --addr chat.example.org:7070 --token \"$ADMIN_TOKEN\"")]
+pub struct Open {
+    /// Open the administrators' console instead of the chat page
+    #[arg(long)]
+    console: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Open {
+    /// Prints the link.
+    pub async fn run(self) -> anyhow::Result<()> {
+        let page = if self.console { "console" } else { "chat" };
+        say!("{}", link(&self.target.api()?, page).await?);
+        Ok(())
+    }
+}
+
+#[derive(Deserialize)]
+struct Link {
+    url: String,
+}
+
+async fn link(api: &Api, page: &str) -> anyhow::Result<String> {
+    let wish = Bytes::from(json!({ "page": page }).to_string());
+    let deadline = Instant::now() + PATIENCE;
+    let answer = api.call(0, Method::POST, "/v1/links", Some(wish), deadline).await?;
+    Ok(serde_json::from_slice::<Link>(&answer.body)?.url)
+}
+
+/// Says where to look with a browser. The link is a secret, so it goes to a terminal only: what is written to a
+/// journal stays there.
+pub async fn invite(address: &str, data: &Path, keys: &Path) {
+    let folders = Folders { data: Some(data.to_owned()), keys: Some(keys.to_owned()) };
+    let target = Target { folders, addr: vec![address.to_owned()], token: None };
+    let link = match target.api() {
+        Ok(api) if io::stdout().is_terminal() => link(&api, "chat").await.ok(),
+        _ => None,
+    };
+    let (roost, data) = (invocation(), data_flag(data));
+    announce!("");
+    match link {
+        Some(link) => {
+            announce!("Try the demo chat; this single-use link signs your browser in:");
+            announce!("");
+            announce!("  {link}");
+            announce!("");
+            announce!(
+                "`{roost} open{data}` makes another one, `{roost} open --console{data}` one for administrators."
+            );
+        }
+        None => {
+            announce!(
+                "Links that sign a browser in, to a chat page and to the administrators' console:"
+            );
+            announce!("  {roost} open{data}");
+            announce!("  {roost} open --console{data}");
+        }
+    }
+}

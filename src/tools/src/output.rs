@@ -1,0 +1,328 @@
+//! What commands print: answers on stdout, everything else on stderr.
+//!
+//! Whatever users chose passes through here on its way to a terminal. No line that is printed can
+//! move the cursor or turn its letters round; [`name`] and [`text`] keep one from becoming two.
+//!
+//! A reader that goes away (`roost status | head -1`) takes nothing from a command: it goes on to
+//! its end, and its exit code says what came of it. An answer that can't be written for another
+//! reason, such as a full disk, is a failure.
+
+use std::borrow::Cow;
+use std::fmt::Write as _;
+use std::io::{self, ErrorKind, Write as _};
+use std::path::Path;
+use std::sync::OnceLock;
+use std::time::{Duration, UNIX_EPOCH};
+
+use anyhow::Context as _;
+use serde::Serialize;
+
+/// Prints a line to stdout.
+#[macro_export]
+macro_rules! say {
+    ($($argument:tt)*) => { $crate::output::line(format_args!($($argument)*)) };
+}
+
+/// Prints a line to stdout, for a command that goes on whether or not it can.
+#[macro_export]
+macro_rules! announce {
+    ($($argument:tt)*) => { $crate::output::announce_line(format_args!($($argument)*)) };
+}
+
+/// Prints a line to stderr.
+#[macro_export]
+macro_rules! note {
+    ($($argument:tt)*) => { $crate::output::note_line(format_args!($($argument)*)) };
+}
+
+pub use crate::{announce, note, say};
+
+/// Why an answer could not be written, the first time.
+static UNWRITTEN: OnceLock<io::Error> = OnceLock::new();
+
+/// Writes one line to stdout, at once.
+pub fn line(text: std::fmt::Arguments<'_>) {
+    write(&harmless(&text.to_string()));
+}
+
+/// Writes a value to stdout as JSON, over several lines.
+pub fn pretty_json(value: &impl Serialize) -> anyhow::Result<()> {
+    write(&harmless_json(serde_json::to_string_pretty(value)?));
+    Ok(())
+}
+
+/// Writes a value to stdout as one line of JSON.
+pub(crate) fn json_line(value: &impl Serialize) -> anyhow::Result<()> {
+    write(&json(value)?);
+    Ok(())
+}
+
+/// A value as one line of JSON.
+pub(crate) fn json(value: &impl Serialize) -> anyhow::Result<String> {
+    Ok(harmless_json(serde_json::to_string(value)?))
+}
+
+fn write(text: &str) {
+    let mut stdout = io::stdout().lock();
+    match writeln!(stdout, "{text}").and_then(|()| stdout.flush()) {
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => drop(UNWRITTEN.set(error)),
+        _ => {}
+    }
+}
+
+/// Whether all answers could be written, to whoever read them.
+///
+/// # Errors
+/// Why one could not.
+pub fn written() -> anyhow::Result<()> {
+    match UNWRITTEN.get() {
+        None => Ok(()),
+        Some(error) => {
+            Err(io::Error::new(error.kind(), error.to_string())).context("cannot write the output")
+        }
+    }
+}
+
+/// Writes one line to stdout, at once; without a reader it is lost.
+pub fn announce_line(text: std::fmt::Arguments<'_>) {
+    let mut stdout = io::stdout().lock();
+    let _ = writeln!(stdout, "{}", harmless(&text.to_string())).and_then(|()| stdout.flush());
+}
+
+/// How this program was called, for commands to copy: `roost` where that finds it.
+pub fn invocation() -> String {
+    std::env::args().next().unwrap_or_else(|| "roost".to_owned())
+}
+
+/// Writes one line to stderr; without a reader it is lost.
+pub fn note_line(text: std::fmt::Arguments<'_>) {
+    let _ = writeln!(io::stderr().lock(), "{}", harmless(&text.to_string()));
+}
+
+/// Says why a command failed, in one line.
+pub fn complain(error: &anyhow::Error) {
+    note!("roost: {}", one_line(&in_words(error)));
+}
+
+/// An error with its causes, but those that it has in its own words already.
+fn in_words(error: &anyhow::Error) -> String {
+    let mut text = String::new();
+    for cause in error.chain().map(ToString::to_string) {
+        if text.is_empty() {
+            text = cause;
+        } else if !text.contains(&cause) {
+            text = format!("{text}: {cause}");
+        }
+    }
+    text
+}
+
+/// Folds a text to one line.
+pub(crate) fn one_line(text: &str) -> String {
+    text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" ")
+}
+
+/// Whether a character does something to a terminal or to the letters around it, in place of being
+/// one.
+fn acts(character: char) -> bool {
+    character.is_control()
+        // Ends of lines, for some; and what turns the direction of writing for all that follows.
+        || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// A text with what would act spelt out, but `kept`.
+fn spelt_out(text: &str, kept: impl Fn(char) -> bool) -> Cow<'_, str> {
+    let spell = |character: char| acts(character) && !kept(character);
+    if !text.contains(spell) {
+        return text.into();
+    }
+    let mut shown = String::with_capacity(text.len() + 8);
+    for character in text.chars() {
+        if spell(character) {
+            shown.extend(character.escape_default());
+        } else {
+            shown.push(character);
+        }
+    }
+    shown.into()
+}
+
+/// Lines that leave the terminal as it is.
+fn harmless(text: &str) -> Cow<'_, str> {
+    spelt_out(text, |character| matches!(character, '\n' | '\t'))
+}
+
+/// The same for JSON, which stays the same value: its writer leaves some controls as they are.
+fn harmless_json(json: String) -> String {
+    let acts = |character: char| acts(character) && character != '\n';
+    if !json.contains(acts) {
+        return json;
+    }
+    let mut shown = String::with_capacity(json.len() + 8);
+    for character in json.chars() {
+        if acts(character) {
+            let _ = write!(shown, "\\u{:04x}", u32::from(character));
+        } else {
+            shown.push(character);
+        }
+    }
+    shown
+}
+
+/// A text of a user, on one line.
+pub(crate) fn text(text: &str) -> Cow<'_, str> {
+    spelt_out(text, |_| false)
+}
+
+/// A name that a user chose, as one word: in quotes where it would look like something else.
+pub fn name(name: &str) -> Cow<'_, str> {
+    let invisible =
+        |c: char| matches!(c, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}');
+    let odd = |c: char| acts(c) || c.is_whitespace() || c == '"' || invisible(c);
+    if !name.is_empty() && !name.contains(odd) {
+        return name.into();
+    }
+    let mut shown = String::from("\"");
+    for character in name.chars() {
+        if acts(character) || invisible(character) || matches!(character, '"' | '\\') {
+            shown.extend(character.escape_default());
+        } else {
+            shown.push(character);
+        }
+    }
+    shown.push('"');
+    shown.into()
+}
+
+/// Columns as wide as their widest cell.
+pub fn aligned<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
+    let width =
+        |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
+    let widths: Vec<_> = (0..N).map(width).collect();
+    let line = |row: &[String; N]| {
+        let cells: Vec<_> =
+            row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
+        cells.join("  ").trim_end().to_owned()
+    };
+    rows.iter().map(line).collect()
+}
+
+/// A time in milliseconds since the Unix epoch as RFC 3339 in UTC.
+pub fn time(at_ms: u64) -> String {
+    // Past the year 9999 there is no such text; no log has such a time.
+    let at_ms = at_ms.min(253_402_300_799_000);
+    humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(at_ms)).to_string()
+}
+
+/// A number with its thousands apart, for sentences: `221,597`. Tables have plain ones.
+pub fn number(value: u64) -> String {
+    let digits = value.to_string();
+    let mut text = String::with_capacity(digits.len() * 4 / 3);
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+/// `--data DIR` for the hints, where it is needed.
+pub fn data_flag(data: &Path) -> String {
+    let default = std::path::absolute(roost_config::DEFAULT_DATA).ok();
+    if std::path::absolute(data).ok() == default {
+        return String::new();
+    }
+    let text = data.display().to_string();
+    let plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte));
+    if plain {
+        format!(" --data {text}")
+    } else {
+        format!(" --data '{}'", text.replace('\'', r"'\''"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_are_grouped_by_thousands() {
+        for (value, text) in [
+            (0, "0"),
+            (999, "999"),
+            (1_000, "1,000"),
+            (221_597, "221,597"),
+            (12_345_678, "12,345,678"),
+        ] {
+            assert_eq!(number(value), text);
+        }
+    }
+
+    #[test]
+    fn times_are_utc_to_the_millisecond() {
+        assert_eq!(time(1_760_000_000_007), "2025-10-09T08:53:20.007Z");
+        assert_eq!(time(u64::MAX), "9999-12-31T23:59:59.000Z");
+    }
+
+    #[test]
+    fn a_cause_is_said_once() {
+        let error = anyhow::anyhow!("busy").context("cannot listen: busy").context("no node");
+        assert_eq!(in_words(&error), "no node: cannot listen: busy");
+    }
+
+    #[test]
+    fn an_error_is_one_line() {
+        assert_eq!(one_line("a\n  b\n\nc"), "a b c");
+    }
+
+    #[test]
+    fn a_name_is_one_word_that_says_what_it_is() {
+        for plain in
+            ["alice", "user:example.org", "ann@example.org", "Jürgen", "小明", "-x", "a\\b"]
+        {
+            assert_eq!(name(plain), plain);
+        }
+        for (odd, shown) in [
+            ("", r#""""#),
+            ("Ann Lee", r#""Ann Lee""#),
+            ("bob: yes", r#""bob: yes""#),
+            ("a\n2 b", r#""a\n2 b""#),
+            ("a\u{1b}[2K", r#""a\u{1b}[2K""#),
+            ("a\"b", r#""a\"b""#),
+            ("\u{202e}ecila", r#""\u{202e}ecila""#),
+            ("ali\u{200b}ce", r#""ali\u{200b}ce""#),
+        ] {
+            assert_eq!(name(odd), shown);
+        }
+    }
+
+    #[test]
+    fn a_text_is_one_line_and_keeps_its_letters() {
+        assert_eq!(text("a\n\u{1b}[2J\u{9b}b"), r"a\n\u{1b}[2J\u{9b}b");
+        for kept in ["C:\\new", "سلام\u{200f} 👩\u{200d}👧", "naïve"] {
+            assert_eq!(text(kept), kept);
+        }
+    }
+
+    #[test]
+    fn json_stays_the_same_value_without_controls() {
+        let value = "a\u{7f}\u{9b}2J\u{202e}\n";
+        let shown = json(&value).unwrap();
+        assert!(!shown.contains(acts), "{shown:?}");
+        assert_eq!(serde_json::from_str::<String>(&shown).unwrap(), value);
+    }
+
+    #[test]
+    fn columns_are_aligned() {
+        let rows = [["a", "bb"], ["ccc", "d"]].map(|row| row.map(str::to_owned));
+        assert_eq!(aligned(&rows), ["a    bb", "ccc  d"]);
+    }
+
+    #[test]
+    fn hints_name_the_data_folder_only_where_it_is_needed() {
+        assert_eq!(data_flag(Path::new("./roost-data")), "");
+        assert_eq!(data_flag(Path::new("/srv/roost")), " --data /srv/roost");
+        assert_eq!(data_flag(Path::new("/a b's")), r" --data '/a b'\''s'");
+    }
+}

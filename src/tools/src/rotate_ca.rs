@@ -1,0 +1,117 @@
+//! `roost keys rotate-ca`: a new certificate authority for a running cluster.
+
+use std::fmt;
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+use reqwest::Method;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use super::connect::PATIENCE;
+use super::exit::{Cause, Failure};
+use super::output::{name, note, say};
+use super::target::Target;
+
+/// How long the command waits for the nodes. The rotation goes on without it.
+const WAIT: Duration = Duration::from_secs(20);
+/// Between two questions.
+const PAUSE: Duration = Duration::from_millis(200);
+
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost keys rotate-ca start
+  roost keys rotate-ca finish --data /var/lib/roost")]
+pub(crate) struct RotateCa {
+    /// The rotation step
+    #[arg(value_enum, ignore_case = true)]
+    action: Action,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Action {
+    /// Create a new CA, and make all nodes trust it alongside the old one
+    Start,
+    /// Switch all nodes to the new CA, and stop trusting the old one
+    Finish,
+    /// Drop the new CA; possible until nodes switch to it
+    Cancel,
+    /// Show the CA and the progress of a rotation
+    Status,
+}
+
+#[derive(Deserialize)]
+struct Authority {
+    fingerprint: String,
+    rotation: Option<Rotation>,
+}
+
+/// A rotation that is under way, as a node shows it.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Rotation {
+    next_fingerprint: String,
+    step: String,
+    finishing: bool,
+    waiting_for: Vec<u64>,
+}
+
+impl fmt::Display for Rotation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "CA rotation to {}: ", name(&self.next_fingerprint))?;
+        let nodes: Vec<_> = self.waiting_for.iter().map(|node| format!("node {node}")).collect();
+        let task = if self.step == "trusting" { "trust it" } else { "switch to it" };
+        match (nodes.is_empty(), self.finishing) {
+            (false, _) => write!(f, "waiting for {} to {task}", nodes.join(", ")),
+            (true, true) => write!(f, "finishing"),
+            (true, false) => write!(f, "all nodes trust it; next: roost keys rotate-ca finish"),
+        }
+    }
+}
+
+impl RotateCa {
+    pub(crate) async fn run(self) -> anyhow::Result<()> {
+        let Self { action, target } = self;
+        // The key folder changes meanwhile, and with it whom this command trusts.
+        let ask = async |method, path: &str| -> anyhow::Result<Authority> {
+            let path = format!("/v1/cluster/ca{path}");
+            Ok(target.api()?.ask(0, method, &path, None, Instant::now() + PATIENCE).await?)
+        };
+        let mut ca = match action {
+            Action::Start => ask(Method::POST, "/rotation").await?,
+            Action::Finish => ask(Method::POST, "/rotation/finish").await?,
+            Action::Cancel => ask(Method::DELETE, "/rotation").await?,
+            Action::Status => ask(Method::GET, "").await?,
+        };
+        let is_awaited = |rotation: &Rotation| match action {
+            Action::Start => !rotation.waiting_for.is_empty(),
+            Action::Finish => true,
+            Action::Cancel | Action::Status => false,
+        };
+        let until = Instant::now() + WAIT;
+        while ca.rotation.as_ref().is_some_and(is_awaited) && Instant::now() < until {
+            sleep(PAUSE).await;
+            ca = ask(Method::GET, "").await?;
+        }
+        say!("CA: {}", name(&ca.fingerprint));
+        let Some(rotation) = ca.rotation else {
+            say!("no rotation is under way; no other CA is trusted");
+            return Ok(());
+        };
+        say!("{rotation}");
+        if action == Action::Start {
+            note!(
+                "note: before you finish, give clients that pin the CA both certificates: ca.crt in the key directory, or \
+                 GET /v1/authority"
+            );
+        }
+        if action == Action::Finish {
+            let message = "the rotation is not finished, and continues automatically: start or remove the \
+                 nodes that it waits for";
+            return Err(Failure::new(Cause::Unhealthy, message).into());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,112 @@
+//! `roost send`: one message.
+
+use std::io::Read as _;
+
+use anyhow::{Context as _, bail};
+use clap::{ArgGroup, Args};
+use roost_client::Calls as _;
+use roost_client::protocol::request::SendMessage;
+use roost_client::protocol::{Body, CompactString, Target as Recipient};
+use roost_storage::limits::MAX_BODY_BYTES;
+use roost_storage::model::{ClientId, ConversationId, UserId};
+
+use super::connect::as_user;
+use super::output::{json_line, name, note, say, time};
+use super::target::{Actor, dashed};
+
+/// Send a message
+///
+/// Once the message is stored, prints its conversation, sequence number and time.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("recipient").required(true))]
+#[command(after_help = "\
+Examples:
+  roost send --as alice --to bob \"hi\"
+  roost send --as alice --conversation g-0-1 \"hi all\"
+  roost send --as alice --to bob --client-id order-17 -     the text from stdin, stored once")]
+pub struct Send {
+    /// The recipient of a direct message
+    #[arg(
+        long,
+        value_name = "USER",
+        group = "recipient",
+        allow_hyphen_values = true,
+        value_parser = dashed::<UserId>
+    )]
+    to: Option<UserId>,
+    /// The conversation to send to
+    #[arg(
+        long,
+        value_name = "ID",
+        group = "recipient",
+        allow_hyphen_values = true,
+        value_parser = dashed::<ConversationId>
+    )]
+    conversation: Option<ConversationId>,
+    /// The idempotency key: a retry with the same key within 24 hours stores no duplicate [default: random]
+    #[arg(long, value_name = "ID", allow_hyphen_values = true, value_parser = dashed::<ClientId>)]
+    client_id: Option<ClientId>,
+    /// Print the response as one line of JSON
+    #[arg(long)]
+    json: bool,
+    /// The message text; - reads it from stdin
+    #[arg(allow_hyphen_values = true)]
+    text: String,
+    #[command(flatten)]
+    actor: Actor,
+}
+
+impl Send {
+    /// Sends the message.
+    pub async fn run(self) -> anyhow::Result<()> {
+        let recipient = match (&self.to, &self.conversation) {
+            (Some(user), _) => Recipient::User(user.as_str().into()),
+            (None, Some(conversation)) => Recipient::Conversation(conversation.as_str().into()),
+            (None, None) => bail!("--to or --conversation is needed"),
+        };
+        let client_id = match &self.client_id {
+            Some(id) => id.as_str().into(),
+            None => CompactString::new(format!("cli-{:032x}", rand::random::<u128>())),
+        };
+        let options = self.actor.caller()?;
+        let body = body(self.text)?;
+        let message =
+            SendMessage { target: recipient, client_id, body, content_type: None, ttl_ms: None };
+        // A repetition stores no second message, since the client id stays.
+        let sent = as_user(&options, async |client| client.send(message.clone()).await).await?;
+        if self.json {
+            json_line(&sent)?;
+        } else {
+            say!("{} {} {}", name(&sent.conversation), sent.seq, time(sent.at_ms));
+        }
+        // Without a name given, only this command's own repetition can have been first.
+        if sent.duplicate && self.client_id.is_some() {
+            note!("already sent with the same --client-id");
+        }
+        Ok(())
+    }
+}
+
+fn body(text: String) -> anyhow::Result<Body> {
+    let bytes = match text.as_str() {
+        "-" => {
+            let mut bytes = Vec::new();
+            let most = MAX_BODY_BYTES as u64 + 1;
+            std::io::stdin()
+                .lock()
+                .take(most)
+                .read_to_end(&mut bytes)
+                .context("cannot read stdin")?;
+            // As a rule, what should have written it has failed.
+            if bytes.is_empty() {
+                bail!("nothing was sent: stdin is empty (a text of \"\" sends an empty message)");
+            }
+            bytes
+        }
+        _ => text.into_bytes(),
+    };
+    if bytes.len() > MAX_BODY_BYTES {
+        bail!("a message has at most {MAX_BODY_BYTES} bytes");
+    }
+    Ok(bytes.into())
+}

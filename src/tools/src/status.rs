@@ -1,0 +1,361 @@
+//! `roost status`: the nodes, where they stand, and whether all is well.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use clap::Args;
+use roost_backups::{Health, State};
+use roost_cluster::ClockTrust;
+
+use super::exit::{Cause, Failure};
+use super::output::{aligned, name, note, pretty_json, say};
+use super::survey::{Answer, NodeStatus, ask_all};
+use super::target::Target;
+use super::watch;
+
+/// Where each node stands.
+const POSITIONS: [&str; 8] =
+    ["node", "address", "role", "leader", "term", "log", "committed", "applied"];
+/// What each node holds.
+const HOLDINGS: [&str; 6] =
+    ["node", "checkpoint", "users", "conversations", "messages", "references"];
+
+/// Show the status of the cluster's nodes
+///
+/// Shows roles, leader, term, log positions, stored data, and whether the nodes' states are equal. Exits with
+/// status 0 if all nodes respond, can serve and agree; otherwise reports the problems and exits with status 7.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost status
+  roost status --watch
+  roost status --json --data ./roost-data
+  roost status --addr 10.0.0.1:7070,10.0.0.2:7070")]
+pub struct Status {
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+    /// Show a live view of the cluster; press q to quit
+    #[arg(long, conflicts_with = "json")]
+    watch: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Status {
+    /// Prints the tables, and judges.
+    pub async fn run(self) -> anyhow::Result<()> {
+        if self.watch {
+            return watch::run(self.target.addresses()?, &self.target.access()?).await;
+        }
+        let answers = ask_all(self.target.addresses()?, &self.target.access()?).await?;
+        let troubles = troubles(&answers);
+        if self.json {
+            pretty_json(&answers)?;
+        } else {
+            print_tables(&answers);
+        }
+        troubles.iter().for_each(|trouble| note!("{trouble}"));
+        let notices = notices(&answers);
+        notices.iter().for_each(|notice| note!("warning: {notice}"));
+        match verdict(&answers, troubles.len() + unhealthy(&answers)) {
+            Some(failure) => Err(failure.into()),
+            None => Ok(()),
+        }
+    }
+}
+
+pub(crate) fn verdict(answers: &[Answer], troubles: usize) -> Option<Failure> {
+    let (cause, message) = if answers.iter().all(|answer| answer.refuses) {
+        (
+            Cause::Unauthorized,
+            "the nodes refuse this token; an administrator token is required".to_owned(),
+        )
+    } else if answers.iter().all(|answer| answer.status.is_none()) {
+        let hint = "is one running? (start one with `roost serve` or `roost dev`, or specify it with \
+             --addr or --data)";
+        (Cause::Unreachable, format!("no node answers; {hint}"))
+    } else if troubles > 0 {
+        (Cause::Unhealthy, "this cluster needs attention: see above".to_owned())
+    } else {
+        return None;
+    };
+    Some(Failure::new(cause, message))
+}
+
+fn print_tables(answers: &[Answer]) {
+    let shown = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |n| n.to_string());
+    let mut positions = vec![POSITIONS.map(str::to_owned)];
+    let mut holdings = vec![HOLDINGS.map(str::to_owned)];
+    for answer in answers {
+        let mut row = POSITIONS.map(|_| "-".to_owned());
+        row[0] = shown(answer.node());
+        row[1] = name(&answer.address).into_owned();
+        let Some(status) = &answer.status else {
+            row[2] = if answer.refuses { "refuses" } else { "unreachable" }.to_owned();
+            positions.push(row);
+            continue;
+        };
+        row[2] = name(&status.role).into_owned();
+        row[3] = shown(status.leader);
+        row[4] = status.term.to_string();
+        row[5] = shown(status.last_log);
+        row[6] = shown(status.committed);
+        row[7] = shown(status.applied);
+        positions.push(row);
+        let counts = &status.counts;
+        let counts = [counts.users, counts.conversations, counts.messages, counts.references];
+        let [users, conversations, messages, references] = counts.map(|count| count.to_string());
+        let (node, checkpoint) = (status.node.to_string(), shown(status.checkpoint));
+        holdings.push([node, checkpoint, users, conversations, messages, references]);
+    }
+    aligned(&positions).iter().for_each(|line| say!("{line}"));
+    if holdings.len() > 1 {
+        say!("");
+        aligned(&holdings).iter().for_each(|line| say!("{line}"));
+        say!("");
+    }
+    for status in statuses(answers) {
+        if let Some(digest) = &status.digest {
+            say!("node {}: state {} at {}", status.node, digest.value, shown(digest.applied));
+        }
+    }
+    let newest = statuses(answers).max_by_key(|status| status.applied);
+    if let Some(rotation) = newest.and_then(|status| status.ca_rotation.as_ref()) {
+        say!("{rotation}");
+    }
+    if let Some(Health { state, last_ms, reason }) = backups(answers) {
+        let state = match state {
+            State::Ok => "ok".to_owned(),
+            State::Pending => "waiting for the first one at this destination".to_owned(),
+            State::Paused => format!(
+                "paused ({})",
+                super::output::one_line(reason.as_deref().unwrap_or_default())
+            ),
+            State::Failing => "failing".to_owned(),
+        };
+        let last = last_ms.map_or_else(|| "never".to_owned(), super::output::time);
+        say!("scheduled backups: {state}; last success: {last}");
+    }
+}
+
+/// How scheduled backups are doing, by the node that has applied most.
+fn backups(answers: &[Answer]) -> Option<&Health> {
+    let nodes = statuses(answers).filter(|status| status.backups.is_some());
+    nodes.max_by_key(|status| status.applied)?.backups.as_ref()
+}
+
+/// What the nodes that answer say.
+pub(crate) fn statuses(answers: &[Answer]) -> impl Iterator<Item = &NodeStatus> {
+    answers.iter().filter_map(|answer| answer.status.as_ref())
+}
+
+/// Something that somebody has to look after, and how.
+#[derive(Debug)]
+pub(crate) struct Trouble {
+    pub(crate) what: String,
+    pub(crate) to_do: String,
+}
+
+impl fmt::Display for Trouble {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}. {}", self.what, self.to_do)
+    }
+}
+
+fn trouble(what: impl Into<String>, to_do: impl Into<String>) -> Trouble {
+    Trouble { what: what.into(), to_do: to_do.into() }
+}
+
+/// What somebody has to look after.
+pub(crate) fn troubles(answers: &[Answer]) -> Vec<Trouble> {
+    let mut troubles: Vec<Trouble> = answers.iter().filter_map(silence).collect();
+    let here: BTreeSet<u64> = statuses(answers).map(|status| status.node).collect();
+    for status in statuses(answers) {
+        let cut = status.peers.iter().filter(|(peer, seen)| !seen.reached && here.contains(peer));
+        let cut = cut.map(|(peer, _)| {
+            trouble(format!("it cannot reach node {peer}"), "Check the network between them")
+        });
+        for Trouble { what, to_do } in warnings(status).chain(cut) {
+            troubles.push(trouble(format!("node {}: {what}", status.node), to_do));
+        }
+    }
+    let outdated: BTreeSet<_> = statuses(answers).flat_map(|it| &it.outdated_nodes).collect();
+    troubles.extend(outdated.into_iter().map(|node| {
+        trouble(
+            format!(
+                "node {node} runs on an older copy of its data directory, and its votes are refused"
+            ),
+            format!(
+                "It rejoins with a new node ID if most of the other nodes are running; \
+                 otherwise: roost node replace {node}"
+            ),
+        )
+    }));
+    troubles.extend(difference(answers));
+    if let Some(Health { state: State::Failing, reason, .. }) = backups(answers) {
+        let why = super::output::one_line(reason.as_deref().unwrap_or_default());
+        let to_do = "Fix the cause; the leader retries within ten minutes";
+        troubles.push(trouble(format!("scheduled backups fail: {why}"), to_do));
+    }
+    troubles
+}
+
+/// The warnings that the nodes report, each once. They are no [`troubles`]: none is a reason to postpone a restart.
+pub(crate) fn notices(answers: &[Answer]) -> Vec<Trouble> {
+    let mut nodes = BTreeMap::<_, Vec<String>>::new();
+    for status in statuses(answers) {
+        for warning in &status.warnings {
+            let key = (&warning.message, &warning.action);
+            nodes.entry(key).or_default().push(status.node.to_string());
+        }
+    }
+    let notices = nodes.into_iter().map(|((message, action), nodes)| {
+        let plural = if nodes.len() > 1 { "s" } else { "" };
+        // A message may quote an outside service.
+        let [message, action] = [message, action].map(|text| text.replace(char::is_control, " "));
+        trouble(format!("node{plural} {}: {message}", nodes.join(", ")), action)
+    });
+    notices.collect()
+}
+
+/// How many of those warnings are about something that already fails.
+pub(crate) fn unhealthy(answers: &[Answer]) -> usize {
+    statuses(answers).flat_map(|status| &status.warnings).filter(|it| it.unhealthy).count()
+}
+
+/// A node that does not say how it is.
+fn silence(answer: &Answer) -> Option<Trouble> {
+    let why = answer.error.as_ref()?;
+    if answer.refuses {
+        let what = format!("{} refuses the token: {why}", answer.address);
+        return Some(trouble(what, "Specify this cluster's keys with --keys or --data"));
+    }
+    let what = format!("{} does not answer: {why}", answer.address);
+    let instead = answer.node().map_or(String::new(), |node| {
+        format!("; if its disk is lost, replace it: roost node replace {node}")
+    });
+    Some(trouble(what, format!("Start that node{instead}")))
+}
+
+/// What a node says that somebody has to see.
+fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
+    let removed = status.removed.as_ref().map(|reason| {
+        trouble(format!("it was removed: {reason}"), "Stop it, and empty its data directory")
+    });
+    let unready = (status.ready == Some(false) && removed.is_none()).then(|| match status.leader {
+        None => trouble(
+            "it can't serve now: it knows no leader",
+            "A majority of the nodes must run, and reach each other",
+        ),
+        Some(_) => trouble("it can't serve now: it is catching up", "Wait; no action is needed"),
+    });
+    let time = status.time.filter(|time| time.clock == ClockTrust::Contradicted).map(|time| {
+        let (seconds, side) =
+            (time.ahead_ms.abs() / 1_000, if time.ahead_ms > 0 { "ahead" } else { "behind" });
+        trouble(
+            format!(
+                "its clock is {seconds} s {side}, according to a majority of the nodes: it does \
+                 not lead"
+            ),
+            "Synchronize its clock with NTP",
+        )
+    });
+    let room = status.room.filter(|room| room.is_scarce()).map(|room| {
+        let what = match room.is_full() {
+            true => "its disk is full: sends are refused until there is disk space".to_owned(),
+            false => format!(
+                "its disk is nearly full, with {} of {} MiB",
+                room.used >> 20,
+                room.most >> 20
+            ),
+        };
+        let what = match status.eviction_blocked {
+            Some(why) => format!("{what}, and nothing is evicted: {why}"),
+            None => what,
+        };
+        trouble(
+            what,
+            "Free up disk space there, or reduce retention: roost check shows what uses the \
+             space",
+        )
+    });
+    let alarm = status.alarm.as_ref().map(|alarm| {
+        trouble(alarm.clone(), "Find the corrupt node with roost check, and replace it")
+    });
+    removed.into_iter().chain(unready).chain(time).chain(room).chain(alarm)
+}
+
+/// Two nodes that applied the same entries and have different states, if there are such.
+fn difference(answers: &[Answer]) -> Option<Trouble> {
+    let mut seen: BTreeMap<u64, (u64, &str)> = BTreeMap::new();
+    for status in statuses(answers) {
+        let Some(digest) = &status.digest else { continue };
+        let Some(applied) = digest.applied else { continue };
+        let (node, other) = *seen.entry(applied).or_insert((status.node, &digest.value));
+        if other != digest.value {
+            let what = format!(
+                "nodes {node} and {} have different states at entry {applied}: one of them is corrupt",
+                status.node
+            );
+            return Some(trouble(what, "Find out which with roost check, and replace it"));
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::survey::tests::{answer, silence};
+    use super::*;
+    use roost_cluster::Room;
+
+    const MEMBERS: [&str; 3] = ["a:1", "a:2", "a:3"];
+
+    fn with_digest(node: u64, applied: u64, value: &str) -> Answer {
+        let mut answer = answer(MEMBERS[node as usize - 1], node, MEMBERS);
+        let digest = answer.status.as_mut().unwrap().digest.as_mut().unwrap();
+        (digest.applied, digest.value) = (Some(applied), value.to_owned());
+        answer
+    }
+
+    fn judged(answers: &[Answer]) -> Option<Cause> {
+        verdict(answers, troubles(answers).len()).map(|failure| failure.cause)
+    }
+
+    #[test]
+    fn all_is_well_only_if_every_node_answers_and_agrees() {
+        let well = || [1, 2, 3].map(|node| with_digest(node, 9, "aa"));
+        assert_eq!(judged(&well()), None);
+        let mut one_down = well();
+        one_down[1] = silence("a:2");
+        assert_eq!(judged(&one_down), Some(Cause::Unhealthy));
+        assert_eq!(judged(&[silence("a:1"), silence("a:2")]), Some(Cause::Unreachable));
+        let refused = Answer { refuses: true, ..silence("a:1") };
+        assert_eq!(judged(&[refused]), Some(Cause::Unauthorized));
+        let mut unready = well();
+        unready[0].status.as_mut().unwrap().ready = Some(false);
+        assert_eq!(judged(&unready), Some(Cause::Unhealthy));
+        let differ = [with_digest(1, 9, "aa"), with_digest(2, 9, "bb"), with_digest(3, 8, "cc")];
+        assert_eq!(judged(&differ), Some(Cause::Unhealthy));
+        assert!(difference(&differ).unwrap().what.contains("nodes 1 and 2"));
+        assert_eq!(judged(&[with_digest(1, 9, "aa"), with_digest(2, 8, "bb")]), None);
+    }
+
+    #[test]
+    fn a_wrong_clock_and_an_alarm_are_told() {
+        let mut status = with_digest(1, 9, "aa").status.unwrap();
+        assert_eq!(warnings(&status).count(), 0);
+        let time = serde_json::json!({
+            "clock": "contradicted", "ahead_ms": -90_000, "stamped_ms": 1, "settled_ms": 1,
+        });
+        status.time = Some(serde_json::from_value(time).unwrap());
+        status.room = Some(Room { used: 90 << 20, most: 100 << 20 });
+        status.alarm = Some("states differ".to_owned());
+        let told: Vec<_> = warnings(&status).map(|trouble| trouble.what).collect();
+        assert!(told[0].contains("90 s behind") && told[2] == "states differ", "{told:?}");
+        assert!(told[1].contains("nearly full, with 90 of 100 MiB"), "{told:?}");
+        status.eviction_blocked = Some(roost_cluster::EvictionBlocked::OtherFiles);
+        assert!(warnings(&status).any(|it| it.what.contains("nothing is evicted: other files")));
+    }
+}

@@ -1,0 +1,343 @@
+//! What the nodes of a cluster say of themselves, each asked for itself: what one node believes of
+//! another may be old.
+//!
+//! The start is where the command was told to look; the members that those nodes name are asked as
+//! well. A member is its number, not an address: nodes may listen on all of a machine's addresses,
+//! or have moved.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use reqwest::Method;
+use roost_api::Warning;
+use roost_cluster::{EvictionBlocked, PeerStatus, Room, TimeStatus};
+use roost_config::host_of;
+use roost_protocol::ErrorCode;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use super::access::Access;
+use super::api::{Api, ApiError};
+use super::exit::Cause;
+
+/// How long a node may take to answer.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+/// What a node says of itself.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct NodeStatus {
+    /// Its number.
+    pub(crate) node: u64,
+    /// `leader`, `follower`, …
+    pub(crate) role: String,
+    /// Why it does not belong to the cluster any more, if it does not.
+    #[serde(default)]
+    pub(crate) removed: Option<String>,
+    /// The members that it refuses because they run on an older copy of their data folder.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) outdated_nodes: Vec<u64>,
+    /// The rotation of the cluster's CA that is under way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) ca_rotation: Option<super::rotate_ca::Rotation>,
+    /// What it runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) build: Option<String>,
+    /// The rules of the log in force, and the newest that it knows; the first release has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rules: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) knows_rules: Option<u32>,
+    /// Whether it can serve; older nodes don't say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) ready: Option<bool>,
+    /// The leader, as it knows it.
+    pub(crate) leader: Option<u64>,
+    /// The current term.
+    pub(crate) term: u64,
+    /// Newest log entry.
+    pub(crate) last_log: Option<u64>,
+    /// Newest committed entry.
+    pub(crate) committed: Option<u64>,
+    /// Newest applied entry.
+    pub(crate) applied: Option<u64>,
+    /// Newest checkpoint.
+    pub(crate) checkpoint: Option<u64>,
+    /// The digest of its state, and the entry after which it was taken.
+    pub(crate) digest: Option<StateDigest>,
+    /// What it holds.
+    #[serde(default)]
+    pub(crate) counts: Counts,
+    /// All members.
+    #[serde(default)]
+    pub(crate) nodes: BTreeMap<u64, Member>,
+    /// How the others look from it; older nodes don't say.
+    #[serde(default)]
+    pub(crate) peers: BTreeMap<u64, PeerStatus>,
+    /// What it believes of the time; older nodes don't say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) time: Option<TimeStatus>,
+    /// How full its disk is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) room: Option<Room>,
+    /// Why it evicts nothing although it is short of space.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) eviction_blocked: Option<EvictionBlocked>,
+    /// How scheduled backups are doing, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) backups: Option<roost_backups::Health>,
+    /// Why somebody has to look after the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) alarm: Option<String>,
+    /// What it warns of; older nodes send none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) warnings: Vec<Warning>,
+}
+
+/// A state's digest.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StateDigest {
+    /// The newest entry in it.
+    pub(crate) applied: Option<u64>,
+    /// The digest in hexadecimal.
+    pub(crate) value: String,
+}
+
+/// How much a node holds.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Counts {
+    /// Users, each with a queue.
+    #[serde(default)]
+    pub(crate) users: u64,
+    /// Conversations.
+    #[serde(default)]
+    pub(crate) conversations: u64,
+    /// Messages.
+    #[serde(default)]
+    pub(crate) messages: u64,
+    /// References in all queues.
+    #[serde(default)]
+    pub(crate) references: u64,
+}
+
+/// A member, as the cluster knows it.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Member {
+    /// Where clients connect.
+    pub(crate) client_addr: String,
+    /// Where the other nodes do.
+    #[serde(default)]
+    pub(crate) peer_addr: String,
+    /// Whether it votes.
+    #[serde(default)]
+    pub(crate) voter: bool,
+}
+
+impl Member {
+    /// Where it may be asked: as it says itself, and at that port of the machine on which the other
+    /// nodes find it. A node that listens everywhere, or for its own machine, names no place.
+    fn addresses(&self) -> impl Iterator<Item = String> + use<> {
+        let is_a_place = host_of(&self.client_addr)
+            .is_some_and(|host| !host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()));
+        let port = self.client_addr.rsplit_once(':').map(|(_, port)| port);
+        let machine = self.peer_addr.rsplit_once(':').map(|(host, _)| host);
+        let there = machine.zip(port).map(|(host, port)| format!("{host}:{port}"));
+        is_a_place.then(|| self.client_addr.clone()).into_iter().chain(there)
+    }
+}
+
+/// One node's answer, or why there is none.
+#[derive(Debug, Serialize)]
+pub(crate) struct Answer {
+    /// Where it was asked.
+    pub(crate) address: String,
+    /// What it says.
+    #[serde(flatten)]
+    pub(crate) status: Option<NodeStatus>,
+    /// Which member it should be, if it says nothing.
+    #[serde(rename = "node", skip_serializing_if = "Option::is_none")]
+    pub(crate) silent: Option<u64>,
+    /// Why it says nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) error: Option<String>,
+    /// Whether it is there, and refuses the token.
+    #[serde(skip)]
+    pub(crate) refuses: bool,
+}
+
+impl Answer {
+    /// Which node this is about, if that is known.
+    pub(crate) fn node(&self) -> Option<u64> {
+        self.status.as_ref().map(|status| status.node).or(self.silent)
+    }
+}
+
+/// Asks one node for its status.
+pub(crate) async fn ask_node(api: &Api, deadline: Instant) -> Result<NodeStatus, ApiError> {
+    api.ask(0, Method::GET, "/v1/cluster", None, deadline).await
+}
+
+async fn ask(address: String, access: &Access) -> anyhow::Result<Answer> {
+    let api = Api::new(std::slice::from_ref(&address), access)?;
+    let answer = ask_node(&api, Instant::now() + PATIENCE).await;
+    let refuses = matches!(&answer, Err(ApiError::Refused { code, .. })
+        if Cause::of(ErrorCode::from_text(code)) == Cause::Unauthorized);
+    let error = answer.as_ref().err().map(|error| match error {
+        // It begins with the address, as it may be one of several nodes'.
+        ApiError::NoAnswer(reason) => {
+            reason.strip_prefix(&format!("{address}: ")).unwrap_or(reason).to_owned()
+        }
+        error => error.to_string(),
+    });
+    Ok(Answer { address, status: answer.ok(), silent: None, error, refuses })
+}
+
+/// Asks these nodes, then the members that they name; one answer for each node, by its number.
+pub(crate) async fn ask_all(
+    addresses: Vec<String>,
+    access: &Access,
+) -> anyhow::Result<Vec<Answer>> {
+    let mut answers: Vec<Answer> = Vec::new();
+    let mut asked = BTreeSet::new();
+    let mut next: BTreeSet<String> = addresses.into_iter().collect();
+    while !next.is_empty() {
+        asked.extend(next.iter().cloned());
+        let round = next.into_iter().map(|address| ask(address, access));
+        answers.extend(join_all(round).await.into_iter().collect::<anyhow::Result<Vec<_>>>()?);
+        next = unasked(&answers, &asked);
+    }
+    Ok(one_each(answers))
+}
+
+/// All members that any node names, each with the places where it may be. Who did not speak with a
+/// member since it moved has an old one.
+fn members(answers: &[Answer]) -> BTreeMap<u64, Vec<String>> {
+    let mut members: BTreeMap<u64, Vec<String>> = BTreeMap::new();
+    let statuses = answers.iter().filter_map(|answer| answer.status.as_ref());
+    for (id, member) in statuses.flat_map(|status| &status.nodes) {
+        let places = members.entry(*id).or_default();
+        for address in member.addresses() {
+            if !places.contains(&address) {
+                places.push(address);
+            }
+        }
+    }
+    members
+}
+
+fn heard(answers: &[Answer]) -> BTreeSet<u64> {
+    answers.iter().filter_map(|answer| answer.status.as_ref()).map(|status| status.node).collect()
+}
+
+/// The next place to look for each member that has not answered.
+fn unasked(answers: &[Answer], asked: &BTreeSet<String>) -> BTreeSet<String> {
+    let heard = heard(answers);
+    let missing = members(answers).into_iter().filter(|(id, _)| !heard.contains(id));
+    missing
+        .filter_map(|(_, places)| places.into_iter().find(|address| !asked.contains(address)))
+        .collect()
+}
+
+/// One answer for each node that answers or should, in the order of their numbers; then addresses
+/// that belong to nobody known.
+fn one_each(answers: Vec<Answer>) -> Vec<Answer> {
+    let mut silent = members(&answers);
+    let heard = heard(&answers);
+    let mut nodes: BTreeMap<u64, Answer> = BTreeMap::new();
+    let mut others = Vec::new();
+    for mut answer in answers {
+        let of_member = || {
+            let mut all = silent.iter();
+            all.find(|(_, places)| places.contains(&answer.address)).map(|(id, _)| *id)
+        };
+        match answer.status.as_ref().map(|status| status.node).or_else(of_member) {
+            Some(id) if answer.status.is_none() && heard.contains(&id) => {}
+            Some(id) => {
+                answer.silent = answer.status.is_none().then_some(id);
+                nodes.entry(id).or_insert(answer);
+            }
+            None => others.push(answer),
+        }
+    }
+    silent.retain(|id, _| !nodes.contains_key(id));
+    for (id, places) in silent {
+        let error = Some("another node answers there".to_owned());
+        let address = places.into_iter().next().unwrap_or_default();
+        nodes.insert(id, Answer { address, status: None, silent: Some(id), error, refuses: false });
+    }
+    nodes.into_values().chain(others).collect()
+}
+
+/// The value of a metric without further labels, in what `/metrics` says.
+pub(crate) fn metric(text: &str, name: &str) -> Option<f64> {
+    let found = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
+    found.trim().parse().ok()
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    /// What node `node` of three answers at `address`; the members listen at these.
+    pub(crate) fn answer(address: &str, node: u64, members: [&str; 3]) -> Answer {
+        let members = (1..).zip(members).map(|(id, client_addr)| {
+            let member = serde_json::json!({
+                "client_addr": client_addr, "peer_addr": format!("10.0.0.{id}:7071"), "voter": true,
+            });
+            (id.to_string(), member)
+        });
+        let status = serde_json::json!({
+            "node": node, "role": "follower", "leader": 1, "term": 2, "last_log": 9, "committed": 9,
+            "applied": 9, "checkpoint": null, "digest": {"applied": 9, "value": "aa"},
+            "ready": true, "nodes": members.collect::<serde_json::Map<_, _>>(),
+        });
+        let status = serde_json::from_value(status).unwrap();
+        Answer {
+            address: address.into(),
+            status: Some(status),
+            silent: None,
+            error: None,
+            refuses: false,
+        }
+    }
+
+    pub(crate) fn silence(address: &str) -> Answer {
+        let error = Some("connection refused".to_owned());
+        Answer { address: address.into(), status: None, silent: None, error, refuses: false }
+    }
+
+    fn shown(answers: Vec<Answer>) -> Vec<(Option<u64>, bool)> {
+        let shown = |answer: &Answer| (answer.node(), answer.status.is_some());
+        one_each(answers).iter().map(shown).collect()
+    }
+
+    #[test]
+    fn members_that_listen_everywhere_are_looked_for_on_their_machines() {
+        let everywhere = ["0.0.0.0:7070"; 3];
+        let first = [answer("127.0.0.1:7070", 1, everywhere)];
+        let next = unasked(&first, &["127.0.0.1:7070".to_owned()].into());
+        assert_eq!(next, ["10.0.0.2:7070".to_owned(), "10.0.0.3:7070".to_owned()].into());
+        let [first] = first;
+        let both = vec![first, answer("10.0.0.2:7070", 2, everywhere), silence("10.0.0.3:7070")];
+        assert_eq!(shown(both), [(Some(1), true), (Some(2), true), (Some(3), false)]);
+    }
+
+    #[test]
+    fn a_node_is_shown_once_whatever_its_addresses() {
+        let own = ["127.0.0.1:7070"; 3];
+        let answers = vec![
+            answer("127.0.0.1:7070", 1, own),
+            answer("localhost:7070", 1, own),
+            silence("10.0.0.2:7070"),
+            silence("10.0.0.9:7070"),
+        ];
+        assert_eq!(
+            shown(answers),
+            [(Some(1), true), (Some(2), false), (Some(3), false), (None, false)]
+        );
+        // Where it was before it moved, nobody answers any more.
+        let moved = vec![silence("10.0.0.1:7070"), answer("10.0.0.7:7070", 1, own)];
+        assert_eq!(shown(moved)[0], (Some(1), true));
+    }
+}

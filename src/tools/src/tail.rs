@@ -1,0 +1,451 @@
+//! `roost tail`: a user's queue, as it was and as it grows.
+//!
+//! Each item is printed once, and acknowledged when it was read: on the device `cli` unless another
+//! is named, so that the next `roost tail` goes on after it. An acknowledgement covers all that is
+//! before it. So where the start leaves out what the device has not read, none is made. Nodes that
+//! go away are replaced by others without a hole.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use clap::{Args, ValueEnum};
+use roost_client::protocol::limits::MAX_WINDOW;
+use roost_client::protocol::reply::Connected;
+use roost_client::protocol::{
+    CompactString, Contact, DeviceKind, Item, ItemContent, Message, Reacted, Relation,
+};
+use roost_client::{
+    Calls as _, Client, ClientError, ClientOptions, Delivery, Items, Link as State,
+};
+use roost_storage::model::DeviceId;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::time::timeout;
+
+use super::connect::{connect, was_replaced};
+use super::exit::{Cause, Failure};
+use super::output::{json, name, note, text, time};
+use super::reader::Reader;
+use super::target::{Actor, dashed};
+
+/// Time for the last acknowledgement.
+const LAST_WORDS: Duration = Duration::from_secs(2);
+
+/// Follow a user's queue
+///
+/// Prints one item per line, with its sequence number, time, conversation, sender and text, and acknowledges the
+/// items it has read.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost tail --as bob
+  roost tail --as bob --last 10 --once            the newest ten, which stay unread
+  roost tail --as bob --after 0 --once --json     everything that the queue holds
+  roost tail --as bob --device phone --websocket")]
+pub struct Tail {
+    /// Start after this sequence number [default: the device's cursor]
+    #[arg(long, value_name = "SEQUENCE", conflicts_with = "last")]
+    after: Option<u64>,
+    /// Start with the newest N items, and acknowledge nothing
+    #[arg(long, value_name = "N")]
+    last: Option<u64>,
+    /// Acknowledge nothing, so that the device's cursor does not move
+    #[arg(long)]
+    peek: bool,
+    /// Exit after printing the items that were in the queue at the start
+    #[arg(long)]
+    once: bool,
+    /// Print each item as one line of JSON
+    #[arg(long)]
+    json: bool,
+    /// The device ID to connect as; a device has one connection at a time. With --last, the default is cli-view,
+    /// which does not count for `until-delivered` retention
+    #[arg(
+        long,
+        value_name = "ID",
+        default_value = "cli",
+        default_value_if("last", clap::builder::ArgPredicate::IsPresent, DeviceId::VIEWER),
+        allow_hyphen_values = true,
+        value_parser = dashed::<DeviceId>
+    )]
+    device: DeviceId,
+    /// The kind of device
+    #[arg(long, value_enum, default_value = "app")]
+    kind: Kind,
+    #[command(flatten)]
+    actor: Actor,
+}
+
+/// The kinds of devices, as the protocol names them.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+#[value(rename_all = "snake_case")]
+enum Kind {
+    App,
+    Web,
+    OfficialAccount,
+    MiniProgram,
+}
+
+impl From<Kind> for DeviceKind {
+    fn from(kind: Kind) -> Self {
+        match kind {
+            Kind::App => Self::App,
+            Kind::Web => Self::Web,
+            Kind::OfficialAccount => Self::OfficialAccount,
+            Kind::MiniProgram => Self::MiniProgram,
+        }
+    }
+}
+
+/// What ends a tail from outside.
+enum End {
+    /// Nobody reads what is printed.
+    Unread,
+    /// A signal, by its number.
+    Signal(u8),
+}
+
+/// Waits for those ends.
+struct Ends {
+    reader: Reader,
+    interrupt: Signal,
+    terminate: Signal,
+}
+
+impl Ends {
+    fn new() -> std::io::Result<Self> {
+        let (interrupt, terminate) = (SignalKind::interrupt(), SignalKind::terminate());
+        let reader = Reader::new();
+        Ok(Self { reader, interrupt: signal(interrupt)?, terminate: signal(terminate)? })
+    }
+
+    /// Does this, unless an end comes first.
+    async fn or<T>(&mut self, work: impl AsyncFnOnce(&Reader) -> T) -> Result<T, End> {
+        tokio::select! {
+            done = work(&self.reader) => Ok(done),
+            () = self.reader.gone() => Err(End::Unread),
+            _ = self.interrupt.recv() => Err(End::Signal(2)),
+            _ = self.terminate.recv() => Err(End::Signal(15)),
+        }
+    }
+}
+
+/// Where reading goes on, and to what end.
+#[derive(Default)]
+struct Course {
+    after: Option<u64>,
+    mark: Option<CompactString>,
+    /// The last sequence that is wanted, once it is known.
+    end: Option<u64>,
+    /// Whether what was read is acknowledged.
+    acknowledges: bool,
+    /// The last item that is known to have been read.
+    read: Option<u64>,
+}
+
+/// How reading over one connection went.
+enum Step {
+    /// The node gives no more before an acknowledgement, and there will be none: connect again.
+    WindowUsed,
+    Done,
+}
+
+impl Tail {
+    /// Follows the queue until a signal, or with `--once` until its end.
+    pub async fn run(self) -> anyhow::Result<()> {
+        let mut options = self.actor.client_options(&self.device)?;
+        options.device.kind = self.kind.into();
+        let mut ends = Ends::new()?;
+        let mut course = match ends.or(async |_| self.course(&options).await).await {
+            Ok(course) => course?,
+            Err(end) => return self.ended(&end, false),
+        };
+        if !course.acknowledges {
+            (options.auto_ack, options.window) = (None, Some(MAX_WINDOW));
+        }
+        loop {
+            (options.after, options.mark) = (course.after, course.mark.take());
+            let (client, items) = match ends.or(async |_| connect(options.clone()).await).await {
+                Ok(connected) => connected.map_err(|error| self.explained(error))?,
+                Err(end) => return self.ended(&end, false),
+            };
+            let read = async |reader: &Reader| self.read(&client, items, reader, &mut course).await;
+            let step = ends.or(read).await;
+            // A reader may have ended this by leaving as soon as it had the last line.
+            if let Ok(Some(read)) = timeout(LAST_WORDS, ends.reader.last_read()).await {
+                course.read = Some(read);
+            }
+            let told = timeout(LAST_WORDS, tell_and_close(&client, &course)).await;
+            match step {
+                Ok(Ok(Step::WindowUsed)) => {}
+                Ok(Ok(Step::Done)) => return Ok(told.unwrap_or(Ok(()))?),
+                Ok(Err(error)) => return Err(self.explained(error)),
+                Err(end) => return self.ended(&end, true),
+            }
+        }
+    }
+
+    /// What an end from outside means: a tail that has begun to follow has no other.
+    fn ended(&self, end: &End, follows: bool) -> anyhow::Result<()> {
+        match end {
+            End::Signal(number) if self.once || !follows => {
+                Err(Failure::new(Cause::Signal(*number), "stopped before the end").into())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn explained(&self, error: anyhow::Error) -> anyhow::Error {
+        if !was_replaced(&error) {
+            return error;
+        }
+        let device = name(self.device.as_str());
+        let message = format!(
+            "another connection of the device {device} replaced this one; to run several at a \
+             time, give each its own --device"
+        );
+        Failure::new(Cause::Other, message).into()
+    }
+
+    /// Where to start. A start that is asked for has to be compared with what the device has read.
+    async fn course(&self, options: &ClientOptions) -> anyhow::Result<Course> {
+        if self.after.is_none() && self.last.is_none() {
+            return Ok(Course { acknowledges: !self.peek, ..Course::default() });
+        }
+        let look = ClientOptions { window: Some(0), auto_ack: None, ..options.clone() };
+        let (client, _items) = connect(look).await?;
+        let now = connected(&client).await?;
+        client.close().await;
+        if let Some(last) = self.last {
+            let after = now.tail.saturating_sub(last).max(now.head.saturating_sub(1));
+            return Ok(Course { after: Some(after), mark: now.mark.clone(), ..Course::default() });
+        }
+        let leaves_out = self.after.is_some_and(|after| after > now.cursor);
+        if leaves_out && !self.peek {
+            note!(
+                "nothing is acknowledged: the device has read only up to {}, and --after skips \
+                 the items that follow",
+                now.cursor
+            );
+        }
+        let acknowledges = !self.peek && !leaves_out;
+        Ok(Course { after: self.after, acknowledges, ..Course::default() })
+    }
+
+    async fn read(
+        &self,
+        client: &Client,
+        mut items: Items,
+        reader: &Reader,
+        course: &mut Course,
+    ) -> anyhow::Result<Step> {
+        let mut link = client.link();
+        let now = connected(client).await?;
+        let start = course.after.unwrap_or(now.cursor);
+        let mut position = start;
+        if self.once {
+            course.end.get_or_insert(now.tail);
+        }
+        let mut lost = false;
+        while course.end.is_none_or(|end| position < end) {
+            if !course.acknowledges && position.saturating_sub(start) >= u64::from(MAX_WINDOW) {
+                (course.after, course.mark) = (Some(position), items.mark().cloned());
+                return Ok(Step::WindowUsed);
+            }
+            let delivery = tokio::select! {
+                delivery = items.next() => delivery,
+                Ok(()) = link.changed() => {
+                    tell(&link.borrow_and_update(), &mut lost);
+                    continue;
+                }
+            };
+            match delivery {
+                Some(Delivery::Item(item)) => {
+                    let line = if self.json { json(&item)? } else { human(&item) };
+                    if !reader.give(item.seq, line).await.context("cannot write the output")? {
+                        return Ok(Step::Done);
+                    }
+                    if !reader.taken().await {
+                        return Ok(Step::Done);
+                    }
+                    position = item.seq;
+                    course.read = Some(position);
+                }
+                Some(Delivery::Skipped { after, head }) => {
+                    position = head.saturating_sub(1);
+                    let now = connected(client).await?;
+                    if now.restored {
+                        course.end = course.end.map(|_| now.tail);
+                        note!(
+                            "the cluster was restored from a backup; reading the queue again \
+                             from {head}"
+                        );
+                    } else {
+                        note!(
+                            "the queue no longer holds the items after {after}; continuing at \
+                             {head}"
+                        );
+                    }
+                }
+                None => return Err(end_of(client).into()),
+            }
+        }
+        Ok(Step::Done)
+    }
+}
+
+/// Acknowledges what was read last, which the client does only when more is asked for.
+async fn tell_and_close(client: &Client, course: &Course) -> Result<(), ClientError> {
+    // Without a connection there is nobody to tell.
+    if !matches!(*client.link().borrow(), State::Up(_)) {
+        return Ok(());
+    }
+    let told = match course.read {
+        Some(read) if course.acknowledges => client.ack(read).await.map(drop),
+        _ => Ok(()),
+    };
+    client.close().await;
+    told
+}
+
+/// Says that the node is gone, and that there is one again.
+fn tell(link: &State, lost: &mut bool) {
+    match link {
+        State::Connecting(Some(error)) if !*lost => {
+            note!("lost the connection ({error}); looking for a node");
+            *lost = true;
+        }
+        State::Up(connected) if *lost => {
+            note!("connected again, to node {}", connected.node);
+            *lost = false;
+        }
+        _ => {}
+    }
+}
+
+/// The node's answer to the first connection, or a later one.
+async fn connected(client: &Client) -> Result<Arc<Connected>, ClientError> {
+    let mut link = client.link();
+    let settled = link.wait_for(|link| !matches!(link, State::Connecting(_))).await;
+    match settled.as_deref() {
+        Ok(State::Up(connected)) => Ok(connected.clone()),
+        _ => {
+            drop(settled);
+            Err(end_of(client))
+        }
+    }
+}
+
+/// Why the client has ended.
+fn end_of(client: &Client) -> ClientError {
+    match &*client.link().borrow() {
+        State::Down(error) => error.clone(),
+        _ => ClientError::DeadlineExceeded,
+    }
+}
+
+/// An item as one line for people.
+fn human(item: &Item) -> String {
+    let seq = item.seq;
+    match &item.content {
+        ItemContent::Message { conversation, message } => {
+            format!("{seq} {} {} {}", time(message.at_ms), name(conversation), said(message))
+        }
+        ItemContent::Member { conversation, user, change } => {
+            format!("{seq} - {} {} {change}", name(conversation), name(user))
+        }
+        ItemContent::Edit { conversation, message } => {
+            format!(
+                "{seq} - {} {} edited {}: {}",
+                name(conversation),
+                name(&message.sender),
+                message.seq,
+                body(message)
+            )
+        }
+        ItemContent::Recall { conversation, message } => {
+            format!(
+                "{seq} - {} message {} of {} recalled",
+                name(conversation),
+                message.seq,
+                name(&message.sender)
+            )
+        }
+        ItemContent::Read { conversation, read } => {
+            format!("{seq} - {} {} read up to {}", name(conversation), name(&read.user), read.seq)
+        }
+        ItemContent::Reaction { conversation, reaction } => {
+            let Reacted { seq: message, user, text, on, .. } = reaction;
+            let change = if *on { "reacts" } else { "no longer reacts" };
+            let (conversation, user, text) = (name(conversation), name(user), name(text));
+            format!("{seq} - {conversation} {user} {change} to {message}: {text}")
+        }
+        ItemContent::Conversation { conversation } => {
+            format!("{seq} - {} was changed", name(conversation))
+        }
+        ItemContent::Relation { relation } => format!("{seq} - {}", related(relation)),
+        ItemContent::Expired => format!("{seq} - expired"),
+        _ => format!("{seq} - {}", name(item.kind())),
+    }
+}
+
+/// What somebody is to the user now.
+fn related(relation: &Relation) -> String {
+    let Relation { user, contact, text, remark, blocked } = relation;
+    let user = name(user);
+    let mut words = match contact {
+        None => format!("{user} is not a contact"),
+        Some(Contact::Asked) => format!("{user} was asked to be a contact"),
+        Some(Contact::Asks) => format!("{user} asks to be a contact"),
+        Some(Contact::Yes) => format!("{user} is a contact"),
+    };
+    if *blocked {
+        words += ", blocked";
+    }
+    if let Some(remark) = remark {
+        words = format!("{words}, called {}", name(remark));
+    }
+    match text {
+        Some(said) => format!("{words}: {}", self::text(said)),
+        None => words,
+    }
+}
+
+/// Who says what.
+pub(crate) fn said(message: &Message) -> String {
+    format!("{}: {}", name(&message.sender), body(message))
+}
+
+/// A body as part of a line.
+fn body(message: &Message) -> String {
+    match message.body.text() {
+        Some(body) => text(body).into_owned(),
+        None => format!("({} bytes)", message.body.len()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn item(body: impl Into<roost_client::protocol::Body>) -> Item {
+        let message = Message {
+            seq: 7,
+            sender: "alice".into(),
+            at_ms: 1_760_000_000_000,
+            body: body.into(),
+            content_type: None,
+            client_id: "x".into(),
+            expires_at_ms: None,
+            more: None,
+        };
+        Item { seq: 41, content: ItemContent::Message { conversation: "d-1".into(), message } }
+    }
+
+    #[test]
+    fn an_item_is_one_line_whatever_its_body_holds() {
+        assert_eq!(human(&item("hi")), "41 2025-10-09T08:53:20.000Z d-1 alice: hi");
+        assert!(human(&item("a\n\u{1b}[2Jb")).ends_with(r"alice: a\n\u{1b}[2Jb"));
+        assert!(human(&item(vec![0xff, 0xfe])).ends_with("alice: (2 bytes)"));
+    }
+}

@@ -1,0 +1,153 @@
+//! `roost upgrade`: whether the next node may be stopped, to start it with another build.
+
+use clap::{Args, Subcommand};
+use roost_storage::store::FIRST_RULES;
+
+use super::exit::{Cause, Failure};
+use super::output::{aligned, name, note, say};
+use super::status::{statuses, troubles, verdict};
+use super::survey::{Answer, NodeStatus, ask_all};
+use super::target::Target;
+
+/// Entries that a node may be behind the others.
+const CLOSE_BEHIND: u64 = 1_000;
+
+/// Upgrade a cluster node by node
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost upgrade check
+  roost upgrade check --addr 10.0.0.1:7070")]
+pub struct Upgrade {
+    #[command(subcommand)]
+    wish: Wish,
+}
+
+#[derive(Debug, Subcommand)]
+enum Wish {
+    /// Check whether a node can be stopped now, and which one is next
+    ///
+    /// Exits with status 0 if all nodes respond, can serve, agree and are caught up; otherwise reports what to wait
+    /// for and exits with status 7.
+    Check {
+        #[command(flatten)]
+        target: Target,
+    },
+}
+
+impl Upgrade {
+    /// Carries the wish out.
+    pub async fn run(self) -> anyhow::Result<()> {
+        let Wish::Check { target } = self.wish;
+        let answers = ask_all(target.addresses()?, &target.access()?).await?;
+        let mut reasons: Vec<_> = troubles(&answers).iter().map(ToString::to_string).collect();
+        reasons.extend(behind(&answers));
+        table(&answers).iter().for_each(|line| say!("{line}"));
+        reasons.iter().for_each(|reason| note!("{reason}"));
+        if let Some(failure) = verdict(&answers, 0) {
+            return Err(failure.into());
+        }
+        if !reasons.is_empty() {
+            let message = "don't stop another node yet: see above".to_owned();
+            return Err(Failure::new(Cause::Unhealthy, message).into());
+        }
+        say!("");
+        advice(&answers).iter().for_each(|line| say!("{line}"));
+        Ok(())
+    }
+}
+
+/// What each node runs.
+fn table(answers: &[Answer]) -> Vec<String> {
+    let mut rows = vec![["node", "address", "role", "build", "rules known"].map(str::to_owned)];
+    let unknown = || "-".to_owned();
+    for answer in answers {
+        let status = answer.status.as_ref();
+        let of = |text: Option<&String>| text.map_or_else(unknown, |text| name(text).into_owned());
+        let known = status.map(|status| status.knows_rules.unwrap_or(FIRST_RULES).to_string());
+        rows.push([
+            answer.node().map_or_else(unknown, |node| node.to_string()),
+            name(&answer.address).into_owned(),
+            of(status.map(|status| &status.role)),
+            of(status.and_then(|status| status.build.as_ref())),
+            known.unwrap_or_else(unknown),
+        ]);
+    }
+    aligned(&rows)
+}
+
+/// Nodes that lack more of the log than a restart makes up for at once.
+fn behind(answers: &[Answer]) -> Vec<String> {
+    let applied = |status: &NodeStatus| status.applied.unwrap_or(0);
+    let newest = statuses(answers).map(applied).max().unwrap_or(0);
+    let late = statuses(answers).filter(|status| applied(status) + CLOSE_BEHIND < newest);
+    late.map(|status| {
+        format!("node {} is {} entries behind", status.node, newest - applied(status))
+    })
+    .collect()
+}
+
+/// What may be done now, where nothing speaks against it.
+fn advice(answers: &[Answer]) -> Vec<String> {
+    let known = |status: &NodeStatus| status.knows_rules.unwrap_or(FIRST_RULES);
+    let newest = statuses(answers).map(known).max().unwrap_or(FIRST_RULES);
+    let in_force = statuses(answers).filter_map(|status| status.rules).max().unwrap_or(FIRST_RULES);
+    let voters =
+        statuses(answers).map(|status| status.nodes.values().filter(|node| node.voter).count());
+    let mut lines = match voters.max().unwrap_or(0) {
+        0 | 1 => vec![
+            "This node may be stopped. The cluster is unavailable until it is back.".to_owned(),
+        ],
+        2 => vec!["A node may be stopped. Writes are unavailable until it is back.".to_owned()],
+        _ => vec!["One node may be stopped. Check again before you stop the next.".to_owned()],
+    };
+    // Who leads hands over when it is stopped; last, so that this happens once.
+    let mut old: Vec<&NodeStatus> =
+        statuses(answers).filter(|status| known(status) < newest).collect();
+    old.sort_by_key(|status| (status.role == "leader", status.node));
+    if let Some(next) = old.first() {
+        lines.push(format!("Next is node {}: it runs an older build than others.", next.node));
+        lines.push(format!(
+            "Until the last node is upgraded, each can be rolled back to its previous build. \
+             Then state machine version {newest} takes effect automatically."
+        ));
+    } else {
+        lines.push(format!(
+            "Builds that do not support state machine version {in_force} can no longer join."
+        ));
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::survey::tests::answer;
+    use super::*;
+
+    const MEMBERS: [&str; 3] = ["a:1", "a:2", "a:3"];
+
+    fn node(id: u64, knows: Option<u32>, applied: u64) -> Answer {
+        let mut answer = answer(MEMBERS[id as usize - 1], id, MEMBERS);
+        let status = answer.status.as_mut().unwrap();
+        status.role = if id == 1 { "leader" } else { "follower" }.to_owned();
+        (status.knows_rules, status.applied) = (knows, Some(applied));
+        answer
+    }
+
+    #[test]
+    fn who_leads_is_upgraded_last() {
+        let of = |answers: [Answer; 3]| advice(&answers)[1].clone();
+        let next = of([node(1, None, 9), node(2, Some(5), 9), node(3, None, 9)]);
+        assert!(next.contains("node 3"), "{next}");
+        let next = of([node(1, None, 9), node(2, Some(5), 9), node(3, Some(5), 9)]);
+        assert!(next.contains("node 1"), "{next}");
+        let done = of([1, 2, 3].map(|id| node(id, Some(5), 9)));
+        assert!(done.contains("can no longer join"), "{done}");
+    }
+
+    #[test]
+    fn a_node_that_is_far_behind_is_waited_for() {
+        let answers = [node(1, None, 5_000), node(2, None, 4_500), node(3, None, 900)];
+        assert_eq!(behind(&answers), ["node 3 is 4100 entries behind"]);
+    }
+}

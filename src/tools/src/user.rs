@@ -1,0 +1,220 @@
+//! `roost user`: accounts that are signed out, suspended or deleted, and what they leave.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use clap::{Args, Subcommand, ValueEnum};
+use reqwest::Method;
+use roost_storage::model::{DeviceId, UserId};
+use serde::Deserialize;
+use serde_json::Value;
+use tokio::time::sleep;
+
+use super::api::path_segment;
+use super::output::{json_line, name, note, say};
+use super::target::Target;
+use super::webhook::ask;
+
+/// Between two looks at how far a deletion is.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// Sign out, suspend or delete users, and export their data
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost user sign-out alice --device phone   a lost phone
+  roost user sign-out alice                  on all devices
+  roost user suspend alice                   until `roost user unsuspend alice`
+  roost user export alice > alice.jsonl      all that alice has or wrote
+  roost user delete alice                    her messages stay, without her name
+  roost user delete alice --messages remove
+  roost user restore alice                   allow this user ID again")]
+pub struct User {
+    #[command(subcommand)]
+    command: UserCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum UserCommand {
+    Delete(Delete),
+    Restore(Restore),
+    Export(Export),
+    SignOut(SignOut),
+    /// Suspend a user, which prevents them from connecting
+    ///
+    /// The user's connections are closed, and they get no notifications. Messages to them are kept.
+    Suspend(Named),
+    /// End a user's suspension
+    Unsuspend(Named),
+}
+
+#[derive(Debug, Args)]
+struct Named {
+    /// The user ID
+    user: UserId,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// Revoke a user's tokens, on all devices or on one
+///
+/// Connections are closed and push tokens are removed. Tokens issued afterwards are valid.
+#[derive(Debug, Args)]
+struct SignOut {
+    /// The user ID
+    user: UserId,
+    /// Sign out only this device, and remove it
+    #[arg(long)]
+    device: Option<DeviceId>,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// Delete a user
+///
+/// Removes the user from all conversations, and deletes their devices, relations and queue. Their tokens are
+/// refused from then on. The command waits for completion; if you interrupt it, the cluster finishes the deletion.
+#[derive(Debug, Args)]
+struct Delete {
+    /// The user ID
+    user: UserId,
+    /// What happens to the user's messages
+    #[arg(long, value_enum, default_value = "keep")]
+    messages: Messages,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Messages {
+    /// Keep them, without the user's name
+    Keep,
+    /// Recall them
+    Remove,
+}
+
+/// Allow a deleted user's ID to be used again
+///
+/// No data is restored: the user starts empty.
+#[derive(Debug, Args)]
+struct Restore {
+    /// The user ID
+    user: UserId,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// Export everything that a user has or wrote
+///
+/// Prints one JSON object per line, with a `kind`: user, device, relation, conversation, message, reactions.
+#[derive(Debug, Args)]
+struct Export {
+    /// The user ID
+    user: UserId,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl User {
+    /// Does what is asked for.
+    pub async fn run(self) -> anyhow::Result<()> {
+        match self.command {
+            UserCommand::Delete(delete) => delete.run().await,
+            UserCommand::Restore(restore) => restore.run().await,
+            UserCommand::Export(export) => export.run().await,
+            UserCommand::SignOut(sign_out) => sign_out.run().await,
+            UserCommand::Suspend(named) => named.suspension(Method::PUT, "is suspended").await,
+            UserCommand::Unsuspend(named) => named.suspension(Method::DELETE, "may connect").await,
+        }
+    }
+}
+
+fn path(user: &UserId) -> String {
+    format!("/v1/users/{}", path_segment(user.as_str()))
+}
+
+#[derive(Deserialize)]
+struct Progress {
+    done: bool,
+    step: Option<String>,
+}
+
+impl Delete {
+    async fn run(self) -> anyhow::Result<()> {
+        let api = self.target.api()?;
+        let fate = match self.messages {
+            Messages::Keep => "keep",
+            Messages::Remove => "remove",
+        };
+        let mut path = path(&self.user);
+        let mut answer =
+            ask(&api, Method::DELETE, &format!("{path}?messages={fate}"), None).await?;
+        path.push_str("/deletion");
+        let mut shown = None;
+        loop {
+            let Progress { done, step } =
+                serde_json::from_slice(&answer).context("invalid response from the node")?;
+            if done {
+                break;
+            }
+            if let Some(step) = step.filter(|step| shown.as_ref() != Some(step)) {
+                note!("{step} …");
+                shown = Some(step);
+            }
+            sleep(PAUSE).await;
+            answer = ask(&api, Method::GET, &path, None).await?;
+        }
+        say!("{} is deleted", name(self.user.as_str()));
+        Ok(())
+    }
+}
+
+impl SignOut {
+    async fn run(self) -> anyhow::Result<()> {
+        let (method, rest, place) = match self.device.as_ref().map(DeviceId::as_str) {
+            Some(id) => {
+                (Method::DELETE, format!("devices/{}?revoke=true", path_segment(id)), name(id))
+            }
+            None => (Method::POST, "sign-out".to_owned(), "all devices".into()),
+        };
+        ask(&self.target.api()?, method, &format!("{}/{rest}", path(&self.user)), None).await?;
+        say!("{} is signed out on {place}", name(self.user.as_str()));
+        Ok(())
+    }
+}
+
+impl Named {
+    async fn suspension(self, method: Method, result: &str) -> anyhow::Result<()> {
+        ask(&self.target.api()?, method, &format!("{}/suspension", path(&self.user)), None).await?;
+        say!("{} {result}", name(self.user.as_str()));
+        Ok(())
+    }
+}
+
+impl Restore {
+    async fn run(self) -> anyhow::Result<()> {
+        ask(&self.target.api()?, Method::PUT, &path(&self.user), None).await?;
+        say!("{} can be used again", name(self.user.as_str()));
+        Ok(())
+    }
+}
+
+impl Export {
+    async fn run(self) -> anyhow::Result<()> {
+        let path = format!("{}/export", path(&self.user));
+        let mut is_whole = false;
+        self.target
+            .api()?
+            .each_line(&path, |line| {
+                let line: Value =
+                    serde_json::from_str(line).context("invalid response from the node")?;
+                is_whole = line["kind"] == "end";
+                if is_whole { Ok(()) } else { json_line(&line) }
+            })
+            .await?;
+        if !is_whole {
+            bail!("the export is incomplete: the node did not finish it");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,181 @@
+//! How it looks.
+
+use std::time::Duration;
+
+use ratatui::Frame;
+use ratatui::layout::{Constraint, Layout, Rect};
+use ratatui::style::{Color, Style, Stylize as _};
+use ratatui::text::{Line, Span, Text};
+use ratatui::widgets::{Block, Cell, Paragraph, Row, Sparkline, Table, Wrap};
+
+use super::Picture;
+use super::figures::Figures;
+use crate::output::{name, number};
+use crate::status::{notices, statuses, troubles, unhealthy};
+use crate::survey::Answer;
+
+/// The table's columns, with their widths.
+const COLUMNS: [(&str, u16); 10] = [
+    ("node", 4),
+    ("address", 21),
+    ("role", 11),
+    ("behind", 9),
+    ("disk", 9),
+    ("memory", 8),
+    ("files", 11),
+    ("clock", 8),
+    ("reaches", 9),
+    ("build", 20),
+];
+
+/// Draws all of it.
+pub(super) fn draw(frame: &mut Frame<'_>, picture: &Picture) {
+    let mut troubles = troubles(&picture.answers);
+    let urgent = troubles.len() + unhealthy(&picture.answers);
+    troubles.extend(notices(&picture.answers));
+    let nodes = u16::try_from(picture.answers.len()).unwrap_or(u16::MAX);
+    let [head, table, curve, help, foot] = Layout::vertical([
+        Constraint::Length(2),
+        Constraint::Length(nodes.saturating_add(3)),
+        Constraint::Length(7),
+        Constraint::Min(3),
+        Constraint::Length(1),
+    ])
+    .areas(frame.area());
+
+    let verdict = match urgent {
+        0 if troubles.is_empty() => " All is well ".black().on_green(),
+        0 => " See the warnings ".black().on_yellow(),
+        _ => " Needs attention ".white().on_red(),
+    };
+    let heading = Line::from(vec!["roost ".bold(), verdict.bold(), "  ".into(), held(picture)]);
+    frame.render_widget(heading, head);
+    draw_nodes(frame, table, picture);
+    draw_curve(frame, curve, picture);
+
+    let lines = troubles.iter().flat_map(|trouble| {
+        let what = name(&trouble.what).into_owned();
+        [Line::from(what.red()), Line::from(format!("  → {}", name(&trouble.to_do)))]
+    });
+    let lines = match troubles.is_empty() {
+        true => vec![Line::from("Nothing: all nodes answer, serve, and have the same state.")],
+        false => lines.collect(),
+    };
+    let to_do = Paragraph::new(Text::from(lines)).wrap(Wrap { trim: false });
+    frame.render_widget(to_do.block(Block::bordered().title(" What to do ")), help);
+    frame.render_widget("q to quit".dim(), foot);
+}
+
+/// What the cluster holds, as the node says that has most.
+fn held(picture: &Picture) -> Span<'static> {
+    let newest = statuses(&picture.answers).max_by_key(|status| status.applied);
+    let Some(status) = newest else { return Span::default() };
+    let devices: f64 = picture.figures.iter().filter_map(|figures| figures.devices).sum();
+    let counts = &status.counts;
+    let [users, messages, online] = [counts.users, counts.messages, devices as u64].map(number);
+    Span::raw(format!("{users} users, {online} devices connected, {messages} messages"))
+}
+
+fn draw_nodes(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
+    let newest = statuses(&picture.answers).filter_map(|status| status.last_log).max();
+    let rows = picture.answers.iter().zip(&picture.figures);
+    let rows = rows.map(|(answer, figures)| row(answer, figures, newest.unwrap_or(0)));
+    let header = Row::new(COLUMNS.map(|(title, _)| title)).bold();
+    let table = Table::new(rows, COLUMNS.map(|(_, width)| Constraint::Max(width)));
+    frame.render_widget(table.header(header).block(Block::bordered().title(" Nodes ")), area);
+}
+
+fn row(answer: &Answer, figures: &Figures, newest: u64) -> Row<'static> {
+    let id = answer.node().map_or_else(|| "-".to_owned(), |node| node.to_string());
+    let address = name(&answer.address).into_owned();
+    let Some(status) = &answer.status else {
+        let silent = if answer.refuses { "refuses" } else { "no answer" };
+        return Row::new([id, address, silent.to_owned()]).red();
+    };
+    let behind = newest.saturating_sub(status.applied.unwrap_or(0));
+    let disk = status.room.map_or_else(String::new, |room| {
+        format!("{} %", room.used.saturating_mul(100) / room.most.max(1))
+    });
+    let memory =
+        figures.memory.map_or_else(String::new, |bytes| format!("{:.0} MiB", bytes / 1048576.0));
+    let files =
+        figures.files.map_or_else(String::new, |(open, most)| format!("{open:.0}/{most:.0}"));
+    // As the others see it, in seconds: the one that differs most from anybody.
+    let ahead =
+        status.peers.values().filter_map(|peer| peer.clock_ahead_ms).max_by_key(|ms| ms.abs());
+    let clock = ahead.map_or_else(String::new, |ms| format!("±{:.1} s", ms.abs() as f64 / 1e3));
+    let reached = status.peers.values().filter(|peer| peer.reached).count();
+    let (reaches, cut) =
+        (format!("{reached} of {}", status.peers.len()), reached < status.peers.len());
+    let build = status.build.as_deref().map_or_else(String::new, |build| name(build).into_owned());
+    let marked = |text: String, is_bad: bool| {
+        Cell::from(text).style(if is_bad { Style::new().fg(Color::Red) } else { Style::new() })
+    };
+    let role = name(&status.role).into_owned();
+    let scarce = status.room.is_some_and(|room| room.is_scarce());
+    let crowded = figures.files.is_some_and(|(open, most)| open > most * 0.9);
+    Row::new([
+        id.into(),
+        address.into(),
+        if role == "leader" { Cell::from(role).bold() } else { role.into() },
+        number(behind).into(),
+        marked(disk, scarce),
+        memory.into(),
+        marked(files, crowded),
+        clock.into(),
+        marked(reaches, cut),
+        build.into(),
+    ])
+}
+
+fn draw_curve(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
+    let rate = picture.rates.back().copied().unwrap_or(0);
+    let time = |seconds: Option<f64>| match seconds {
+        None => "-".to_owned(),
+        Some(seconds) if seconds.is_infinite() => "over 8 s".to_owned(),
+        Some(seconds) => format!("{:.1?}", Duration::from_secs_f64(seconds)),
+    };
+    let Figures { acknowledged, synced, .. } = &picture.lately;
+    let title = format!(
+        " {} changes a second, half acknowledged within {}, 99 % within {}; 99 % of fsyncs take {} ",
+        number(rate),
+        time(acknowledged.within(0.5)),
+        time(acknowledged.within(0.99)),
+        time(synced.within(0.99)),
+    );
+    let block = Block::bordered().title(title);
+    let width = usize::from(area.width.saturating_sub(2));
+    let shown = picture.rates.iter().skip(picture.rates.len().saturating_sub(width)).copied();
+    frame.render_widget(Sparkline::default().data(shown).block(block).cyan(), area);
+}
+
+#[cfg(test)]
+mod tests {
+    use ratatui::Terminal;
+    use ratatui::backend::TestBackend;
+
+    use super::*;
+    use crate::survey::tests::{answer, silence};
+
+    fn shown(answers: Vec<Answer>) -> String {
+        let mut picture = Picture::default();
+        let figures = vec![Figures::default(); answers.len()];
+        picture.look(answers, figures, Duration::from_secs(1));
+        let mut terminal = Terminal::new(TestBackend::new(130, 24)).unwrap();
+        terminal.draw(|frame| draw(frame, &picture)).unwrap();
+        terminal.backend().to_string()
+    }
+
+    #[test]
+    fn one_look_says_whether_all_is_well_and_what_to_do() {
+        let members = ["a:1", "a:2", "a:3"];
+        let three = || [1, 2, 3].map(|node| answer(members[node as usize - 1], node, members));
+        let well = shown(three().into());
+        assert!(well.contains("All is well") && well.contains("Nothing: all nodes"), "{well}");
+        let [first, second, _] = three();
+        let third = Answer { silent: Some(3), ..silence("a:3") };
+        let hurt = shown(vec![first, second, third]);
+        assert!(hurt.contains("Needs attention"), "{hurt}");
+        assert!(hurt.contains("roost node replace 3"), "{hurt}");
+    }
+}

@@ -1,0 +1,205 @@
+//! `roost webhook`: who is called with what happens, and how that goes.
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use bytes::Bytes;
+use clap::{Args, Subcommand};
+use reqwest::Method;
+use roost_cluster::host::unix_ms;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::api::{Api, path_segment};
+use super::connect::PATIENCE;
+use super::output::{name, pretty_json, say};
+use super::target::Target;
+
+/// Manage webhooks, which deliver events to your backend
+///
+/// Requests are signed according to the Standard Webhooks specification, arrive in order, and are retried until
+/// they are accepted. Any node accepts these commands.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost webhook set shop https://shop.example/roost
+  roost webhook set push http://10.0.0.9:8080/push --kinds message,recall
+  roost webhook set helpdesk http://127.0.0.1:5000/bot --user helpdesk
+  roost webhook status
+  roost webhook replay shop")]
+pub struct Webhook {
+    #[command(subcommand)]
+    wish: Wish,
+}
+
+#[derive(Debug, Subcommand)]
+enum Wish {
+    /// Create or change a webhook; a new webhook's secret is printed once
+    Set {
+        /// The webhook's name
+        id: String,
+        /// The URL to deliver events to
+        url: String,
+        /// Make the webhook a bot: deliver what this user receives, and send its replies as this user
+        #[arg(long, value_name = "USER")]
+        user: Option<String>,
+        /// The kinds of events to deliver [default: all]
+        #[arg(long, value_name = "KIND,…", value_delimiter = ',')]
+        kinds: Vec<String>,
+        /// Pause delivery until the webhook is set again without this flag
+        #[arg(long)]
+        paused: bool,
+        /// Drop this bot's replies to other bots once a chain of bot replies reaches this length; 0 for no limit
+        /// [default: unchanged, initially 100]
+        #[arg(long, value_name = "COUNT")]
+        max_bot_chain: Option<u32>,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Show the webhooks, with their delivery progress and errors
+    Status {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Rotate a webhook's secret; requests are also signed with the previous one
+    Secret {
+        /// The webhook's name
+        id: String,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Deliver all retained events again, or those after a feed cursor
+    Replay {
+        /// The webhook's name
+        id: String,
+        /// Start after this feed cursor, as returned by `GET /v1/events`
+        #[arg(long, value_name = "PLACE")]
+        after: Option<String>,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Remove a webhook
+    Remove {
+        /// The webhook's name
+        id: String,
+        #[command(flatten)]
+        target: Target,
+    },
+}
+
+#[derive(Deserialize)]
+struct Made {
+    secret: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Listed {
+    webhooks: Vec<Value>,
+    node: u64,
+    called_by: Option<u64>,
+}
+
+impl Webhook {
+    /// Does what is wished.
+    pub async fn run(self) -> anyhow::Result<()> {
+        match self.wish {
+            Wish::Set { id, url, user, kinds, paused, max_bot_chain, target } => {
+                let mut wanted =
+                    json!({ "url": url, "user": user, "kinds": kinds, "paused": paused });
+                if let Some(limit) = max_bot_chain {
+                    wanted["max_bot_chain"] = limit.into();
+                }
+                let made = ask(&target.api()?, Method::PUT, &path(&id, ""), Some(wanted)).await?;
+                tell(&made)
+            }
+            Wish::Secret { id, target } => {
+                tell(&ask(&target.api()?, Method::POST, &path(&id, "/secret"), None).await?)
+            }
+            Wish::Replay { id, after, target } => {
+                let wanted = json!({ "after": after });
+                ask(&target.api()?, Method::POST, &path(&id, "/replay"), Some(wanted))
+                    .await
+                    .map(drop)
+            }
+            Wish::Remove { id, target } => {
+                ask(&target.api()?, Method::DELETE, &path(&id, ""), None).await.map(drop)
+            }
+            Wish::Status { json, target } => status(&target, json).await,
+        }
+    }
+}
+
+fn path(id: &str, rest: &str) -> String {
+    format!("/v1/webhooks/{}{rest}", path_segment(id))
+}
+
+pub async fn ask(
+    api: &Api,
+    method: Method,
+    path: &str,
+    body: Option<Value>,
+) -> anyhow::Result<Bytes> {
+    let body = body.map(|body| Bytes::from(body.to_string()));
+    Ok(api.call(0, method, path, body, Instant::now() + PATIENCE).await?.body)
+}
+
+/// Prints a secret that is told only now.
+pub(crate) fn tell(answer: &Bytes) -> anyhow::Result<()> {
+    let Made { secret } =
+        serde_json::from_slice(answer).context("invalid response from the node")?;
+    if let Some(secret) = secret {
+        say!("{secret}");
+    }
+    Ok(())
+}
+
+/// Shows the webhooks as the node knows them that calls; as another one does where that gives no answer.
+async fn status(target: &Target, as_json: bool) -> anyhow::Result<()> {
+    let mut found: Option<Listed> = None;
+    for address in target.addresses()? {
+        let api = Api::new(&[address], &target.access()?)?;
+        let Ok(answer) = ask(&api, Method::GET, "/v1/webhooks", None).await else { continue };
+        let listed: Listed =
+            serde_json::from_slice(&answer).context("invalid response from the node")?;
+        let calls = listed.called_by == Some(listed.node);
+        found = if calls { Some(listed) } else { found.or(Some(listed)) };
+        if calls {
+            break;
+        }
+    }
+    let Listed { webhooks, called_by, .. } = found.context("no node answers")?;
+    if as_json {
+        return pretty_json(&json!({ "webhooks": webhooks, "called_by": called_by }));
+    }
+    for hook in webhooks {
+        let text = |field: &str| hook[field].as_str().map(|text| name(text).into_owned());
+        let behind = match hook["lag"].as_u64() {
+            Some(0) => "caught up".to_owned(),
+            Some(lag) => format!("{lag} events behind"),
+            None => "the node is installing a snapshot".to_owned(),
+        };
+        let state = match (text("paused"), text("last_error"), seconds_until(&hook)) {
+            (Some(why), ..) => format!("paused: {why}"),
+            (_, Some(why), Some(seconds)) => format!("failing: {why}; next try in {seconds} s"),
+            (_, Some(why), None) => format!("{behind}; {why}"),
+            _ => behind,
+        };
+        say!("{}  {}  {state}", text("id").unwrap_or_default(), text("url").unwrap_or_default());
+        if let Some(last) = hook["dropped"]["last"].as_str() {
+            let ago_s =
+                unix_ms().saturating_sub(hook["dropped"]["at_ms"].as_u64().unwrap_or(0)) / 1_000;
+            let ago = humantime::format_duration(Duration::from_secs(ago_s));
+            say!("  {} dropped; the last {ago} ago: {last}", hook["dropped"]["count"]);
+        }
+    }
+    Ok(())
+}
+
+fn seconds_until(hook: &Value) -> Option<u64> {
+    let next_ms = hook["next_try_ms"].as_u64()?;
+    Some(next_ms.saturating_sub(unix_ms()).div_ceil(1_000))
+}
