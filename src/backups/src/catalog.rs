@@ -24,17 +24,24 @@ pub struct Catalog {
 /// A full backup, and the log parts after it in their order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Chain<'a> {
+    /// The full backup.
     pub full: &'a Name,
+    /// The log parts, the oldest first.
     pub parts: Vec<&'a Name>,
 }
 
 /// The times to which a chain restores.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub struct Span<'a> {
+    /// The cluster's ID.
     pub cluster: &'a str,
+    /// The full backup's file name.
     pub backup: &'a str,
+    /// The earliest time, in milliseconds since the Unix epoch.
     pub from_ms: u64,
+    /// The latest time, in milliseconds since the Unix epoch.
     pub until_ms: u64,
+    /// How many log parts lie between them.
     pub log_parts: usize,
     pub(crate) encrypted: bool,
     /// The first part that cannot be restored, since the one before it is missing.

@@ -127,6 +127,7 @@ impl Record {
 /// How a schedule is doing, as `GET /v1/cluster` reports it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
+    /// Whether backups succeed.
     pub state: State,
     /// When the last successful full backup began, in milliseconds since the Unix epoch.
     pub last_ms: Option<u64>,
@@ -138,9 +139,11 @@ pub struct Health {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum State {
+    /// The last attempt succeeded.
     Ok,
     /// The destination has not received its first backup yet.
     Pending,
+    /// An operator or a restore paused it.
     Paused,
     /// Also stands for states of later releases.
     #[serde(other)]

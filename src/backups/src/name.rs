@@ -28,6 +28,7 @@ pub const NO_CLUSTER: &str = "none";
 /// Where a file comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {
+    /// The ID of the cluster that wrote it.
     pub cluster: String,
     /// Where it ends.
     pub mark: Mark,
@@ -38,10 +39,13 @@ pub struct Origin {
 /// The name of a full backup or a log part.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Name {
+    /// The file name.
     pub text: String,
     /// In milliseconds since the Unix epoch.
     pub time_ms: u64,
+    /// Whether it is a log part.
     pub is_part: bool,
+    /// Whether it is encrypted.
     pub is_sealed: bool,
     /// `None` for files of earlier releases.
     pub origin: Option<Origin>,

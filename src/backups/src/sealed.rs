@@ -15,6 +15,7 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use chacha20poly1305::aead::stream::{NewStream as _, StreamBE32, StreamPrimitive as _};
 use chacha20poly1305::{KeyInit as _, XChaCha20Poly1305};
+use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
@@ -66,7 +67,7 @@ impl Key {
         let file = folder.join(KEY_FILE);
         if !file.try_exists()? {
             let key: [u8; 32] = rand::random();
-            let digits: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
+            let digits = HEXLOWER.encode(&key);
             roost_config::keys::replace(&file, format!("{digits}\n").as_bytes())?;
         }
         Self::read(&file)
@@ -75,7 +76,7 @@ impl Key {
     /// Tells keys apart without revealing them.
     pub fn fingerprint(&self) -> String {
         let digest = Sha256::new().chain_update(MAGIC).chain_update(self.0.as_slice()).finalize();
-        digest[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+        HEXLOWER.encode(&digest[..8])
     }
 
     fn stream(&self, nonce: &[u8]) -> StreamBE32<XChaCha20Poly1305> {
@@ -289,8 +290,7 @@ mod tests {
         let file = |name: &str| folder.path().join(name);
         seal(&Key(Zeroizing::new([1; 32])), b"hi", &file("sealed"));
         let sealed = fs::read(file("sealed")).unwrap();
-        let hex: String = sealed.iter().map(|byte| format!("{byte:02x}")).collect();
-        assert_eq!(hex, GOLDEN);
+        assert_eq!(HEXLOWER.encode(&sealed), GOLDEN);
     }
 
     const GOLDEN: &str = "524f4f5354454e430102020202020202020202020202020202020202\

@@ -23,9 +23,9 @@ pub struct DiskLimits {
     /// The data folder.
     pub data: PathBuf,
     /// What it may take, if that is limited.
-    pub(crate) max_disk: Option<u64>,
+    pub max_disk: Option<u64>,
     /// What stays free on its disk.
-    pub(crate) min_free: Option<u64>,
+    pub min_free: Option<u64>,
 }
 
 impl From<&NodeConfig> for DiskLimits {

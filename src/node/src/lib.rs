@@ -69,6 +69,7 @@ const SHARD: ShardId = ShardId(0);
 pub const GRACE: Duration = Duration::from_secs(3);
 /// The version of the folder's layout.
 const LAYOUT_VERSION: u32 = 1;
+/// Names the node that a data folder belongs to.
 pub const IDENTITY_FILE: &str = "identity.toml";
 /// The machine's run in which the store was last found whole, on an engine that may lose something.
 const BOOT_FILE: &str = "boot";

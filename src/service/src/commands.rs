@@ -196,6 +196,7 @@ pub fn create(
     })
 }
 
+/// Validates a requested retention.
 pub fn retention(asked: protocol::Retention) -> Result<Retention, ErrorBody> {
     match asked {
         protocol::Retention::Forever => Ok(Retention::Forever),

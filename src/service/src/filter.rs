@@ -85,6 +85,7 @@ pub struct Standing {
 }
 
 impl Standing {
+    /// Whether the circuit breaker is open.
     pub fn is_resting(&self) -> bool {
         self.resumes.is_some_and(|at| at > Instant::now())
     }
@@ -154,6 +155,7 @@ impl Filter {
         *self.standing.lock() = Standing::default();
     }
 
+    /// How this node's calls of the filter went.
     pub fn standing(&self) -> Standing {
         self.standing.lock().clone()
     }

@@ -14,7 +14,7 @@ pub mod query;
 pub mod answer;
 mod access;
 mod lives;
-pub(crate) mod people;
+pub mod people;
 mod pieces;
 
 use std::io;

@@ -48,6 +48,7 @@ impl Key {
         Self { x, nodes: parts.filter_map(|node| node.parse().ok()).collect() }
     }
 
+    /// Whether the key no longer signs tokens that nodes accept.
     pub fn is_retired(&self) -> bool {
         self.x.is_empty()
     }

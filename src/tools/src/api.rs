@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::header::{ETAG, HeaderMap, HeaderValue, IF_MATCH};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use roost_config::host_of;
@@ -385,15 +386,10 @@ pub(crate) fn messages_path(conversation: &str) -> String {
 
 /// An id as one segment of a path (RFC 3986: everything but the unreserved is escaped).
 pub(crate) fn path_segment(id: &str) -> String {
-    let mut segment = String::with_capacity(id.len());
-    for byte in id.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-_~".contains(&byte) || byte == b'.' && id.len() > 2 {
-            segment.push(char::from(byte));
-        } else {
-            segment.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    segment
+    const WITH_DOTS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'~');
+    const RESERVED: &AsciiSet = &WITH_DOTS.remove(b'.');
+    // `.` and `..` would name another path.
+    utf8_percent_encode(id, if id.len() > 2 { RESERVED } else { WITH_DOTS }).to_string()
 }
 
 #[cfg(test)]

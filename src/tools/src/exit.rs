@@ -63,7 +63,7 @@ impl Cause {
     }
 
     /// By the protocol's code.
-    pub(crate) fn of(code: ErrorCode) -> Self {
+    pub fn of(code: ErrorCode) -> Self {
         match code {
             ErrorCode::Unauthorized | ErrorCode::Forbidden => Self::Unauthorized,
             code if code.outcome_unknown() => Self::Unknown,

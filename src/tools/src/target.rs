@@ -112,6 +112,7 @@ impl Folders {
 /// What every command needs that speaks to nodes.
 #[derive(Debug, Clone, Args)]
 pub struct Target {
+    /// Where the cluster's description and keys are.
     #[command(flatten)]
     pub folders: Folders,
     /// The nodes' client addresses; prefix one with https:// to require TLS [default: from the data directory, else

@@ -137,6 +137,7 @@ fn path(id: &str, rest: &str) -> String {
     format!("/v1/webhooks/{}{rest}", path_segment(id))
 }
 
+/// Makes one HTTP request as an administrator, and returns the response.
 pub async fn ask(
     api: &Api,
     method: Method,

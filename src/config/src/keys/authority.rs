@@ -4,11 +4,11 @@
 //! `ca-<fingerprint>.key`. A key is found by its public half and not by its file's name, so a crash between two writes
 //! never pairs a certificate with the wrong key.
 
-use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXLOWER;
 use rcgen::{BasicConstraints, IsCa, KeyPair, KeyUsagePurpose, PublicKeyData as _};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -27,10 +27,7 @@ const OVERLAY: &str = "authority";
 
 /// The SHA-256 of a certificate, in hexadecimal.
 pub fn fingerprint(certificate: &CertificateDer<'_>) -> String {
-    Sha256::digest(certificate).iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes all writes");
-        text
-    })
+    HEXLOWER.encode(&Sha256::digest(certificate))
 }
 
 /// Certificates in PEM, one after the other.
@@ -129,6 +126,7 @@ impl ClusterKeys {
         self.has_key(self.ca())
     }
 
+    /// Whether this folder has the private key of a certificate authority.
     pub fn has_key(&self, ca: &CertificateDer<'_>) -> bool {
         self.key_of(ca).is_ok_and(|key| key.is_some())
     }

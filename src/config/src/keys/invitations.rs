@@ -19,6 +19,7 @@ use zeroize::Zeroizing;
 
 use super::{ClusterKeys, KeyError, lock, malformed, node_host_names, read_text, replace};
 
+/// The file of open invitations, in the key folder.
 pub const FILE: &str = "invitations.toml";
 /// How long a node that claimed its invitation keeps others waiting, and may repeat its claim after the invitation
 /// has expired.

@@ -37,6 +37,7 @@ impl ClusterKeys {
 
 /// A key folder, which may have the authority's key now or later.
 pub struct KeyFolder {
+    /// The key folder itself.
     pub folder: PathBuf,
     /// The node's data folder.
     pub data: PathBuf,

@@ -23,6 +23,7 @@ use crate::signals::signal::Signal;
 /// Who holds a connection.
 #[derive(Debug)]
 pub struct Terminal {
+    /// The user whose device it is.
     pub user: UserId,
     pub(crate) device: DeviceId,
     pub(crate) kind: DeviceKind,

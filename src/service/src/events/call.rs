@@ -57,6 +57,7 @@ fn signatures(secrets: &[String], id: &str, seconds: u64, body: &str) -> String 
 pub struct Networks(Arc<[IpNet]>);
 
 impl Networks {
+    /// Allows these networks; all if the list is empty.
     pub fn new(allowed: &[IpNet]) -> Self {
         Self(allowed.into())
     }
@@ -96,7 +97,14 @@ impl Resolve for Resolver {
 /// Calls webhooks; cheap to clone.
 #[derive(Clone)]
 pub enum Caller {
-    Http { http: Client, networks: Networks },
+    /// Calls over the network.
+    Http {
+        /// The HTTP client.
+        http: Client,
+        /// Where receivers may be.
+        networks: Networks,
+    },
+    /// Calls a function, in the simulation.
     Local(LocalReceiver),
 }
 

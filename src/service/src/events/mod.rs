@@ -50,6 +50,7 @@ impl Place {
         URL_SAFE_NO_PAD.encode(numbers.map(u64::to_be_bytes).concat())
     }
 
+    /// Parses a feed cursor.
     pub fn of(text: &str) -> Result<Self, ErrorBody> {
         let bytes = URL_SAFE_NO_PAD.decode(text).ok().filter(|bytes| bytes.len() == 24);
         let bytes = bytes.ok_or_else(|| bad_request("`after` is not a valid feed cursor"))?;
@@ -75,6 +76,7 @@ pub struct Filter {
 pub struct Question {
     /// The place after which it wants events; none for where the feed ends.
     pub after: Option<Place>,
+    /// Which events it wants.
     pub filter: Filter,
     /// Most events of one answer.
     pub limit: usize,
@@ -83,6 +85,7 @@ pub struct Question {
 /// What there is of the feed after a place.
 pub struct Page {
     batch: Batch,
+    /// The cursor after the page.
     pub place: Place,
 }
 
@@ -96,6 +99,7 @@ pub async fn list(
     next(service, question, wait).await.map(shown)
 }
 
+/// Waits up to `wait` for events after the question's cursor.
 pub async fn next(
     service: &Service,
     question: Question,

@@ -1,5 +1,6 @@
 //! Calling a webhook with push notifications: one feed event may make none, or thousands.
 
+use data_encoding::HEXLOWER;
 use roost_protocol::ErrorBody;
 use roost_storage::feed::{Webhook, WebhookSettings};
 use serde_json::Value;
@@ -82,6 +83,5 @@ pub(super) async fn send(to: &Receiver<'_>, mut events: &[Value]) -> Result<(), 
 fn name(events: &[Value]) -> String {
     let ids = events.iter().filter_map(|event| event["id"].as_str());
     let hash = ids.fold(Sha256::new(), |hash, id| hash.chain_update(id)).finalize();
-    let hash: String = hash[..16].iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("msg_{hash}")
+    format!("msg_{}", HEXLOWER.encode(&hash[..16]))
 }

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use data_encoding::HEXLOWER;
 use roost_protocol::CompactString;
 use roost_protocol::request::{Profile, SetPush};
 use roost_storage::Fault;
@@ -279,7 +280,7 @@ fn name(user: &UserId, device: &DeviceId) -> String {
         .chain_update(user.as_str())
         .chain_update(device.as_str())
         .finalize();
-    hash[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(&hash[..8])
 }
 
 /// The beginning of a message that is a text.

@@ -26,6 +26,7 @@ impl Default for Options {
 }
 
 impl Options {
+    /// Reads a webhook's options.
     pub async fn of(service: &Service, id: &WebhookId) -> Result<Self, ErrorBody> {
         Ok(settings::read(service, About::Webhook(id.clone())).await?.unwrap_or_default())
     }
@@ -41,6 +42,7 @@ pub struct Drops {
 }
 
 impl Drops {
+    /// Reads what a webhook has dropped.
     pub async fn of(service: &Service, id: &WebhookId) -> Result<Option<Self>, ErrorBody> {
         settings::read(service, About::WebhookDrops(id.clone())).await
     }

@@ -70,6 +70,7 @@ pub struct Standings {
 }
 
 impl Standings {
+    /// How a webhook's calls went, if this node made any.
     pub fn of(&self, id: &WebhookId) -> Option<Standing> {
         self.all.lock().get(id).cloned()
     }

@@ -12,7 +12,9 @@ use crate::convert::body_field;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
+    /// A new message.
     Message,
+    /// An edit of a message.
     Edit,
     /// A user's name, picture and data.
     Profile,
@@ -20,6 +22,7 @@ pub enum Kind {
     Conversation,
     /// A contact request, or its acceptance.
     Relation,
+    /// A reaction to a message.
     Reaction,
 }
 

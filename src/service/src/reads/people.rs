@@ -17,7 +17,7 @@ use crate::convert::{conversation_id, relation_out, user_id, user_ids};
 use crate::errors::error;
 
 /// Users whose profiles one request may ask for.
-pub(crate) const MAX_PROFILES: usize = 100;
+pub const MAX_PROFILES: usize = 100;
 
 impl Reads {
     /// What users show of themselves.

@@ -23,7 +23,9 @@ pub struct Active {
     pub(crate) version: Option<u64>,
     /// The newest log index that was applied when they were read.
     applied: Option<u64>,
+    /// The cluster's policies.
     pub policies: Policies,
+    /// The message filter, if one is set.
     pub filter: Option<filter::Settings>,
 }
 

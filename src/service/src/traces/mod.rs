@@ -27,6 +27,7 @@ const LAST_EXPORT: Duration = Duration::from_secs(1);
 /// What a node has that sends traces.
 pub struct Traces {
     provider: SdkTracerProvider,
+    /// What starts spans.
     pub tracer: SdkTracer,
     /// Traces that it begins in a minute, at most.
     rate: u32,

@@ -13,6 +13,7 @@ use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
+use data_encoding::HEXLOWER;
 use flate2::bufread::MultiGzDecoder;
 use roost_storage::limits::{MAX_BODY_BYTES, MAX_ID_BYTES, MAX_NAME_BYTES};
 use sha2::{Digest as _, Sha256};
@@ -107,8 +108,7 @@ impl Trace {
         // Days begin in the order of their first message, so a limit cuts off the last ones, and
         // the others keep their numbers.
         trace.days.retain(|day| !day.says.is_empty());
-        trace.fingerprint =
-            hash.finalize().iter().take(6).map(|byte| format!("{byte:02x}")).collect();
+        trace.fingerprint = HEXLOWER.encode(&hash.finalize()[..6]);
         Ok(trace)
     }
 
