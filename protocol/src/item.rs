@@ -16,34 +16,44 @@ use crate::size::{ITEM_FIELDS, LONGEST_BYTE, MESSAGE_FIELDS, text};
 
 /// How far a user has read a conversation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ReadMarker {
     /// Who read.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub user: CompactString,
     /// The newest message that was read.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Seq))]
     pub seq: u64,
 }
 
 /// How somebody reacts to a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Reacted {
     /// The message's sequence in the conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Seq))]
     pub seq: u64,
     /// Who.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub user: CompactString,
     /// An emoji, or the application's own word.
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub text: CompactString,
-    /// Whether the user reacted so, or took it back.
+    /// False if the user removed the reaction.
     pub on: bool,
     /// How many members react so now.
     pub count: u32,
 }
 
-/// A message that was taken back: where it was, without its body.
+/// A recalled message: its position, without its body.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Recalled {
     /// The message's sequence in the conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Seq))]
     pub seq: u64,
     /// Who had sent it.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub sender: CompactString,
     /// When it had been sent, in milliseconds since the Unix epoch.
     pub at_ms: u64,
@@ -240,17 +250,30 @@ impl<'de> Deserialize<'de> for Item {
 
 struct ItemVisitor;
 
-/// The fields of all kinds together.
+/// One element of a queue. Its `kind` says which other fields it has.
 #[derive(Default)]
-struct WireItem {
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = Item, example = crate::schema::item_example))]
+pub(crate) struct WireItem {
+    /// Its sequence in the queue.
+    #[cfg_attr(feature = "schema", schema(value_type = u64, required))]
     seq: Option<u64>,
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::ItemKind, required))]
     kind: Option<CompactString>,
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id, required = false))]
     conversation: Option<CompactString>,
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::ItemMessage, required = false))]
     message: Option<WireMessage>,
+    /// Who has read, and the newest message that was read.
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     read: Option<ReadMarker>,
+    /// Who added or removed which reaction.
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     reaction: Option<Reacted>,
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     relation: Option<Relation>,
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id, required = false))]
     user: Option<CompactString>,
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     change: Option<MemberChange>,
 }
 

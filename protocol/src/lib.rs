@@ -42,6 +42,8 @@ mod fields;
 pub mod frame;
 pub mod websocket;
 pub mod size;
+#[cfg(feature = "schema")]
+pub mod schema;
 mod value;
 
 pub use additions::{Additions, WholeAnswer, WholeRequest};

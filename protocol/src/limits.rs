@@ -32,6 +32,8 @@ pub const MAX_DATA_BYTES: usize = 2 * 1024;
 pub const MAX_REACTION_BYTES: usize = 64;
 /// Most users that one request may name.
 pub const MAX_USERS_PER_REQUEST: usize = 1_000;
+/// Most users whose profiles one request may read.
+pub const MAX_PROFILES: usize = 100;
 /// Most requests of one connection that may wait for a reply.
 pub const MAX_IN_FLIGHT: usize = 1_024;
 /// Most elements in one page; a request that asks for more is refused.
@@ -64,28 +66,40 @@ const _: () = assert!(KEEP_ALIVE_MS * 2 < IDLE_TIMEOUT_MS);
 /// The bounds in force on a connection, as `connect` answers them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Limits {
     /// Longest envelope, in bytes.
+    #[cfg_attr(feature = "schema", schema(required))]
     pub max_frame_bytes: u64,
     /// Longest message body, in bytes.
+    #[cfg_attr(feature = "schema", schema(required))]
     pub max_body_bytes: u64,
     /// Longest id, in bytes.
+    #[cfg_attr(feature = "schema", schema(required))]
     pub max_id_bytes: u64,
     /// Longest content type, in bytes.
+    #[cfg_attr(feature = "schema", schema(required))]
     pub max_content_type_bytes: u64,
     /// Longest conversation name, in bytes.
+    #[cfg_attr(feature = "schema", schema(required))]
     pub max_name_bytes: u64,
     /// Most users in one request.
+    #[cfg_attr(feature = "schema", schema(required))]
     pub max_users_per_request: u64,
     /// Most requests that may wait for a reply.
+    #[cfg_attr(feature = "schema", schema(required))]
     pub max_in_flight: u64,
     /// Most elements in one page.
+    #[cfg_attr(feature = "schema", schema(required))]
     pub max_page: u64,
     /// The window of this connection: how many items may be pushed ahead of the acknowledged one.
+    #[cfg_attr(feature = "schema", schema(required))]
     pub window: u64,
     /// How long a client id names the same send, in milliseconds.
+    #[cfg_attr(feature = "schema", schema(required))]
     pub dedup_window_ms: u64,
     /// Silence after which the connection is closed, in milliseconds.
+    #[cfg_attr(feature = "schema", schema(required))]
     pub idle_timeout_ms: u64,
 }
 

@@ -58,34 +58,53 @@ impl Serialize for Message {
     }
 }
 
-/// A message as it is read: its body has one of two names, and a recalled message lacks what went
-/// with its body.
+/// A message. It has either `body` or `body_base64`.
 #[derive(Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = Message))]
 pub(crate) struct WireMessage {
+    /// Its sequence in the conversation.
     pub(crate) seq: u64,
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub(crate) sender: CompactString,
+    /// When it was sent, in milliseconds since the Unix epoch.
     pub(crate) at_ms: u64,
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Text))]
     body: Option<WireBody>,
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Base64))]
     body_base64: Option<String>,
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::ContentType))]
     content_type: Option<CompactString>,
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::ClientId, required))]
     client_id: Option<CompactString>,
+    /// When it expires, in milliseconds since the Unix epoch.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     expires_at_ms: Option<u64>,
+    /// The message of the same conversation that this one replies to.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Seq))]
     reply_to: Option<u64>,
+    /// The users that it mentions.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Mentions))]
     mentions: Vec<CompactString>,
+    /// The application's own data.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Data))]
     data: BTreeMap<CompactString, CompactString>,
+    /// Whether it neither counts as unread nor causes a notification.
     #[serde(default)]
     silent: bool,
+    /// Like `silent`, and it is from the application rather than the sender.
     #[serde(default)]
     system: bool,
+    /// When it was last edited.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     edited_at_ms: Option<u64>,
     #[serde(default)]
     reactions: Vec<Reaction>,

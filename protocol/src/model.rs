@@ -17,6 +17,7 @@ macro_rules! text_enum {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $text:literal,)* }) => {
         $(#[$doc])*
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
         pub enum $name {
             $($(#[$variant_doc])* #[serde(rename = $text)] $variant,)*
         }
@@ -138,8 +139,10 @@ text_enum! {
 
 /// One terminal of a user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = ConnectedDevice))]
 pub struct Device {
     /// Its id, unique among the user's devices.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub id: CompactString,
     /// What it is.
     pub kind: DeviceKind,
@@ -202,106 +205,127 @@ impl Serialize for Retention {
     }
 }
 
-/// What a conversation lets its members do. What is not said goes by its kind: in a channel its owner and admins do
-/// all, else all members; and newcomers see the whole history.
+/// A conversation's permissions. An omitted one depends on its kind: in a channel only the owner and admins write, add
+/// and change, elsewhere all members do; and new members see the whole history.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Terms {
     /// Who writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub write: Option<Who>,
     /// Who adds members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub add: Option<Who>,
     /// Who changes its name, picture, data and pinned messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub change: Option<Who>,
-    /// What newcomers see.
+    /// What new members see: all messages, or those sent after they joined.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub history: Option<Past>,
 }
 
 /// What another user is to the user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Relation {
     /// The other user.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub user: CompactString,
-    /// Whether they are contacts, or one of the two asked.
+    /// `asked`: the user sent a contact request. `asks`: the other user did. `yes`: they are contacts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub contact: Option<Contact>,
-    /// What was said with the question.
+    /// The text of the contact request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub text: Option<CompactString>,
     /// The user's own name for the other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Name))]
     pub remark: Option<CompactString>,
-    /// Whether the user takes nothing from the other.
+    /// Present, and true, if the user blocks the other.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub blocked: bool,
 }
 
 /// One conversation in its member's list.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ConversationSummary {
     /// Its id.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub id: CompactString,
     /// What it is.
     pub kind: ConversationKind,
     /// Its display name.
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
     pub name: Option<CompactString>,
-    /// The user's rights.
+    /// The user's role.
     pub role: Role,
     /// The newest message's sequence.
     pub tail: u64,
     /// The newest sequence that the user has read.
     pub read: u64,
-    /// How many messages are above `read`.
+    /// How many visible messages after `read` are not silent.
     pub unread: u64,
     /// The newest message that is still shown.
+    #[cfg_attr(feature = "schema", schema(required))]
     pub last: Option<Message>,
     /// In a direct conversation: the other user, or the user itself in a note to self.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub with: Option<CompactString>,
-    /// How many members it has; 0 from a node that does not tell.
+    /// How many members it has.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub member_count: u64,
-    /// Whether the user is notified of messages while away.
+    /// Present, and false, if the user turned notifications off.
     #[serde(default = "yes", skip_serializing_if = "is_true")]
     pub notifications: bool,
-    /// How many of the unread messages mention the user.
+    /// How many of the unread messages mention the user; absent if none does.
     #[serde(default, skip_serializing_if = "is_none")]
     pub mentions: u64,
     /// Where its picture is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Picture))]
     pub picture: Option<CompactString>,
     /// The application's own data.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Data))]
     pub data: BTreeMap<CompactString, CompactString>,
     /// How often name, picture or data were changed.
     #[serde(default, skip_serializing_if = "is_none")]
     pub version: u64,
     /// Messages that are pinned for all, by their sequences.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<crate::schema::Seq>))]
     pub pins: Vec<u64>,
-    /// What it lets its members do, where that was said.
+    /// The permissions that were set.
     #[serde(default, skip_serializing_if = "Terms::are_none")]
     pub terms: Terms,
     /// Until when the user may not write, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub muted_until_ms: Option<u64>,
-    /// Whether the user wants it at the top of the list.
+    /// Present, and true, if the user pinned it to the top of the list.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pinned: bool,
-    /// Whether the user wants it out of the list until the next message.
+    /// Present, and true, if the user hid it until the next message.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hidden: bool,
-    /// Whether the user marked it as unread.
+    /// Present, and true, if the user marked it as unread.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub marked_unread: bool,
     /// The newest message that is gone for this user alone.
     #[serde(default, skip_serializing_if = "is_none")]
     pub cleared_to: u64,
-    /// How long it keeps its messages; for ever by default.
+    /// How long it keeps its messages; forever by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub retention: Option<Retention>,
 }
 
@@ -327,14 +351,17 @@ fn is_true(value: &bool) -> bool {
 
 /// One member of a conversation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Member {
     /// Who.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub user: CompactString,
-    /// Its rights.
+    /// The member's role.
     pub role: Role,
     /// The newest message that it has read.
     pub read: u64,
-    /// Until when it may not write, in milliseconds since the Unix epoch.
+    /// Until when the member is muted, in milliseconds since the Unix epoch; absent if not muted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub muted_until_ms: Option<u64>,
 }

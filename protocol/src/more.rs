@@ -111,12 +111,15 @@ pub struct More {
 
 /// A reaction to a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Reaction {
     /// An emoji, or the application's own word.
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub text: CompactString,
     /// How many members react so.
+    #[cfg_attr(feature = "schema", schema(minimum = 1))]
     pub count: u32,
-    /// Whether the user does who reads this.
+    /// Present, and true, if the reader is one of them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub mine: bool,
 }

@@ -21,6 +21,8 @@ use crate::request::{
     Profile, Pull, QueryPresence, QueryProfiles, React, Reactions, Recall, Relations, SendMessage,
     SetNotifications, SetPush, SetRelation, SetRetention, SetRole, Typing, Unread,
 };
+#[cfg(feature = "schema")]
+use crate::schema;
 
 /// What an operation leaves behind, and so what becomes of its repetition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -106,6 +108,14 @@ macro_rules! operations {
             /// restore that is another one's.
             pub fn names_sequence(self) -> bool {
                 match self { $(Self::$variant => given!($($seq)?),)* }
+            }
+
+            /// The schema of its fields, and the name of its response's schema. What they refer to is added to `found`.
+            #[cfg(feature = "schema")]
+            pub(crate) fn schemas(self, found: &mut schema::Found) -> (schema::Schema, String) {
+                match self {
+                    $(Self::$variant => (schema::inline::<$body>(found), schema::add::<schema::ok::$answer>(found)),)*
+                }
             }
 
             /// Reads the answer to it.

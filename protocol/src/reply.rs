@@ -1,6 +1,7 @@
 //! What a node says: replies, errors and pushes.
 
 mod people;
+mod pushes;
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,8 @@ use serde::ser::SerializeMap as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 pub use self::people::{ConversationShown, Reacting, ReactionsPage, RelationsPage, UnreadCount};
-use crate::code::{CloseCode, ErrorCode};
+pub use self::pushes::{Closing, ItemsPush, PresencePush, Push, TypingPush};
+use crate::code::ErrorCode;
 use crate::item::Item;
 use crate::limits::Limits;
 use crate::message::Message;
@@ -40,17 +42,21 @@ pub enum ServerFrame {
 
 /// The `error` of an error envelope.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ErrorBody {
     /// What kind of failure.
     pub code: ErrorCode,
-    /// The same for people. Never a body, never a token.
+    /// What went wrong, for people. It never quotes a message or a token.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub message: String,
     /// Whether the same request may succeed later, unchanged.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub retry: bool,
-    /// How long to wait before, in milliseconds.
+    /// How long to wait before a retry, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub retry_after_ms: Option<u64>,
 }
 
@@ -147,10 +153,12 @@ fn is_zero(number: &u64) -> bool {
     *number == 0
 }
 
-/// The connection stands.
+/// The connection is established.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Connected {
     /// Whom the token names.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub user: CompactString,
     /// Which device this connection is.
     pub device: Device,
@@ -165,30 +173,33 @@ pub struct Connected {
     /// Whether the pushes go on after `after` (or the cursor) without a hole. If not, they start at
     /// `head`.
     pub resumed: bool,
-    /// How many items the device misses for that: the queue let go of them before it came. 0 if it was
-    /// [`restored`](Self::restored).
+    /// How many items the device missed because the queue was trimmed. 0 if `restored` is set.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub missed: u64,
-    /// Whether the client's position is of a life of the cluster that is gone: the cluster was restored from
-    /// a backup that is older. Then `resumed` is false, and `head` may be lower than `after`.
+    /// Whether the cluster was restored from a backup that predates the client's position. Then `resumed` is false, and
+    /// `head` may be lower than `after`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restored: bool,
     /// The log index that the node had applied.
     pub applied: u64,
-    /// The mark to keep with the position.
+    /// The resume token to store with the position.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Mark))]
     pub mark: Option<CompactString>,
     /// The node's clock, in milliseconds since the Unix epoch.
     pub server_time_ms: u64,
     /// The bounds in force.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub limits: Limits,
 }
 
 /// A message is in every recipient's queue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Sent {
     /// The conversation that took it.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// The message's sequence in it.
     pub seq: u64,
@@ -198,11 +209,13 @@ pub struct Sent {
     pub duplicate: bool,
     /// A node that applied this log index shows the message.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
 }
 
 /// A page of the queue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = QueuePage))]
 pub struct Page {
     /// Items in ascending order, without a gap.
     pub items: Vec<Item>,
@@ -214,24 +227,29 @@ pub struct Page {
     pub more: bool,
     /// The log index that the node had applied.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
-    /// The mark to keep with the newest item's sequence.
+    /// The resume token to store with the newest item's sequence, and to pass with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Mark))]
     pub mark: Option<CompactString>,
 }
 
 /// The device's cursor.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Acked {
     /// The highest sequence that the device has acknowledged.
     pub cursor: u64,
     /// A node that applied this log index shows the cursor.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
 }
 
 /// A page of a conversation's messages.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct HistoryPage {
     /// Messages in ascending order.
     pub messages: Vec<Message>,
@@ -239,33 +257,39 @@ pub struct HistoryPage {
     pub more: bool,
     /// The log index that the node had applied.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
 }
 
 /// The user's read marker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = ReadMark))]
 pub struct ReadDone {
-    /// The newest message that was read.
+    /// The newest message that the user has read. It never decreases.
     pub seq: u64,
     /// A node that applied this log index shows the marker.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
 }
 
 /// A message was edited or recalled.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Changed {
-    /// The sequence of the change.
+    /// The item in the user's own queue that reports the change.
     pub seq: u64,
     /// The change's time, in milliseconds since the Unix epoch.
     pub at_ms: u64,
     /// A node that applied this log index shows the change.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
 }
 
-/// An empty object; whatever is said instead reads as one.
+/// A response without fields. Any value decodes as one.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = Empty))]
 pub struct Nothing {}
 
 impl<'de> Deserialize<'de> for Nothing {
@@ -276,72 +300,88 @@ impl<'de> Deserialize<'de> for Nothing {
 
 /// A page of the user's conversations.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ConversationsPage {
     /// In the order that was asked for.
     pub conversations: Vec<ConversationSummary>,
     /// Whether there are more.
     pub more: bool,
     /// The next page's `after`; none when there is no more.
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
     pub next: Option<CompactString>,
     /// The log index that the node had applied.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
 }
 
 /// A page of a conversation's members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct MembersPage {
     /// In the order of their ids.
     pub members: Vec<Member>,
     /// Whether there are more.
     pub more: bool,
     /// The next page's `after`; none when there is no more.
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
     pub next: Option<CompactString>,
     /// The log index that the node had applied.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
 }
 
 /// The conversation exists.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Created {
     /// Its id.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// Whether it was there before.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub duplicate: bool,
     /// A node that applied this log index shows the conversation.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
 }
 
 /// The membership is changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct MembersCount {
     /// How many members the conversation has now.
     pub members: u64,
     /// A node that applied this log index shows the change.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
 }
 
-/// It is noted.
+/// The operation took effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = Done))]
 pub struct Noted {
-    /// A node that applied this log index knows it.
+    /// A node that applied this log index shows the effect.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
 }
 
-/// What a conversation shows now.
+/// The result of a change to a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = ConversationVersion))]
 pub struct Described {
-    /// How often it was changed.
+    /// Its version now.
     pub version: u64,
-    /// Whether this request changed it, or it had another version than the user knew.
+    /// False if it had another `version` than the request named.
     pub done: bool,
     /// A node that applied this log index shows it.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
 }
 
@@ -353,8 +393,10 @@ pub type Presence = BTreeMap<CompactString, Vec<OnlineDevice>>;
 
 /// A device that is connected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct OnlineDevice {
     /// The device's id.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub device: CompactString,
     /// What it is.
     pub kind: DeviceKind,
@@ -364,87 +406,10 @@ pub struct OnlineDevice {
 
 /// The node is there.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Pong {
     /// The node's clock, in milliseconds since the Unix epoch.
     pub server_time_ms: u64,
-}
-
-/// An envelope without an id.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Push {
-    /// The queue's next items.
-    Items(ItemsPush),
-    /// A member is typing.
-    Typing(TypingPush),
-    /// A device came or went.
-    Presence(PresencePush),
-    /// The node is about to close the connection.
-    Closing(Closing),
-}
-
-/// The queue's next items.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ItemsPush {
-    /// In ascending order, without a gap among them and to the push before.
-    pub items: Vec<Item>,
-    /// The newest sequence of the queue.
-    pub tail: u64,
-    /// The log index that the node had applied.
-    #[serde(default)]
-    pub applied: u64,
-    /// The mark to keep with the newest item's sequence.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mark: Option<CompactString>,
-}
-
-/// A member is typing.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TypingPush {
-    /// Where.
-    pub conversation: CompactString,
-    /// Who.
-    pub user: CompactString,
-}
-
-/// A device came or went.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PresencePush {
-    /// Whose.
-    pub user: CompactString,
-    /// Which.
-    pub device: CompactString,
-    /// What it is.
-    pub kind: DeviceKind,
-    /// Whether it is connected now.
-    pub online: bool,
-}
-
-/// Why the node closes the connection.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Closing {
-    /// One of [`CloseCode`]'s texts, or one of a later version.
-    pub code: CompactString,
-    /// The same for people.
-    #[serde(default)]
-    pub message: String,
-    /// Whether to connect again.
-    #[serde(default)]
-    pub reconnect: bool,
-    /// How long to wait before, in milliseconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub retry_after_ms: Option<u64>,
-}
-
-impl Closing {
-    /// A notice with its code's own `reconnect`.
-    pub fn new(code: CloseCode, message: impl Into<String>) -> Self {
-        Self {
-            code: CompactString::const_new(code.as_str()),
-            message: message.into(),
-            reconnect: code.reconnect(),
-            retry_after_ms: None,
-        }
-    }
 }
 
 impl Serialize for ServerFrame {
@@ -464,18 +429,5 @@ impl Serialize for ServerFrame {
             }
             Self::Push(push) => push.serialize(serializer),
         }
-    }
-}
-
-impl Serialize for Push {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut map = serializer.serialize_map(Some(1))?;
-        match self {
-            Self::Items(push) => map.serialize_entry("items", push)?,
-            Self::Typing(push) => map.serialize_entry("typing", push)?,
-            Self::Presence(push) => map.serialize_entry("presence", push)?,
-            Self::Closing(push) => map.serialize_entry("closing", push)?,
-        }
-        map.end()
     }
 }

@@ -84,22 +84,28 @@ impl fmt::Debug for Token {
 
 /// The first request of a connection.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Connect {
     /// Who the client is.
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub token: Token,
     /// Which of the user's devices it is.
     pub device: Device,
     /// Pushes start after this queue sequence; the device's cursor by default.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub after: Option<u64>,
     /// How many items the node may push ahead of the acknowledged one; 0 for none.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub window: Option<u32>,
     /// An applied index that the client saw: the node answers once it has applied that much.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
-    /// The mark that came with `after`: whether this cluster's history gave it.
+    /// The resume token that came with `after`.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Mark))]
     pub mark: Option<CompactString>,
 }
 
@@ -119,17 +125,20 @@ impl FromFields for Connect {
 
 /// Reads the queue above a sequence.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Pull {
     /// The sequence below the first item wanted.
     pub after: u64,
-    /// Most items wanted, 1 to [`MAX_PAGE`](crate::limits::MAX_PAGE).
+    /// Most items wanted.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::PageLimit))]
     pub limit: Option<u32>,
     /// Whether the page must reflect every operation that completed before.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub linearizable: bool,
     /// An applied index that the client saw: the node answers once it has applied that much.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
 }
 
@@ -146,6 +155,7 @@ impl FromFields for Pull {
 
 /// Acknowledges the queue, cumulatively, for this device.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Ack {
     /// The highest sequence that the device has taken over.
     pub seq: u64,
@@ -159,20 +169,26 @@ impl FromFields for Ack {
 
 /// Reads a conversation's messages. Without `before` and `after`: the newest page.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct History {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// The newest messages below this sequence.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub before: Option<u64>,
     /// The oldest messages above this sequence.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub after: Option<u64>,
-    /// Most messages wanted, 1 to [`MAX_PAGE`](crate::limits::MAX_PAGE).
+    /// Most messages wanted.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::PageLimit))]
     pub limit: Option<u32>,
     /// An applied index that the client saw: the node answers once it has applied that much.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
 }
 
@@ -194,8 +210,10 @@ impl FromFields for History {
 
 /// Moves the user's read marker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct MarkRead {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// The newest message that was read.
     pub seq: u64,
@@ -209,8 +227,10 @@ impl FromFields for MarkRead {
 
 /// Shows online members that the user is typing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Typing {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
 }
 
@@ -222,12 +242,15 @@ impl FromFields for Typing {
 
 /// Says how the device is notified while it is away.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SetPush {
     /// What its push service calls the application there; none to be notified no more.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::PushToken))]
     pub token: Option<CompactString>,
     /// The service, by the application's own name for it.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub service: Option<CompactString>,
 }
 
@@ -242,8 +265,10 @@ impl FromFields for SetPush {
 
 /// Turns the notifications of a conversation off or on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SetNotifications {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// Whether the user is notified.
     pub on: bool,
@@ -260,18 +285,23 @@ impl FromFields for SetNotifications {
 
 /// Lists the user's conversations.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Conversations {
     /// In which order; by id by default.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false, default = "id"))]
     pub order: Option<ConversationOrder>,
     /// The last page's `next`.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub after: Option<CompactString>,
-    /// Most conversations wanted, 1 to [`MAX_PAGE`](crate::limits::MAX_PAGE).
+    /// Most conversations wanted.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::PageLimit))]
     pub limit: Option<u32>,
     /// An applied index that the client saw: the node answers once it has applied that much.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
 }
 
@@ -288,17 +318,22 @@ impl FromFields for Conversations {
 
 /// Lists a conversation's members, in the order of their ids.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Members {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// The last page's `next`.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub after: Option<CompactString>,
-    /// Most members wanted, 1 to [`MAX_PAGE`](crate::limits::MAX_PAGE).
+    /// Most members wanted.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::PageLimit))]
     pub limit: Option<u32>,
     /// An applied index that the client saw: the node answers once it has applied that much.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
 }
 
@@ -313,20 +348,25 @@ impl FromFields for Members {
     }
 }
 
-/// Makes a conversation; the user becomes its owner.
+/// Creates a conversation that the user owns.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct CreateConversation {
     /// What to make.
     pub kind: ConversationKind,
     /// The other members.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Users))]
     pub members: Vec<CompactString>,
     /// Its display name.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Name))]
     pub name: Option<CompactString>,
-    /// How long it keeps messages; for ever by default.
+    /// How long it keeps messages; forever by default.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub retention: Option<Retention>,
-    /// The user's own name for this request, the same in each repetition.
+    /// An idempotency key: the same in each retry of this request.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::ClientId))]
     pub client_id: CompactString,
 }
 
@@ -344,10 +384,13 @@ impl FromFields for CreateConversation {
 
 /// Adds or removes members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ChangeMembers {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// Whom.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Users))]
     pub members: Vec<CompactString>,
 }
 
@@ -359,8 +402,10 @@ impl FromFields for ChangeMembers {
 
 /// Ends the user's own membership.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Leave {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
 }
 
@@ -372,8 +417,10 @@ impl FromFields for Leave {
 
 /// Asks which devices of users are connected, and to be told when that changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct QueryPresence {
     /// The users.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Users))]
     pub users: Vec<CompactString>,
 }
 
@@ -385,6 +432,7 @@ impl FromFields for QueryPresence {
 
 /// Asks for nothing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Ping {}
 
 impl FromFields for Ping {

@@ -8,11 +8,14 @@ use crate::fields::{Fields, FromFields, Refusal};
 
 /// Reads one conversation of the user's.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct OneConversation {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// An applied index that the client saw: the node answers once it has applied that much.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
 }
 
@@ -24,9 +27,11 @@ impl FromFields for OneConversation {
 
 /// Asks how much the user has not read.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Unread {
     /// An applied index that the client saw: the node answers once it has applied that much.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
 }
 
@@ -38,15 +43,20 @@ impl FromFields for Unread {
 
 /// Keeps a member from writing for a while, or no longer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Mute {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// Whom.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub user: CompactString,
-    /// Until when, in milliseconds since the Unix epoch; until it is taken back by default.
+    /// Until when, in milliseconds since the Unix epoch; indefinitely by default.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub until_ms: Option<u64>,
     /// Whether the member is muted from now on.
+    #[cfg_attr(feature = "schema", schema(required = false, default = true))]
     pub on: bool,
 }
 
@@ -63,12 +73,16 @@ impl FromFields for Mute {
 
 /// Keeps a user out of a conversation, or no longer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Ban {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// Whom.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub user: CompactString,
     /// Whether the user is banned from now on.
+    #[cfg_attr(feature = "schema", schema(required = false, default = true))]
     pub on: bool,
 }
 
@@ -84,8 +98,10 @@ impl FromFields for Ban {
 
 /// Changes how long a conversation keeps its messages, those that are there too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SetRetention {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// How long from now on.
     pub retention: Retention,
@@ -100,12 +116,16 @@ impl FromFields for SetRetention {
 
 /// Pins a message for all members, or no longer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Pin {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// The message.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Seq))]
     pub seq: u64,
     /// Whether it is pinned from now on.
+    #[cfg_attr(feature = "schema", schema(required = false, default = true))]
     pub on: bool,
 }
 
@@ -119,22 +139,28 @@ impl FromFields for Pin {
     }
 }
 
-/// Puts a conversation where the user wants it, on all of its devices. What is not named stays.
+/// Pins, hides, marks or clears a conversation on all of the user's devices. Omitted fields stay as they are.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Arrange {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// Whether it stands at the top of the list.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub pinned: Option<bool>,
     /// Whether it is out of the list until the next message.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub hidden: Option<bool>,
     /// Whether it is marked as unread, until the user reads it.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub unread: Option<bool>,
-    /// Up to which message all is gone, for this user alone.
+    /// Removes the messages up to this one, for this user alone and permanently.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub cleared_to: Option<u64>,
 }
 
@@ -152,19 +178,25 @@ impl FromFields for Arrange {
 
 /// Lists who reacts to a message, in the order of their ids.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Reactions {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// The message.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Seq))]
     pub seq: u64,
     /// The last page's `next`.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub after: Option<CompactString>,
-    /// Most users wanted, 1 to [`MAX_PAGE`](crate::limits::MAX_PAGE).
+    /// Most users wanted.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::PageLimit))]
     pub limit: Option<u32>,
     /// An applied index that the client saw: the node answers once it has applied that much.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
 }
 

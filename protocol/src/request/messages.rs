@@ -114,14 +114,18 @@ impl FromFields for Edit {
     }
 }
 
-/// Takes a message back: its body goes, its place stays.
+/// Recalls a message: its body is deleted, and its sequence stays in use.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Recall {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// The message.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Seq))]
     pub seq: u64,
-    /// The sender's own name for this change.
+    /// An idempotency key: the same in each retry of this request.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::ClientId))]
     pub client_id: CompactString,
 }
 
@@ -137,14 +141,19 @@ impl FromFields for Recall {
 
 /// Reacts to a message, or takes that back.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct React {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// The message.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Seq))]
     pub seq: u64,
     /// An emoji, or the application's own word.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::ReactionText))]
     pub reaction: CompactString,
     /// Whether the user reacts so from now on.
+    #[cfg_attr(feature = "schema", schema(required = false, default = true))]
     pub on: bool,
 }
 

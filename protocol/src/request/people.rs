@@ -9,24 +9,30 @@ use crate::fields::{Fields, FromFields, Refusal};
 use crate::limits::{MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
 use crate::model::{Role, Terms};
 
-/// Changes what a conversation shows of itself. What is not named stays; an empty text takes away what was there.
+/// Changes a conversation's name, picture, data or permissions. Omitted fields stay; an empty string clears one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ChangeConversation {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
-    /// The version that the user knows: another one is left as it is.
+    /// Changes it only if it still has this version.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub version: Option<u64>,
     /// Its display name.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Name))]
     pub name: Option<CompactString>,
     /// Where its picture is.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Picture))]
     pub picture: Option<CompactString>,
     /// The application's own data, all of it.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Data))]
     pub data: Option<BTreeMap<CompactString, CompactString>>,
-    /// What it lets its members do.
+    /// Its permissions.
     #[serde(skip_serializing_if = "Terms::are_none")]
     pub terms: Terms,
 }
@@ -44,12 +50,15 @@ impl FromFields for ChangeConversation {
     }
 }
 
-/// Gives a member other rights; a new owner takes the place of the old one.
+/// Changes a member's role. A new owner replaces the previous one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SetRole {
     /// The conversation.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub conversation: CompactString,
     /// Whose.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub user: CompactString,
     /// What the member is from now on.
     pub role: Role,
@@ -65,17 +74,21 @@ impl FromFields for SetRole {
     }
 }
 
-/// What a user shows of itself.
+/// What a user shows to others. `set_profile` replaces all of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Profile {
     /// The name that others read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Name))]
     pub name: Option<CompactString>,
     /// Where the picture is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Picture))]
     pub picture: Option<CompactString>,
     /// The application's own data.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Data))]
     pub data: BTreeMap<CompactString, CompactString>,
 }
 
@@ -91,8 +104,10 @@ impl FromFields for Profile {
 
 /// Asks what users show of themselves.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct QueryProfiles {
     /// The users.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::ProfileUsers))]
     pub users: Vec<CompactString>,
 }
 

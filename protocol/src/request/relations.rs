@@ -6,22 +6,28 @@ use serde::Serialize;
 use crate::fields::{Fields, FromFields, Refusal};
 use crate::limits::{MAX_GREETING_BYTES, MAX_NAME_BYTES};
 
-/// Changes what another user is to the user. What is not named stays; an empty text takes away what was there.
+/// Changes the user's relation to another user. Omitted fields stay; an empty string clears one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SetRelation {
     /// The other user.
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
     pub user: CompactString,
-    /// Whether to be contacts: `true` asks, or says yes to who asked; `false` takes that back, says no, or ends it.
+    /// True sends or accepts a contact request; false withdraws or declines it, or ends the contact.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub contact: Option<bool>,
-    /// What is said with the question.
+    /// The text of a contact request.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Greeting))]
     pub text: Option<CompactString>,
     /// The user's own name for the other.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Name))]
     pub remark: Option<CompactString>,
-    /// Whether to take nothing from the other.
+    /// Whether to block the other user.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub blocked: Option<bool>,
 }
 
@@ -39,15 +45,19 @@ impl FromFields for SetRelation {
 
 /// Lists the user's relations, in the order of the others' ids.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Relations {
     /// The last page's `next`.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub after: Option<CompactString>,
-    /// Most relations wanted, 1 to [`MAX_PAGE`](crate::limits::MAX_PAGE).
+    /// Most relations wanted.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::PageLimit))]
     pub limit: Option<u32>,
     /// An applied index that the client saw: the node answers once it has applied that much.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
 }
 

@@ -1,5 +1,14 @@
-//! The requests and responses of the HTTP API. The server and the command line share them.
+//! The requests and responses of the HTTP API. The server and the command line share them, and the OpenAPI description is
+//! generated from them: their doc comments are its texts.
+//!
+//! A response field that released nodes lack is an `Option` or has `#[serde(default)]`, so that the command line works with
+//! those nodes. `#[schema(required)]` marks such a field, or one that may be `null`, as always present today. IDs and limits
+//! come from [`roost_protocol::schema`], by `#[schema(value_type = …)]`.
+
+mod common;
+pub mod access;
 
 mod warning;
 
+pub use common::{Deleted, ErrorResponse, Freshness};
 pub use warning::Warning;

@@ -33,6 +33,7 @@ use http::check::Check;
 use listeners::quic;
 use pages::links::Links;
 
+pub use http::openapi;
 pub use http::status as http_status;
 pub use listeners::local::LocalEdge;
 pub use roost_service::{Certificate, EdgeOptions, Hub, LocalReceiver, Supervisor};

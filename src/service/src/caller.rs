@@ -3,15 +3,11 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use roost_config::auth::{Identity, Rights};
-use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::{Actor, Command};
 use roost_storage::model::UserId;
 
 use crate::devices::terminal::Terminal;
-use crate::errors::error;
 use crate::filter::{self, By};
-use crate::{Service, providers};
 
 /// Where a command comes from.
 #[derive(Debug, Clone)]
@@ -79,37 +75,5 @@ fn acting_user(command: &Command) -> Option<UserId> {
         | Command::Pin { actor: Actor::User(user), .. }
         | Command::Retain { actor: Actor::User(user), .. } => Some(user.clone()),
         _ => None,
-    }
-}
-
-impl Service {
-    /// Checks a token for an operation that needs these rights.
-    ///
-    /// # Errors
-    /// `unauthorized` for a token that is invalid or revoked, `forbidden` for one with lesser rights, and `not_available` if
-    /// only an identity provider that cannot be reached could tell.
-    pub async fn authenticate(&self, token: &str, needed: Rights) -> Result<Identity, ErrorBody> {
-        let identity = providers::verify(self, token).await?;
-        if identity.rights < needed {
-            let message = match identity.rights {
-                Rights::Backend => {
-                    "this operation requires an administrator token, not a backend token"
-                }
-                _ => "this operation requires an administrator token",
-            };
-            return Err(error(ErrorCode::Forbidden, message));
-        }
-        if !identity.is_command_line() {
-            // Where the store can't be asked now, what needs it says so.
-            if let Ok(Some(refusal)) = self.reads.deleted_token(&identity) {
-                return Err(refusal);
-            }
-            if let Err(refusal) = self.reads.check_token(&identity, None)
-                && refusal.code == ErrorCode::Unauthorized
-            {
-                return Err(refusal);
-            }
-        }
-        Ok(identity)
     }
 }

@@ -6,6 +6,8 @@
 //! | module | |
 //! | --- | --- |
 //! | [`caller`] | who calls, and which checks apply |
+//! | [`proof`] | authenticates tokens, and proves rights to operations |
+//! | [`operations`] | what backends and administrators can do |
 //! | [`commands`] | validates requests and turns them into commands |
 //! | [`submit`] | the one path of a command to the log |
 //! | [`budget`] | limits the commands in flight |
@@ -24,6 +26,8 @@ mod options;
 pub mod errors;
 pub mod convert;
 mod caller;
+mod proof;
+pub mod operations;
 pub mod commands;
 pub mod submit;
 mod budget;
@@ -68,6 +72,7 @@ use traces::Traces;
 pub use caller::Caller;
 pub use events::call::LocalReceiver;
 pub use options::{EdgeOptions, Supervisor};
+pub use proof::{Admin, Authenticated, Backend, Proof};
 pub use signals::hub::Hub;
 pub use tls::Certificate;
 

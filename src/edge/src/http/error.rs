@@ -4,10 +4,10 @@ use axum::Json;
 use axum::http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
+use roost_api::ErrorResponse;
 use roost_cluster::SubmitError;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_service::errors::submit_error;
-use serde_json::json;
 
 /// An answer that is an error.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,7 +43,7 @@ impl From<SubmitError> for ApiError {
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let retry_after_s = self.body.retry_after_ms.map(|ms| ms.div_ceil(1_000));
-        let mut response = (self.status, Json(json!({ "error": self.body }))).into_response();
+        let mut response = (self.status, Json(ErrorResponse { error: self.body })).into_response();
         let headers = response.headers_mut();
         if let Some(seconds) = retry_after_s {
             headers.insert(RETRY_AFTER, HeaderValue::from(seconds));

@@ -26,7 +26,6 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::ApiError;
-use super::conversations::carry_out_deletion;
 use super::input::{JsonBody, Params, field};
 use super::unknown::NoBody;
 use crate::Context;
@@ -200,8 +199,8 @@ pub(super) async fn remove(
     State(context): State<Arc<Context>>,
     Path(id): Path<CompactString>,
     _: NoBody,
-) -> Result<Json<Value>, ApiError> {
-    carry_out_deletion(&context, Command::RemoveWebhook { id: webhook_id(&id)? }).await
+) -> Result<Json<roost_api::Deleted>, ApiError> {
+    Ok(Json(context.commit_deletion(Command::RemoveWebhook { id: webhook_id(&id)? }).await?))
 }
 
 /// `POST /v1/webhooks/{id}/secret`: another secret; calls are signed with the last one too, until the next change.
@@ -252,7 +251,7 @@ pub(super) async fn replay(
 }
 
 fn webhook_id(text: &str) -> Result<WebhookId, ApiError> {
-    field("id", WebhookId::new(text).map_err(|why| bad_request(why.to_string())))
+    Ok(field("id", WebhookId::new(text).map_err(|why| bad_request(why.to_string())))?)
 }
 
 fn missing() -> ApiError {

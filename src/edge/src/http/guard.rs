@@ -12,6 +12,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use roost_config::auth::{Identity, Rights};
 use roost_protocol::ErrorCode;
+use roost_service::Authenticated;
 use roost_service::events::MAX_WAIT;
 use tokio::time::timeout;
 use tower_http::cors::{AllowMethods, AllowOrigin, CorsLayer};
@@ -41,6 +42,7 @@ pub(super) async fn require(
                 (request.method().clone(), request.uri().path().to_owned(), by.user.clone())
             });
             let rights = by.rights;
+            request.extensions_mut().insert(Identity::clone(&by));
             request.extensions_mut().insert(by);
             let response = super::trace::answer(&context, rights, request, next).await;
             if let Some((method, path, by)) = change {
@@ -57,7 +59,7 @@ async fn check(
     context: &Context,
     needed: Rights,
     headers: &HeaderMap,
-) -> Result<Identity, ApiError> {
+) -> Result<Authenticated, ApiError> {
     let unauthorized = |message: String| ApiError::new(ErrorCode::Unauthorized, message);
     let token =
         headers

@@ -5,13 +5,20 @@ use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use bytes::Bytes;
-use roost_protocol::{ErrorBody, ErrorCode};
-use serde::Deserialize;
+use roost_config::auth::Rights;
+use roost_protocol::ErrorCode;
+use roost_service::{Authenticated, Proof};
 use serde::de::DeserializeOwned;
 use serde_path_to_error::{Path, Track};
+use utoipa::openapi::path::ParameterIn;
+use utoipa::{IntoParams, ToSchema};
 
 use super::ApiError;
+use super::route::{Describe, Shape};
 use super::unknown::Unknown;
+
+pub(super) use roost_api::Freshness;
+pub(super) use roost_service::operations::field;
 
 /// A JSON body.
 pub(crate) struct JsonBody<T>(pub(crate) T);
@@ -23,6 +30,13 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for JsonBody<T> {
         let unknown = Unknown::of(request.extensions());
         let bytes = Bytes::from_request(request, state).await.map_err(|why| unread(&why))?;
         parse(&bytes, &unknown).map(Self)
+    }
+}
+
+impl<T: ToSchema> Describe for JsonBody<T> {
+    fn describe(shape: &mut Shape) {
+        shape.body = Some(shape.refer::<T>());
+        shape.errors.extend([400, 413]);
     }
 }
 
@@ -77,11 +91,6 @@ fn unusable(why: &serde_json::Error, path: &Path) -> ApiError {
     ApiError::new(ErrorCode::BadRequest, message)
 }
 
-/// Has an error about a value name the field that it stands in.
-pub(super) fn field<T>(name: &str, read: Result<T, ErrorBody>) -> Result<T, ApiError> {
-    read.map_err(|why| ErrorBody { message: format!("`{name}`: {}", why.message), ..why }.into())
-}
-
 /// Query parameters.
 pub(super) struct Params<T>(pub(super) T);
 
@@ -103,16 +112,34 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Params<T> {
     }
 }
 
-/// Whether a read may be answered from what this node has, however old that is.
-#[derive(Debug, Default, Deserialize)]
-pub(super) struct Freshness {
-    /// True to do without asking the others.
-    #[serde(default)]
-    pub(super) local: bool,
+impl<T: IntoParams> Describe for Params<T> {
+    fn describe(shape: &mut Shape) {
+        shape.parameters.extend(T::into_params(|| Some(ParameterIn::Query)));
+        shape.errors.insert(400);
+    }
+}
+
+/// The caller, with a proof of its rights. A route requires the rights of its handler's proof.
+pub(crate) struct By<P>(pub(crate) P);
+
+impl<P: Proof, S: Send + Sync> FromRequestParts<S> for By<P> {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
+        let missing = || ApiError::new(ErrorCode::Unauthorized, "a Bearer token is required");
+        let caller = parts.extensions.remove::<Authenticated>().ok_or_else(missing)?;
+        Ok(Self(P::of(caller)?))
+    }
+}
+
+impl<P: Proof> Describe for By<P> {
+    const RIGHTS: Option<Rights> = Some(P::RIGHTS);
 }
 
 #[cfg(test)]
 mod tests {
+    use serde::Deserialize;
+
     use super::*;
 
     #[derive(Debug, Deserialize)]

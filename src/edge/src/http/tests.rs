@@ -121,7 +121,7 @@ fn the_description_has_the_limits_in_force() {
         ("remark", limits::MAX_NAME_BYTES),
         ("text", limits::MAX_GREETING_BYTES),
         ("token", limits::MAX_PUSH_TOKEN_BYTES),
-        ("users", roost_service::reads::people::MAX_PROFILES),
+        ("users", limits::MAX_PROFILES),
     ];
     let mut found = BTreeSet::new();
     bounds("", &description(), &mut found);

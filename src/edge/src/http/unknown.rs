@@ -79,6 +79,8 @@ async fn with_warnings(response: Response, names: &[String]) -> Response {
 /// The body of a request that needs none: whatever it says is not known.
 pub(crate) struct NoBody;
 
+impl super::route::Describe for NoBody {}
+
 impl<S: Send + Sync> FromRequest<S> for NoBody {
     type Rejection = std::convert::Infallible;
 

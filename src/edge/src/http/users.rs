@@ -21,10 +21,10 @@ use roost_storage::note::About;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::ApiError;
 use super::conversations::carry_out_deletion;
 use super::input::{Freshness, JsonBody, Params};
 use super::unknown::NoBody;
-use super::{ApiError, access};
 use crate::Context;
 
 #[derive(Deserialize)]
@@ -129,7 +129,7 @@ pub(super) async fn remove_device(
 ) -> Result<Json<Value>, ApiError> {
     let (user, device) = (user_id(&user)?, device_id(&device)?);
     let removed = if revoke {
-        let (_, applied) = access::revoke(&context, user.clone(), Some(device.clone())).await?;
+        let (_, applied) = context.revoke(user.clone(), Some(device.clone())).await?;
         Json(json!({ "deleted": true, "applied": applied }))
     } else {
         let command = Command::RemoveDevice { user: user.clone(), device: device.clone() };

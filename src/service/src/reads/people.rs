@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use roost_protocol::limits::MAX_PROFILES;
 use roost_protocol::reply::{
     ConversationShown, Profiles, Reacting, ReactionsPage, RelationsPage, UnreadCount,
 };
@@ -15,9 +16,6 @@ use super::pieces::{fitting, own_summary, shown_ms};
 use super::{Reads, check_reader, page_limit};
 use crate::convert::{conversation_id, relation_out, user_id, user_ids};
 use crate::errors::error;
-
-/// Users whose profiles one request may ask for.
-pub const MAX_PROFILES: usize = 100;
 
 impl Reads {
     /// What users show of themselves.

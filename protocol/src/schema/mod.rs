@@ -1,0 +1,170 @@
+//! OpenAPI schemas of the protocol's JSON form, with the feature `schema`.
+//!
+//! Most types derive theirs. The types here stand for constrained values, for use in `#[schema(value_type = …)]`, and
+//! take their bounds from [`limits`](crate::limits). [`components`] describes every operation and push.
+
+mod custom;
+mod values;
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use utoipa::ToSchema;
+use utoipa::openapi::extensions::Extensions;
+use utoipa::openapi::schema::{self, AnyOfBuilder, ObjectBuilder, Type};
+use utoipa::openapi::{Ref, RefOr};
+
+pub use self::custom::ItemMessage;
+pub(crate) use self::custom::{ItemKind, item_example};
+pub use self::values::*;
+use crate::reply::{Closing, ItemsPush, PresencePush, TypingPush};
+use crate::{ErrorBody, OperationKind};
+
+/// A schema, or a reference to one.
+pub type Schema = RefOr<schema::Schema>;
+/// Schemas with their names.
+pub type Found = Vec<(String, Schema)>;
+
+/// The response types, by their variant of [`OkBody`](crate::OkBody).
+pub(crate) mod ok {
+    pub(crate) use super::custom::{Presence, Profiles};
+    pub(crate) use crate::reply::{
+        Acked, Changed, Connected, ConversationShown as Conversation,
+        ConversationsPage as Conversations, Created, Described, HistoryPage as History,
+        MembersCount as Members, MembersPage, Noted, Nothing as Typing, Page, Pong,
+        ReactionsPage as Reactions, ReadDone as Read, RelationsPage as Relations, Sent,
+        UnreadCount as Unread,
+    };
+}
+
+/// Adds a type's schema and those that it refers to. Returns its name.
+pub fn add<T: ToSchema>(found: &mut Found) -> String {
+    let schema = inline::<T>(found);
+    found.push((T::name().into_owned(), schema));
+    T::name().into_owned()
+}
+
+/// A type's schema. Adds those that it refers to.
+pub(crate) fn inline<T: ToSchema>(found: &mut Found) -> Schema {
+    T::schemas(found);
+    T::schema()
+}
+
+/// Whether an operation concerns a device or a connection, so that a backend cannot request it for a user.
+fn needs_connection(kind: OperationKind) -> bool {
+    use OperationKind::{Ack, Connect, Ping, Presence, SetPush};
+    matches!(kind, Connect | Ack | Ping | SetPush | Presence)
+}
+
+/// The schemas of the whole protocol. `UserRequest` and `ConnectionRequest` list the operations, `UserResponse` the
+/// responses to the former, and `Push` the pushes.
+pub fn components() -> Found {
+    let mut found = Found::new();
+    values::add_all(&mut found);
+    add::<ErrorBody>(&mut found);
+    let one_of = |what: &str| {
+        ObjectBuilder::new().description(Some(what)).min_properties(Some(1)).max_properties(Some(1))
+    };
+    let mut of_user =
+        one_of("Exactly one operation. Each names the schema of its response, also in `x-answer`.")
+            .examples([
+                json!({ "react": { "conversation": "g-0-1", "seq": 7, "reaction": "+1" } }),
+            ]);
+    let mut of_connection = one_of(
+        "Exactly one operation that only WebSocket and QUIC clients have, besides those of `UserRequest`.",
+    );
+    let mut responses = Vec::new();
+    for &kind in OperationKind::ALL {
+        let (mut fields, response) = kind.schemas(&mut found);
+        let response_ref = Ref::from_schema_name(&response);
+        if let RefOr::T(schema::Schema::Object(fields)) = &mut fields {
+            let text = fields.description.take().unwrap_or_default();
+            fields.description = Some(format!("{text} Response: `{response}`."));
+            fields.extensions = Some(Extensions::from_iter([("x-answer", json!(response_ref))]));
+        }
+        if kind == OperationKind::SetNotifications {
+            let text = "With `on: false`: still notify of messages that mention the user.";
+            add_flag(&mut fields, "mentions", text);
+        }
+        if needs_connection(kind) {
+            of_connection = of_connection.property(kind.as_str(), fields);
+            continue;
+        }
+        of_user = of_user.property(kind.as_str(), fields);
+        if !responses.contains(&response_ref) {
+            responses.push(response_ref);
+        }
+    }
+    let responses = responses.into_iter().fold(AnyOfBuilder::new(), AnyOfBuilder::item);
+    let responses = responses.description(Some("The response that the operation names.")).build();
+    let mut pushes =
+        one_of("An envelope that a node sends without being asked, with exactly one field.");
+    for (key, name) in [
+        ("items", add::<ItemsPush>(&mut found)),
+        ("typing", add::<TypingPush>(&mut found)),
+        ("presence", add::<PresencePush>(&mut found)),
+        ("closing", add::<Closing>(&mut found)),
+    ] {
+        pushes = pushes.property(key, Ref::from_schema_name(name));
+    }
+    found.push(("UserRequest".to_owned(), of_user.into()));
+    found.push(("UserResponse".to_owned(), schema::Schema::AnyOf(responses).into()));
+    found.push(("ConnectionRequest".to_owned(), of_connection.into()));
+    found.push(("Push".to_owned(), pushes.into()));
+    found
+}
+
+/// Adds the response fields that are kept beside their types, in [`WholeAnswer`](crate::WholeAnswer).
+pub fn complete(schemas: &mut BTreeMap<String, Schema>) {
+    if let Some(summary) = schemas.get_mut("ConversationSummary") {
+        let text = "Present, and true, if notifications are off except for messages that mention the user.";
+        add_flag(summary, "mentions_only", text);
+    }
+}
+
+fn add_flag(object: &mut Schema, name: &str, description: &str) {
+    if let RefOr::T(schema::Schema::Object(object)) = object {
+        let flag = ObjectBuilder::new().schema_type(Type::Boolean).default(Some(false.into()));
+        object.properties.insert(name.to_owned(), flag.description(Some(description)).into());
+    }
+}
+
+/// Implements `ToSchema` for a type, from its name and an expression.
+#[macro_export]
+macro_rules! impl_schema {
+    ($type:ty, $name:expr, $schema:expr $(, refers to $other:ty)?) => {
+        impl utoipa::PartialSchema for $type {
+            fn schema() -> $crate::schema::Schema {
+                $schema.into()
+            }
+        }
+
+        impl utoipa::ToSchema for $type {
+            fn name() -> std::borrow::Cow<'static, str> {
+                $name.into()
+            }
+
+            $(fn schemas(found: &mut $crate::schema::Found) {
+                $crate::schema::add::<$other>(found);
+            })?
+        }
+    };
+    // A type that is serialized as another one is.
+    ($type:ty as $other:ty) => {
+        impl utoipa::PartialSchema for $type {
+            fn schema() -> $crate::schema::Schema {
+                <$other as utoipa::PartialSchema>::schema()
+            }
+        }
+
+        impl utoipa::ToSchema for $type {
+            fn name() -> std::borrow::Cow<'static, str> {
+                <$other as utoipa::ToSchema>::name()
+            }
+
+            fn schemas(found: &mut $crate::schema::Found) {
+                <$other as utoipa::ToSchema>::schemas(found);
+            }
+        }
+    };
+}

@@ -1,0 +1,28 @@
+//! Signing users out, and suspending them.
+
+use roost_protocol::schema::Id;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// A user was signed out on all devices.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct SignedOut {
+    /// The user.
+    #[schema(value_type = Id)]
+    pub user: String,
+    /// Tokens issued until this time are revoked, in milliseconds since the Unix epoch.
+    pub signed_out_at_ms: u64,
+}
+
+/// Whether a user is suspended.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Suspension {
+    /// The user.
+    #[schema(value_type = Id)]
+    pub user: String,
+    /// Whether the user's tokens are refused.
+    pub suspended: bool,
+    /// Since when, in milliseconds since the Unix epoch.
+    #[schema(required)]
+    pub since_ms: Option<u64>,
+}

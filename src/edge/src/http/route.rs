@@ -1,0 +1,235 @@
+//! A route: its method, path and handler, stated once for both the router and the description.
+//!
+//! The handler's signature says the rest. [`By`](super::input::By) gives the rights that the route needs,
+//! [`Params`](super::input::Params) its query, [`JsonBody`](super::input::JsonBody) its request body, and the return
+//! type its response: each implements [`Describe`].
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, Request, State};
+use axum::handler::Handler;
+use axum::http::{HeaderMap, Method, StatusCode};
+use axum::response::Response;
+use axum::routing::{MethodFilter, MethodRouter, on};
+use futures_util::future::BoxFuture;
+use roost_config::auth::Rights;
+use roost_protocol::schema::{self, Found, Schema};
+use utoipa::openapi::Ref;
+use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
+use utoipa::{PartialSchema as _, ToSchema};
+
+use super::ApiError;
+use crate::Context;
+
+/// What a route takes and returns.
+#[derive(Default)]
+pub(crate) struct Shape {
+    /// Query parameters and headers.
+    pub(crate) parameters: Vec<Parameter>,
+    /// The JSON request body.
+    pub(crate) body: Option<Schema>,
+    /// The body of a successful response, by media type.
+    pub(crate) content: Vec<(&'static str, Schema)>,
+    /// Error statuses.
+    pub(crate) errors: BTreeSet<u16>,
+    /// The schemas that these refer to.
+    pub(crate) schemas: Found,
+}
+
+impl Shape {
+    /// A reference to a type's schema.
+    pub(crate) fn refer<T: ToSchema>(&mut self) -> Schema {
+        Ref::from_schema_name(schema::add::<T>(&mut self.schemas)).into()
+    }
+
+    /// Adds an optional request header.
+    pub(crate) fn header(&mut self, name: &str, description: &str) {
+        let header = ParameterBuilder::new().name(name).parameter_in(ParameterIn::Header);
+        self.parameters
+            .push(header.description(Some(description)).schema(Some(String::schema())).build());
+    }
+}
+
+/// An argument or the result of a handler, as the description shows it.
+pub(crate) trait Describe {
+    /// The rights that it demands of the caller.
+    const RIGHTS: Option<Rights> = None;
+
+    fn describe(_: &mut Shape) {}
+}
+
+impl Describe for State<Arc<Context>> {}
+impl Describe for HeaderMap {}
+impl Describe for Request {}
+impl Describe for Response {}
+
+/// The path's template names its parameters.
+impl<T> Describe for Path<T> {
+    fn describe(shape: &mut Shape) {
+        shape.errors.insert(400);
+    }
+}
+
+impl<T: ToSchema> Describe for Json<T> {
+    fn describe(shape: &mut Shape) {
+        let schema = shape.refer::<T>();
+        shape.content.push(("application/json", schema));
+    }
+}
+
+impl<T: Describe> Describe for (StatusCode, T) {
+    fn describe(shape: &mut Shape) {
+        T::describe(shape);
+    }
+}
+
+impl<T: Describe> Describe for Result<T, ApiError> {
+    fn describe(shape: &mut Shape) {
+        T::describe(shape);
+    }
+}
+
+/// A handler whose arguments and result are all described.
+pub(crate) trait Signature<Arguments> {
+    fn rights() -> Option<Rights>;
+    fn describe(shape: &mut Shape);
+}
+
+macro_rules! signatures {
+    ($(($($argument:ident)*))*) => {$(
+        impl<H, R, $($argument: Describe),*> Signature<($($argument,)*)> for H
+        where
+            H: FnOnce($($argument),*) -> R,
+            R: Future<Output: Describe>,
+        {
+            fn rights() -> Option<Rights> {
+                None$(.max($argument::RIGHTS))*
+            }
+
+            fn describe(shape: &mut Shape) {
+                $($argument::describe(shape);)*
+                R::Output::describe(shape);
+            }
+        }
+    )*};
+}
+
+signatures! { () (A) (A B) (A B C) (A B C D) (A B C D E) (A B C D E F) }
+
+/// Any handler. Boxed, since axum's services around a handler are much to compile for each of them.
+type Answer = Arc<dyn Fn(Request, Arc<Context>) -> BoxFuture<'static, Response> + Send + Sync>;
+
+/// A successful response.
+pub(super) struct Success {
+    pub(super) status: u16,
+    pub(super) description: &'static str,
+    /// Its JSON body, if the handler's return type does not say it.
+    pub(super) body: Option<fn(&mut Shape) -> Schema>,
+}
+
+/// One operation of the API.
+pub(crate) struct Route {
+    pub(super) method: Method,
+    pub(super) path: &'static str,
+    /// The `operationId`.
+    pub(super) id: &'static str,
+    /// What the caller's token must allow; `None` needs no token.
+    pub(super) access: Option<Rights>,
+    pub(super) tag: &'static str,
+    pub(super) summary: &'static str,
+    pub(super) details: Option<&'static str>,
+    pub(super) successes: Vec<Success>,
+    pub(super) errors: &'static [u16],
+    pub(super) shape: Vec<fn(&mut Shape)>,
+    answer: Answer,
+}
+
+macro_rules! methods {
+    ($($name:ident: $method:ident),*) => {$(
+        /// A route with this path and `operationId`.
+        pub(crate) fn $name<H, T, A>(path: &'static str, id: &'static str, handler: H) -> Route
+        where
+            H: Handler<T, Arc<Context>> + Signature<A>,
+            T: 'static,
+        {
+            Route::new(Method::$method, path, id, H::rights(), boxed(handler)).with(H::describe)
+        }
+    )*};
+}
+
+methods! { get: GET, post: POST, put: PUT, patch: PATCH, delete: DELETE }
+
+pub(super) fn boxed<H: Handler<T, Arc<Context>>, T: 'static>(handler: H) -> Answer {
+    Arc::new(move |request, context| Box::pin(handler.clone().call(request, context)))
+}
+
+/// Routes with one tag.
+pub(crate) fn group(tag: &'static str, routes: Vec<Route>) -> Vec<Route> {
+    routes.into_iter().map(|route| Route { tag, ..route }).collect()
+}
+
+impl Route {
+    pub(super) fn new(
+        method: Method,
+        path: &'static str,
+        id: &'static str,
+        access: Option<Rights>,
+        answer: Answer,
+    ) -> Self {
+        Self {
+            method,
+            path,
+            id,
+            access,
+            tag: "",
+            summary: "",
+            details: None,
+            successes: Vec::new(),
+            errors: &[],
+            shape: Vec::new(),
+            answer,
+        }
+    }
+
+    /// What it does, in one line.
+    pub(crate) fn summary(self, summary: &'static str) -> Self {
+        Self { summary, ..self }
+    }
+
+    /// What else a caller should know.
+    pub(crate) fn details(self, details: &'static str) -> Self {
+        Self { details: Some(details), ..self }
+    }
+
+    /// A successful status, with the body that the handler's return type gives.
+    pub(crate) fn ok(mut self, status: u16, description: &'static str) -> Self {
+        self.successes.push(Success { status, description, body: None });
+        self
+    }
+
+    /// A successful status with a JSON body of its own, for a handler that returns a plain `Response`.
+    pub(crate) fn ok_with<T: ToSchema>(mut self, status: u16, description: &'static str) -> Self {
+        self.successes.push(Success { status, description, body: Some(Shape::refer::<T>) });
+        self
+    }
+
+    /// Error statuses besides the common ones: 503 for all routes; 401, 403 and 504 with a token; 400 with any input; and
+    /// 413 with a body.
+    pub(crate) fn errors(self, errors: &'static [u16]) -> Self {
+        Self { errors, ..self }
+    }
+
+    /// Adds what the handler's types do not say, such as a header or a response that is not JSON.
+    pub(crate) fn with(mut self, describe: fn(&mut Shape)) -> Self {
+        self.shape.push(describe);
+        self
+    }
+
+    pub(super) fn into_handler(self) -> MethodRouter<Arc<Context>> {
+        let answer = self.answer;
+        let filter = MethodFilter::try_from(self.method).expect("a method that axum routes");
+        on(filter, move |State(context), request| answer(request, context))
+    }
+}

@@ -1,0 +1,35 @@
+//! The operations of backends and administrators, as typed methods of [`Service`].
+//!
+//! Each takes a [proof](crate::Proof) of the rights that it needs, validates its request, and executes it.
+
+mod access;
+
+use roost_api::Deleted;
+use roost_cluster::Committed;
+use roost_protocol::ErrorBody;
+use roost_storage::command::{Command, Reply};
+
+use crate::Service;
+use crate::errors::{submit_error, unexpected_reply};
+
+/// Has an error about a value name the field that holds it.
+pub fn field<T>(name: &str, read: Result<T, ErrorBody>) -> Result<T, ErrorBody> {
+    read.map_err(|why| ErrorBody { message: format!("`{name}`: {}", why.message), ..why })
+}
+
+impl Service {
+    /// [Submits](Self::submit) a command with a request's usual deadline.
+    pub(crate) async fn commit(&self, command: Command) -> Result<Committed, ErrorBody> {
+        self.submit(command, self.deadline()).await.map_err(|why| submit_error(&why))
+    }
+
+    /// Commits a command that deletes something.
+    pub async fn commit_deletion(&self, command: Command) -> Result<Deleted, ErrorBody> {
+        match self.commit(command).await? {
+            Committed { reply: Reply::Deleted, index } => {
+                Ok(Deleted { deleted: true, applied: index })
+            }
+            _ => Err(unexpected_reply()),
+        }
+    }
+}

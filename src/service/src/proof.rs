@@ -1,0 +1,110 @@
+//! Proofs of a caller's rights. An operation takes the one that it needs, and only [`Service::authenticate`] leads to one.
+//!
+//! Each dereferences to the next weaker one, and finally to the token's [`Identity`].
+
+use std::ops::Deref;
+
+use roost_config::auth::{Identity, Rights};
+use roost_protocol::{ErrorBody, ErrorCode};
+
+use crate::errors::error;
+use crate::{Service, providers};
+
+/// The holder of any valid token.
+#[derive(Debug, Clone)]
+pub struct Authenticated(Identity);
+
+/// The application's backend, or an administrator.
+#[derive(Debug, Clone)]
+pub struct Backend(Authenticated);
+
+/// An administrator.
+#[derive(Debug, Clone)]
+pub struct Admin(Backend);
+
+/// Shows that a caller has some rights.
+pub trait Proof: Sized {
+    /// The rights that it shows.
+    const RIGHTS: Rights;
+
+    /// The proof for a caller.
+    ///
+    /// # Errors
+    /// `forbidden` if the caller has lesser rights.
+    fn of(caller: Authenticated) -> Result<Self, ErrorBody>;
+}
+
+impl Proof for Authenticated {
+    const RIGHTS: Rights = Rights::User;
+
+    fn of(caller: Self) -> Result<Self, ErrorBody> {
+        Ok(caller)
+    }
+}
+
+impl Proof for Backend {
+    const RIGHTS: Rights = Rights::Backend;
+
+    fn of(caller: Authenticated) -> Result<Self, ErrorBody> {
+        require(&caller, Self::RIGHTS).map(|()| Self(caller))
+    }
+}
+
+impl Proof for Admin {
+    const RIGHTS: Rights = Rights::Admin;
+
+    fn of(caller: Authenticated) -> Result<Self, ErrorBody> {
+        require(&caller, Self::RIGHTS).map(|()| Self(Backend(caller)))
+    }
+}
+
+macro_rules! implies {
+    ($($proof:ty => $weaker:ty),*) => {$(
+        impl Deref for $proof {
+            type Target = $weaker;
+
+            fn deref(&self) -> &$weaker {
+                &self.0
+            }
+        }
+    )*};
+}
+
+implies! { Admin => Backend, Backend => Authenticated, Authenticated => Identity }
+
+fn require(identity: &Identity, needed: Rights) -> Result<(), ErrorBody> {
+    let message = match identity.rights {
+        rights if rights >= needed => return Ok(()),
+        Rights::Backend => "this operation requires an administrator token, not a backend token",
+        _ => "this operation requires an administrator token",
+    };
+    Err(error(ErrorCode::Forbidden, message))
+}
+
+impl Service {
+    /// Checks a token for an operation that needs these rights.
+    ///
+    /// # Errors
+    /// `unauthorized` for a token that is invalid or revoked, `forbidden` for one with lesser rights, and `not_available` if
+    /// only an identity provider that cannot be reached could tell.
+    pub async fn authenticate(
+        &self,
+        token: &str,
+        needed: Rights,
+    ) -> Result<Authenticated, ErrorBody> {
+        let identity = providers::verify(self, token).await?;
+        require(&identity, needed)?;
+        if !identity.is_command_line() {
+            // Where the store can't be asked now, what needs it says so.
+            if let Ok(Some(refusal)) = self.reads.deleted_token(&identity) {
+                return Err(refusal);
+            }
+            if let Err(refusal) = self.reads.check_token(&identity, None)
+                && refusal.code == ErrorCode::Unauthorized
+            {
+                return Err(refusal);
+            }
+        }
+        Ok(Authenticated(identity))
+    }
+}
