@@ -114,6 +114,14 @@ pub fn components() -> Found {
     found
 }
 
+/// One of the [`components`].
+///
+/// # Panics
+/// If none has this name.
+pub fn component(name: &str) -> Schema {
+    components().into_iter().find(|(known, _)| known == name).expect("a component's name").1
+}
+
 /// Adds the response fields that are kept beside their types, in [`WholeAnswer`](crate::WholeAnswer).
 pub fn complete(schemas: &mut BTreeMap<String, Schema>) {
     if let Some(summary) = schemas.get_mut("ConversationSummary") {

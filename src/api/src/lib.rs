@@ -6,7 +6,12 @@
 //! come from [`roost_protocol::schema`], by `#[schema(value_type = …)]`.
 
 mod common;
+pub mod conversations;
+pub mod users;
+pub mod accounts;
 pub mod access;
+pub mod events;
+pub mod pages;
 
 mod warning;
 

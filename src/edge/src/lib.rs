@@ -31,7 +31,6 @@ use bounds::admission::Gate;
 use bounds::unsent::Unsent;
 use http::check::Check;
 use listeners::quic;
-use pages::links::Links;
 
 pub use http::openapi;
 pub use http::status as http_status;
@@ -43,7 +42,6 @@ pub(crate) struct Context {
     service: Arc<Service>,
     gate: Gate,
     unsent: Unsent,
-    links: Links,
     check: Check,
 }
 
@@ -52,7 +50,6 @@ impl Context {
         Arc::new(Self {
             gate: Gate::new(&service.options),
             unsent: Unsent::within(service.options.max_unsent_bytes),
-            links: Links::default(),
             check: Check::default(),
             service,
         })

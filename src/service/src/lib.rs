@@ -108,6 +108,7 @@ pub struct Service {
     /// Held while a backup is moved to its destination, so that a shutdown can wait for the abort.
     uploading: tokio::sync::Mutex<()>,
     paces: policies::Paces,
+    links: operations::Links,
     /// Called, on a thread that may block, when the store has passed a full check.
     pub on_check_passed: OnceLock<Arc<dyn Fn() + Send + Sync>>,
     began: Instant,
@@ -197,6 +198,7 @@ impl Service {
             changing_settings: tokio::sync::Mutex::default(),
             uploading: tokio::sync::Mutex::default(),
             paces: policies::Paces::default(),
+            links: operations::Links::default(),
             on_check_passed: OnceLock::new(),
             began: Instant::now(),
             metrics: Metrics::new(options.data.clone()),

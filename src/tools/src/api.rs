@@ -13,8 +13,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::header::{ETAG, HeaderMap, HeaderValue, IF_MATCH};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use roost_config::host_of;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::access::Access;
@@ -366,17 +366,6 @@ fn root_cause(error: &dyn std::error::Error) -> String {
         cause = source;
     }
     cause.to_string()
-}
-
-/// The body of `POST` to [`messages_path`].
-#[derive(Debug, Serialize)]
-pub(crate) struct NewMessage<'a> {
-    /// On whose behalf.
-    pub(crate) sender: &'a str,
-    /// Names the send for its sender.
-    pub(crate) client_id: &'a str,
-    /// The text.
-    pub(crate) body: &'a str,
 }
 
 /// Where a conversation takes messages.

@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use reqwest::Method;
+use roost_api::conversations::{Conversation, RetentionChange};
 use roost_client::Calls as _;
 use roost_client::protocol::reply::MembersCount;
 use roost_client::protocol::request::{Conversations, CreateConversation};
 use roost_client::protocol::{CompactString, ConversationKind, Retention};
 use roost_storage::model::{ConversationId, UserId};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use serde_json::Value;
 use tokio::time::Instant;
 
 use super::api::path_segment;
@@ -232,36 +234,19 @@ impl Create {
     }
 }
 
-/// What the administrators' API says of a conversation, as far as it is shown.
-#[derive(Deserialize, Serialize)]
-struct Shown {
-    members: Vec<Member>,
-    #[serde(flatten)]
-    rest: serde_json::Map<String, serde_json::Value>,
-}
-
-#[derive(Deserialize, Serialize)]
-struct Member {
-    user: String,
-    role: String,
-    joined_at_ms: u64,
-}
-
 impl ShowMembers {
     async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
         let path = format!("/v1/conversations/{}", path_segment(self.conversation.as_str()));
-        let found: Shown = api.ask(0, Method::GET, &path, None, Instant::now() + PATIENCE).await?;
+        let deadline = Instant::now() + PATIENCE;
         if self.json {
-            return json_line(&found);
+            // As the node has it, whatever its version.
+            return json_line(&api.ask::<Value>(0, Method::GET, &path, None, deadline).await?);
         }
+        let found: Conversation = api.ask(0, Method::GET, &path, None, deadline).await?;
         let mut rows = vec![["user", "role", "since"].map(str::to_owned)];
         rows.extend(found.members.iter().map(|member| {
-            [
-                name(&member.user).into_owned(),
-                name(&member.role).into_owned(),
-                time(member.joined_at_ms),
-            ]
+            [name(&member.user).into_owned(), member.role.to_string(), time(member.joined_at_ms)]
         }));
         aligned(&rows).iter().for_each(|line| say!("{line}"));
         Ok(())
@@ -277,7 +262,7 @@ impl Keep {
     async fn run(self) -> anyhow::Result<()> {
         let id = self.conversation.as_str();
         let path = format!("/v1/conversations/{}/retention", path_segment(id));
-        let wanted = serde_json::json!({ "retention": self.time });
+        let wanted = serde_json::json!(RetentionChange { retention: self.time });
         if self.dry_run {
             let path = format!("{path}/dry-run");
             let answer = ask(&self.target.api()?, Method::POST, &path, Some(wanted)).await?;

@@ -6,8 +6,7 @@ use std::path::Path;
 use bytes::Bytes;
 use clap::Args;
 use reqwest::Method;
-use serde::Deserialize;
-use serde_json::json;
+use roost_api::pages::{Link, NewLink, WebPage};
 use tokio::time::Instant;
 
 use super::api::Api;
@@ -37,19 +36,14 @@ pub struct Open {
 impl Open {
     /// Prints the link.
     pub async fn run(self) -> anyhow::Result<()> {
-        let page = if self.console { "console" } else { "chat" };
+        let page = if self.console { WebPage::Console } else { WebPage::Chat };
         say!("{}", link(&self.target.api()?, page).await?);
         Ok(())
     }
 }
 
-#[derive(Deserialize)]
-struct Link {
-    url: String,
-}
-
-async fn link(api: &Api, page: &str) -> anyhow::Result<String> {
-    let wish = Bytes::from(json!({ "page": page }).to_string());
+async fn link(api: &Api, page: WebPage) -> anyhow::Result<String> {
+    let wish = Bytes::from(serde_json::to_vec(&NewLink { page })?);
     let deadline = Instant::now() + PATIENCE;
     let answer = api.call(0, Method::POST, "/v1/links", Some(wish), deadline).await?;
     Ok(serde_json::from_slice::<Link>(&answer.body)?.url)
@@ -61,7 +55,7 @@ pub async fn invite(address: &str, data: &Path, keys: &Path) {
     let folders = Folders { data: Some(data.to_owned()), keys: Some(keys.to_owned()) };
     let target = Target { folders, addr: vec![address.to_owned()], token: None };
     let link = match target.api() {
-        Ok(api) if io::stdout().is_terminal() => link(&api, "chat").await.ok(),
+        Ok(api) if io::stdout().is_terminal() => link(&api, WebPage::Chat).await.ok(),
         _ => None,
     };
     let (roost, data) = (invocation(), data_flag(data));

@@ -5,8 +5,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use reqwest::Method;
+use roost_api::accounts::Deletion;
 use roost_storage::model::{DeviceId, UserId};
-use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::sleep;
 
@@ -133,12 +133,6 @@ fn path(user: &UserId) -> String {
     format!("/v1/users/{}", path_segment(user.as_str()))
 }
 
-#[derive(Deserialize)]
-struct Progress {
-    done: bool,
-    step: Option<String>,
-}
-
 impl Delete {
     async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
@@ -152,7 +146,7 @@ impl Delete {
         path.push_str("/deletion");
         let mut shown = None;
         loop {
-            let Progress { done, step } =
+            let Deletion { done, step, .. } =
                 serde_json::from_slice(&answer).context("invalid response from the node")?;
             if done {
                 break;
@@ -206,6 +200,7 @@ impl Export {
         self.target
             .api()?
             .each_line(&path, |line| {
+                // Untyped, so that fields of newer nodes are exported too.
                 let line: Value =
                     serde_json::from_str(line).context("invalid response from the node")?;
                 is_whole = line["kind"] == "end";

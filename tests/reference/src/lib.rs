@@ -1,7 +1,8 @@
 //! Markdown helpers and the staleness check for the generated pages in `docs/reference/`.
 //!
 //! Each page is rendered by a test beside the private definitions that it describes: commands,
-//! settings and errors in `roost::cli::reference`, metrics in `roost_service::metrics::reference`.
+//! settings and errors in `roost::cli::reference`, metrics in `roost_service::metrics::reference`, and
+//! `openapi.json` in `roost_edge::http`.
 //! `just reference` rewrites the pages.
 
 use std::path::Path;
@@ -23,18 +24,23 @@ pub fn check(name: &str, blocks: &[String]) {
         "<!-- Generated from the code by `just reference`. Do not edit. -->\n\n{}\n",
         blocks.join("\n\n")
     );
+    check_file(&format!("{name}.md"), &page);
+}
+
+/// Fails unless `docs/reference/{name}` has this content.
+pub fn check_file(name: &str, page: &str) {
     let folder = root().join("docs/reference");
-    let path = folder.join(format!("{name}.md"));
+    let path = folder.join(name);
     if env::var(UPDATE).is_ok_and(|value| value == "1") {
         fs::create_dir_all(&folder).expect("the directory can be created");
-        fs::write(&path, &page).expect("the page can be written");
+        fs::write(&path, page).expect("the page can be written");
         return;
     }
     let stored = fs::read_to_string(&path).unwrap_or_default();
     let equal = stored.lines().zip(page.lines()).take_while(|(old, new)| old == new).count();
     assert!(
         stored == page,
-        "docs/reference/{name}.md is out of date from line {}: run `just reference`",
+        "docs/reference/{name} is out of date from line {}: run `just reference`",
         equal + 1
     );
 }

@@ -1,21 +1,17 @@
 //! The feed of all that happens, and the webhooks that are called with it.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Json;
-use axum::extract::{Path, Request, State};
+use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use axum::http::header::UPGRADE;
-use axum::response::{IntoResponse as _, Response};
 use roost_cluster::SubmitError;
 use roost_protocol::{CompactString, ErrorCode};
-use roost_service::convert::{conversation_id, user_id};
+use roost_service::convert::user_id;
 use roost_service::errors::bad_request;
 use roost_service::events::receiver::{Drops, Options};
 use roost_service::events::webhooks::{Networks, check, lag, new_secret};
-use roost_service::events::{Filter, KINDS, Place, Question, push, submit};
-use roost_service::reads::page_limit;
+use roost_service::events::{Place, push, submit};
 use roost_service::settings::change::change_webhook;
 use roost_service::{events, settings};
 use roost_storage::command::{Command, Rejection};
@@ -26,45 +22,14 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::ApiError;
-use super::input::{JsonBody, Params, field};
+use super::input::{JsonBody, field};
 use super::unknown::NoBody;
 use crate::Context;
 
 /// Secrets that a webhook's calls are signed with at a time: the newest, and the one before it.
 const SECRETS: usize = 2;
 
-#[derive(Deserialize)]
-pub(super) struct EventsParams {
-    after: Option<CompactString>,
-    wait: Option<CompactString>,
-    limit: Option<u32>,
-    kinds: Option<CompactString>,
-    conversation: Option<CompactString>,
-}
-
-/// `GET /v1/events`, asked again and again or over a WebSocket.
-pub(super) async fn list(
-    State(context): State<Arc<Context>>,
-    Params(wanted): Params<EventsParams>,
-    request: Request,
-) -> Result<Response, ApiError> {
-    let after = wanted.after.as_deref().map(Place::of).transpose()?;
-    let wait = wanted.wait.as_deref().map_or(Ok(Duration::ZERO), roost_config::duration::parse);
-    let wait = wait.map_err(|why| bad_request(format!("`wait` is not a valid duration: {why}")))?;
-    let kinds =
-        wanted.kinds.iter().flat_map(|kinds| kinds.split(',')).map(|kind| kind.trim().into());
-    let kinds: Vec<CompactString> = kinds.collect();
-    check_kinds(kinds.iter().map(CompactString::as_str))?;
-    let conversation = wanted.conversation.as_deref().map(conversation_id).transpose()?;
-    let limit = page_limit(wanted.limit)?;
-    let question = Question { after, filter: Filter { kinds, conversation }, limit };
-    // Some clients offer other protocols of their own accord.
-    let protocol = request.headers().get(UPGRADE);
-    if protocol.is_some_and(|name| name.as_bytes().eq_ignore_ascii_case(b"websocket")) {
-        return super::live::follow(context, request, question).await;
-    }
-    Ok(Json(events::list(&context, question, wait).await?).into_response())
-}
+const KINDS: [&str; 10] = roost_api::events::EventKind::NAMES;
 
 fn check_kinds<'a>(mut kinds: impl Iterator<Item = &'a str>) -> Result<(), ApiError> {
     match kinds.find(|kind| !KINDS.contains(kind)) {

@@ -17,7 +17,6 @@ use super::ApiError;
 use super::route::{Describe, Shape};
 use super::unknown::Unknown;
 
-pub(super) use roost_api::Freshness;
 pub(super) use roost_service::operations::field;
 
 /// A JSON body.

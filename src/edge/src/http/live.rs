@@ -7,10 +7,12 @@ use axum::extract::Request;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt as _, StreamExt as _};
+use roost_api::ErrorResponse;
+use roost_api::events::EventsPage;
 use roost_cluster::host;
 use roost_protocol::ErrorBody;
-use roost_service::events::{Page, Place, Question, next, shown};
-use serde_json::json;
+use roost_service::operations::FeedReader;
+use serde::Serialize;
 use tokio::time::timeout;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
@@ -36,31 +38,37 @@ type Socket = WebSocketStream<Wire>;
 pub(crate) async fn follow(
     context: Arc<Context>,
     mut request: Request,
-    question: Question,
+    mut reader: FeedReader,
 ) -> Result<Response, ApiError> {
     let (response, places) = match shake_hands(&context, &request) {
         Ok(begun) => begun,
         Err(refusal) => return Ok(refusal.into_response()),
     };
-    let first = next(&context, question.clone(), Duration::ZERO).await?;
+    let first = context.read_feed(&mut reader, Duration::ZERO).await?;
     let upgraded = hyper::upgrade::on(&mut request);
     host::spawn(async move {
         if let Some((stream, read)) = taken_over(&context, upgraded).await {
-            serve(&context, stream, read.into(), first, question).await;
+            serve(&context, stream, read.into(), first, reader).await;
         }
         drop(places);
     });
     Ok(response)
 }
 
-async fn serve(context: &Context, stream: Wire, read: Vec<u8>, first: Page, question: Question) {
+async fn serve(
+    context: &Context,
+    stream: Wire,
+    read: Vec<u8>,
+    first: EventsPage,
+    reader: FeedReader,
+) {
     let config = WebSocketConfig::default()
         .max_message_size(Some(MAX_HEARD_BYTES))
         .max_frame_size(Some(MAX_HEARD_BYTES));
     let socket = Socket::from_partially_read(stream, read, Role::Server, Some(config)).await;
     let (mut to, mut from) = socket.split();
     let goodbye = tokio::select! {
-        why = tell(context, &mut to, first, question) => why.ok(),
+        why = tell(context, &mut to, first, reader) => why.ok(),
         () = listen(&mut from, context.options.idle_timeout) => None,
         () = context.stopping() => Some(close(CloseCode::Away, "this node is shutting down")),
     };
@@ -79,17 +87,16 @@ async fn serve(context: &Context, stream: Wire, read: Vec<u8>, first: Page, ques
 async fn tell(
     context: &Context,
     to: &mut SplitSink<Socket, Message>,
-    first: Page,
-    question: Question,
+    first: EventsPage,
+    mut reader: FeedReader,
 ) -> Result<CloseFrame, Error> {
     let mut page = first;
     loop {
-        let after: Option<Place> = Some(page.place);
-        to.feed(Message::text(shown(page).to_string())).await?;
+        to.feed(json(&page)).await?;
         // Its answer shows that somebody is there.
         to.send(Message::Ping(Bytes::new())).await?;
         let wait = SIGN_OF_LIFE.min(context.options.idle_timeout / 3);
-        page = match next(context, Question { after, ..question.clone() }, wait).await {
+        page = match context.read_feed(&mut reader, wait).await {
             Ok(page) => page,
             Err(why) => return refuse(to, &why).await,
         };
@@ -97,9 +104,13 @@ async fn tell(
 }
 
 async fn refuse(to: &mut SplitSink<Socket, Message>, why: &ErrorBody) -> Result<CloseFrame, Error> {
-    to.send(Message::text(json!({ "error": why }).to_string())).await?;
+    to.send(json(&ErrorResponse { error: why.clone() })).await?;
     let code = if why.retry { CloseCode::Again } else { CloseCode::Policy };
     Ok(close(code, why.code.as_str()))
+}
+
+fn json(value: &impl Serialize) -> Message {
+    Message::text(serde_json::to_string(value).expect("a response has only text keys"))
 }
 
 fn close(code: CloseCode, reason: &'static str) -> CloseFrame {

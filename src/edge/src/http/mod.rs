@@ -24,9 +24,9 @@ mod conversations;
 mod users;
 mod accounts;
 mod access;
+mod feed;
 mod disk;
 mod dry_runs;
-mod requests;
 mod cluster;
 mod events;
 mod filter;
@@ -55,7 +55,7 @@ use super::pages::{self, dev, links};
 
 pub use error::status;
 pub(crate) use error::{ApiError, no_such_route};
-pub(crate) use input::JsonBody;
+pub(crate) use input::{By, JsonBody};
 pub(crate) use pace::Paced;
 pub(crate) use server::serve;
 pub(crate) use unknown::NoBody;
@@ -68,8 +68,15 @@ const EVENTS_PATH: &str = "/v1/events";
 fn routes() -> Vec<Route> {
     let groups = [
         // Backends and users.
-        undescribed::of_backends,
+        ws::routes,
+        tokens::routes,
+        links::routes,
+        dev::routes,
+        conversations::routes,
+        accounts::routes,
         access::routes,
+        users::routes,
+        feed::routes,
         // Operators.
         undescribed::of_administrators,
     ];

@@ -1,180 +1,129 @@
-//! What a user has: its queue and its devices.
+//! What a user has: a queue, conversations and devices. Also requests on a user's behalf.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::{Path, State};
-use axum::{Extension, Json};
-use roost_config::auth::Identity;
-use roost_protocol::limits::MAX_PUSH_TOKEN_BYTES;
-use roost_protocol::reply::Page;
-use roost_protocol::request::{Conversations, Pull};
-use roost_protocol::{CompactString, ConversationOrder, OkBody, WholeAnswer};
-use roost_service::commands;
-use roost_service::convert::{device_id, device_kind_out, user_id};
-use roost_service::errors::bad_request;
-use roost_service::events::push::PushToken;
-use roost_service::settings::active;
-use roost_storage::command::Command;
-use roost_storage::model::DeviceId;
-use roost_storage::note::About;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use roost_api::users::{
+    ConversationList, ConversationsQuery, DeviceRemoval, Devices, PushRegistration, QueueQuery,
+    UserRequest, UserResponse,
+};
+use roost_api::{Deleted, Freshness};
+use roost_protocol::reply::{Noted, Page};
+use roost_service::Backend;
 
 use super::ApiError;
-use super::conversations::carry_out_deletion;
-use super::input::{Freshness, JsonBody, Params};
+use super::input::{By, JsonBody, Params};
+use super::route::{Route, delete, get, group, post, put};
 use super::unknown::NoBody;
 use crate::Context;
 
-#[derive(Deserialize)]
-pub(super) struct QueueParams {
-    #[serde(default)]
-    after: u64,
-    limit: Option<u32>,
-    mark: Option<CompactString>,
-    #[serde(default)]
-    local: bool,
+pub(super) fn routes() -> Vec<Route> {
+    let routes = vec![
+        post("/v1/users/{user}/requests", "requestAsUser", request)
+            .summary("Do on behalf of a user what the user could do")
+            .details(
+                "One operation of the client protocol, by name, with its fields; the response is the protocol's `ok`. \
+                 With it a backend edits, reads, reacts, leaves or lists for a user who is not connected. Operations \
+                 that concern a device or a connection (`connect`, `ack`, `ping`, `set_push`, `presence`) are \
+                 refused.",
+            )
+            .ok(200, "It is done")
+            .errors(&[404, 409, 429]),
+        get("/v1/users/{user}/queue", "pullQueue", queue)
+            .summary("Read a page of a user's queue")
+            .ok(200, "The page"),
+        get("/v1/users/{user}/conversations", "listConversations", conversations)
+            .summary("Read a page of a user's conversations")
+            .ok(200, "The page"),
+        get("/v1/users/{user}/devices", "listDevices", devices)
+            .summary("List a user's devices and their cursors")
+            .ok(200, "The devices"),
+        delete("/v1/users/{user}/devices/{id}", "removeDevice", remove_device)
+            .summary("Remove a device and its cursor, and end its connection")
+            .details(
+                "A token that is still valid lets the device in again, as a new one, unless `revoke` is set.",
+            )
+            .ok(200, "It is removed")
+            .errors(&[404]),
+        put("/v1/users/{user}/devices/{id}/push", "setPush", set_push)
+            .summary("Set how a device is notified while it is offline")
+            .details(
+                "Clients do this themselves with `set_push`. It is removed with the device.",
+            )
+            .ok(200, "It took effect")
+            .errors(&[404]),
+        delete("/v1/users/{user}/devices/{id}/push", "removePush", remove_push)
+            .summary("Stop notifying a device")
+            .details(
+                "For tokens that the push service no longer knows.",
+            )
+            .ok(200, "It took effect")
+            .errors(&[404]),
+    ];
+    group("users", routes)
 }
 
-/// `GET /v1/users/{user}/queue`.
-pub(super) async fn queue(
+async fn request(
     State(context): State<Arc<Context>>,
-    Path(user): Path<CompactString>,
-    Params(QueueParams { after, limit, mark, local }): Params<QueueParams>,
+    By(by): By<Backend>,
+    Path(user): Path<String>,
+    JsonBody(request): JsonBody<UserRequest>,
+) -> Result<Json<UserResponse>, ApiError> {
+    Ok(Json(context.request_as_user(&by, &user, request).await?))
+}
+
+async fn queue(
+    State(context): State<Arc<Context>>,
+    By(by): By<Backend>,
+    Path(user): Path<String>,
+    Params(query): Params<QueueQuery>,
 ) -> Result<Json<Page>, ApiError> {
-    let user = user_id(&user)?;
-    let deadline = context.deadline();
-    // A position of a life that is gone says nothing here.
-    let known = match &mark {
-        Some(mark) => context.reads.gave(mark, deadline).await?,
-        None => true,
-    };
-    let after = if known { after } else { 0 };
-    let pull = Pull { after, limit, linearizable: !local, applied: None };
-    Ok(Json(context.reads.pull(user, pull, 0, deadline).await?))
+    Ok(Json(context.pull_queue(&by, &user, query).await?))
 }
 
-#[derive(Deserialize)]
-pub(super) struct ConversationsParams {
-    order: Option<ConversationOrder>,
-    after: Option<CompactString>,
-    limit: Option<u32>,
-    #[serde(default)]
-    local: bool,
-}
-
-/// `GET /v1/users/{user}/conversations`.
-pub(super) async fn conversations(
+async fn conversations(
     State(context): State<Arc<Context>>,
-    Path(user): Path<CompactString>,
-    Params(ConversationsParams { order, after, limit, local }): Params<ConversationsParams>,
-) -> Result<Json<WholeAnswer>, ApiError> {
-    let user = user_id(&user)?;
-    context.refreshed(local).await?;
-    let page = Conversations { order, after, limit, applied: None };
-    let page = context.reads.conversations(user.clone(), page).await?;
-    Ok(Json(context.reads.whole(user, OkBody::Conversations(page)).await?))
+    By(by): By<Backend>,
+    Path(user): Path<String>,
+    Params(query): Params<ConversationsQuery>,
+) -> Result<Json<ConversationList>, ApiError> {
+    Ok(Json(context.conversations(&by, &user, query).await?))
 }
 
-/// `GET /v1/users/{user}/devices`.
-pub(super) async fn devices(
+async fn devices(
     State(context): State<Arc<Context>>,
-    Path(user): Path<CompactString>,
+    By(by): By<Backend>,
+    Path(user): Path<String>,
     Params(freshness): Params<Freshness>,
-) -> Result<Json<Value>, ApiError> {
-    let user = user_id(&user)?;
-    context.refreshed(freshness.local).await?;
-    let policy = active::load(&context)?.policies.push_tokens;
-    let look = context.reads.view(move |view| {
-        let mut tokens: BTreeMap<DeviceId, PushToken> = BTreeMap::new();
-        for (id, note) in view.notes_of_devices(&user)? {
-            tokens.extend(PushToken::read(view, policy, (&user, &id), &note)?.map(|it| (id, it)));
-        }
-        Ok((view.devices(&user)?, tokens))
-    });
-    let (devices, tokens) = look.await?;
-    let devices: Vec<Value> = devices
-        .iter()
-        .map(|(id, device)| {
-            let mut shown = json!({
-                "id": id.as_str(),
-                "kind": device_kind_out(device.kind),
-                "cursor": device.cursor,
-                "registered_at_ms": device.registered_at_ms,
-            });
-            if let Some(push) = tokens.get(id) {
-                shown["push"] = json!(push);
-            }
-            shown
-        })
-        .collect();
-    Ok(Json(json!({ "devices": devices })))
+) -> Result<Json<Devices>, ApiError> {
+    Ok(Json(context.devices(&by, &user, freshness).await?))
 }
 
-#[derive(Deserialize)]
-pub(super) struct Removal {
-    #[serde(default)]
-    revoke: bool,
-}
-
-/// `DELETE /v1/users/{user}/devices/{id}`: its cursor is gone and its connection ends. A token that is
-/// still good lets it in again, as a new device, unless it is revoked too.
-pub(super) async fn remove_device(
+async fn remove_device(
     State(context): State<Arc<Context>>,
-    Extension(by): Extension<Identity>,
-    Path((user, device)): Path<(CompactString, CompactString)>,
-    Params(Removal { revoke }): Params<Removal>,
+    By(by): By<Backend>,
+    Path((user, device)): Path<(String, String)>,
+    Params(removal): Params<DeviceRemoval>,
     _: NoBody,
-) -> Result<Json<Value>, ApiError> {
-    let (user, device) = (user_id(&user)?, device_id(&device)?);
-    let removed = if revoke {
-        let (_, applied) = context.revoke(user.clone(), Some(device.clone())).await?;
-        Json(json!({ "deleted": true, "applied": applied }))
-    } else {
-        let command = Command::RemoveDevice { user: user.clone(), device: device.clone() };
-        carry_out_deletion(&context, command).await?
-    };
-    let (by, user, device) = (by.user.as_str(), user.as_str(), device.as_str());
-    tracing::info!(by, user, device, revoke, "removed a device");
-    Ok(removed)
+) -> Result<Json<Deleted>, ApiError> {
+    Ok(Json(context.remove_device(&by, &user, &device, removal).await?))
 }
 
-/// `PUT /v1/users/{user}/devices/{id}/push`: how the device is notified while it is away.
-pub(super) async fn set_push(
+async fn set_push(
     State(context): State<Arc<Context>>,
-    Path((user, device)): Path<(CompactString, CompactString)>,
-    JsonBody(push): JsonBody<PushToken>,
-) -> Result<Json<Value>, ApiError> {
-    if push.token.is_empty() || push.token.len() > MAX_PUSH_TOKEN_BYTES {
-        return Err(
-            bad_request(format!("`token` must have 1 to {MAX_PUSH_TOKEN_BYTES} bytes")).into()
-        );
-    }
-    note_push(&context, &user, &device, Some(push)).await
+    By(by): By<Backend>,
+    Path((user, device)): Path<(String, String)>,
+    JsonBody(push): JsonBody<PushRegistration>,
+) -> Result<Json<Noted>, ApiError> {
+    Ok(Json(context.set_push(&by, &user, &device, Some(push)).await?))
 }
 
-/// `DELETE /v1/users/{user}/devices/{id}/push`: the push service knows the token no more.
-pub(super) async fn remove_push(
+async fn remove_push(
     State(context): State<Arc<Context>>,
-    Path((user, device)): Path<(CompactString, CompactString)>,
+    By(by): By<Backend>,
+    Path((user, device)): Path<(String, String)>,
     _: NoBody,
-) -> Result<Json<Value>, ApiError> {
-    note_push(&context, &user, &device, None).await
-}
-
-async fn note_push(
-    context: &Context,
-    user: &str,
-    device: &str,
-    push: Option<PushToken>,
-) -> Result<Json<Value>, ApiError> {
-    let about = About::Device(user_id(user)?, device_id(device)?);
-    note(context, commands::set_push(about, push.as_ref())?).await
-}
-
-/// Hands in a command that notes something.
-pub(super) async fn note(context: &Context, command: Command) -> Result<Json<Value>, ApiError> {
-    let ok = commands::answer(context.submit(command, context.deadline()).await)?;
-    Ok(Json(json!(ok)))
+) -> Result<Json<Noted>, ApiError> {
+    Ok(Json(context.set_push(&by, &user, &device, None).await?))
 }

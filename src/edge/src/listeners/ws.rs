@@ -24,7 +24,7 @@ use hyper::upgrade::{OnUpgrade, Parts};
 use hyper_util::rt::TokioIo;
 use roost_protocol::websocket::{self, Incoming, Opcode, WebSocketDecoder, WebSocketError};
 use roost_protocol::{
-    CloseCode, Encoding, ErrorCode, Framing, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK,
+    CloseCode, Encoding, ErrorCode, Framing, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK, WEBSOCKET_PATH,
 };
 use tokio::io::{AsyncRead as _, AsyncReadExt as _, AsyncWrite as _, AsyncWriteExt as _, ReadBuf};
 use tokio::time::timeout;
@@ -36,6 +36,7 @@ use super::transport::{Farewell, Inbound, Link, Outbox, Unfinished};
 use super::wire::Wire;
 use crate::Context;
 use crate::bounds::places::{Origin, Place};
+use crate::http::route::{Route, get, group};
 use crate::http::{ApiError, Paced, overloaded};
 use crate::session::driver;
 
@@ -49,8 +50,23 @@ thread_local! {
     static READ_ROOM: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Answers `GET /v1/ws`.
-pub(crate) async fn upgrade(State(context): State<Arc<Context>>, mut request: Request) -> Response {
+pub(crate) fn routes() -> Vec<Route> {
+    let route = get(WEBSOCKET_PATH, "websocket", upgrade)
+        .summary("Open a WebSocket for the client protocol")
+        .details("The schemas `UserRequest`, `ConnectionRequest` and `Push` describe what is sent on it.")
+        .with(|shape| {
+            shape.header(
+                "Sec-WebSocket-Protocol",
+                "`roost.v1.json` (text frames, the default) or `roost.v1.msgpack` (binary frames). Only others: 400.",
+            );
+            shape.header("Origin", "A browser's origin must be this node's own or an allowed one; otherwise 403.");
+        })
+        .ok(101, "The connection is a WebSocket now. The first request on it is `connect`, with a user's token.")
+        .errors(&[400, 403, 426]);
+    group("clients", vec![route])
+}
+
+async fn upgrade(State(context): State<Arc<Context>>, mut request: Request) -> Response {
     if !origin::may_speak(request.headers(), &context) {
         let page = request.headers().get(ORIGIN);
         tracing::warn!(

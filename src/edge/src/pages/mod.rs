@@ -2,10 +2,9 @@
 //! that they use.
 //!
 //! The pages are plain files of `web/` and `sdk/js/src`, in the binary ([`files`]). A link signs one in by itself
-//! ([`links`]), as demo users ([`people`]) or as an administrator. On `roost dev` the chat page shows the nodes and
+//! ([`links`]), as demo users or as an administrator. On `roost dev` the chat page shows the nodes and
 //! may kill one ([`dev`]).
 
 pub(crate) mod dev;
 pub(crate) mod files;
 pub(crate) mod links;
-mod people;

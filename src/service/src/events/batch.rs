@@ -1,27 +1,14 @@
-//! Some events of the feed, or of a user's queue, as JSON.
+//! Some events of the feed, or of a user's queue.
 
+use roost_api::events::{Event, EventChange, EventKind, EventMessage};
+use roost_protocol::{self as protocol, MemberChange};
 use roost_storage::Fault;
 use roost_storage::feed::{FeedStatus, Webhook, event_id};
 use roost_storage::model::{ConversationChange, Item, ItemContent, UserChange, UserId, WebhookId};
 use roost_storage::store::View;
-use serde_json::{Value, json};
 
 use super::{Filter, digest};
 use crate::convert::{item_out, relation_out};
-
-/// What events are called.
-pub const KINDS: [&str; 10] = [
-    "message",
-    "edit",
-    "recall",
-    "read",
-    "member",
-    "reaction",
-    "conversation",
-    "relation",
-    "user",
-    "expired",
-];
 
 /// Items that are read at a time.
 const PIECE: usize = 50;
@@ -117,7 +104,7 @@ impl Source {
 
 /// Events that follow each other, but for those that nobody wanted.
 pub(super) struct Batch {
-    pub(super) events: Vec<Value>,
+    pub(super) events: Vec<Event>,
     /// The last one that was looked at.
     pub(super) last: u64,
     /// Whether there are more.
@@ -154,7 +141,7 @@ pub(super) fn batch(
         for item in page.items.into_iter().filter(|item| item.seq <= end && source.tells(item)) {
             bytes += message_bytes(&item);
             let id = source.item_id(&item);
-            batch.events.extend(event(view, id, item)?.filter(|event| filter.wants(event)));
+            batch.events.extend(Some(event(view, id, item)?).filter(|event| filter.wants(event)));
         }
         batch.last = newest.min(end);
     }
@@ -172,44 +159,83 @@ fn message_bytes(item: &Item) -> usize {
 }
 
 /// An item as clients see it, with an id of its own in the place of its number.
-fn event(view: &View<'_>, id: String, item: Item) -> Result<Option<Value>, Fault> {
-    let mut event = match item.content {
+fn event(view: &View<'_>, id: String, item: Item) -> Result<Event, Fault> {
+    let new = |kind| Event::new(id, kind);
+    Ok(match item.content {
         ItemContent::Relation { user, other } => {
-            let relation = relation_out(other.clone(), view.relation(&user, &other)?);
-            json!({ "kind": "relation", "user": user, "relation": relation })
+            let relation = Some(relation_out(other.clone(), view.relation(&user, &other)?));
+            Event { user: Some(user.into()), relation, ..new(EventKind::Relation) }
         }
         ItemContent::Conversation { conversation, change } => {
-            let change = match change {
-                ConversationChange::Created => "created",
-                ConversationChange::Deleted => "deleted",
-                ConversationChange::Changed => "changed",
-            };
-            json!({ "kind": "conversation", "conversation": conversation, "change": change })
+            let change = Some(match change {
+                ConversationChange::Created => EventChange::Created,
+                ConversationChange::Deleted => EventChange::Deleted,
+                ConversationChange::Changed => EventChange::Changed,
+            });
+            Event {
+                conversation: Some(conversation.into()),
+                change,
+                ..new(EventKind::Conversation)
+            }
         }
         ItemContent::User { user, change } => {
-            let change = match change {
-                UserChange::Appeared => "appeared",
-                UserChange::Devices => "devices",
-            };
-            json!({ "kind": "user", "user": user, "change": change })
+            let change = Some(match change {
+                UserChange::Appeared => EventChange::Appeared,
+                UserChange::Devices => EventChange::Devices,
+            });
+            Event { user: Some(user.into()), change, ..new(EventKind::User) }
         }
-        content => match serde_json::to_value(item_out(Item { seq: item.seq, content })) {
-            Ok(event) => event,
-            Err(_) => return Ok(None),
-        },
+        content => as_clients_see(item_out(Item { seq: item.seq, content }).content, new),
+    })
+}
+
+/// The event of an item that has the same fields in a user's queue.
+fn as_clients_see(item: protocol::ItemContent, new: impl FnOnce(EventKind) -> Event) -> Event {
+    use protocol::ItemContent as Shown;
+    let (conversation, event) = match item {
+        Shown::Message { conversation, message } => {
+            let message = Some(EventMessage::Shown(message));
+            (conversation, Event { message, ..new(EventKind::Message) })
+        }
+        Shown::Edit { conversation, message } => {
+            let message = Some(EventMessage::Shown(message));
+            (conversation, Event { message, ..new(EventKind::Edit) })
+        }
+        Shown::Recall { conversation, message } => {
+            let message = Some(EventMessage::Recalled(message));
+            (conversation, Event { message, ..new(EventKind::Recall) })
+        }
+        Shown::Read { conversation, read } => {
+            (conversation, Event { read: Some(read), ..new(EventKind::Read) })
+        }
+        Shown::Reaction { conversation, reaction } => {
+            (conversation, Event { reaction: Some(reaction), ..new(EventKind::Reaction) })
+        }
+        Shown::Member { conversation, user, change } => {
+            let change = Some(match change {
+                MemberChange::Joined => EventChange::Joined,
+                MemberChange::Left => EventChange::Left,
+                MemberChange::Removed => EventChange::Removed,
+            });
+            (conversation, Event { user: Some(user), change, ..new(EventKind::Member) })
+        }
+        // The feed has its own form of the first two.
+        Shown::Conversation { .. }
+        | Shown::Relation { .. }
+        | Shown::Expired
+        | Shown::Other { .. } => {
+            return new(EventKind::Expired);
+        }
     };
-    debug_assert!(KINDS.iter().any(|kind| event["kind"] == *kind), "nobody can choose {event}");
-    if let Some(fields) = event.as_object_mut() {
-        fields.remove("seq");
-        fields.insert("id".to_owned(), Value::String(id));
-    }
-    Ok(Some(event))
+    Event { conversation: Some(conversation), ..event }
 }
 
 impl Filter {
-    fn wants(&self, event: &Value) -> bool {
-        let kind = self.kinds.is_empty() || self.kinds.iter().any(|kind| event["kind"] == **kind);
+    fn wants(&self, event: &Event) -> bool {
+        let kind =
+            self.kinds.is_empty() || self.kinds.iter().any(|kind| kind == event.kind.as_str());
         let conversation = self.conversation.as_ref();
-        kind && conversation.is_none_or(|wanted| event["conversation"] == wanted.as_str())
+        kind && conversation
+            .is_none_or(|wanted| event.conversation.as_deref() == Some(wanted.as_str()))
     }
 }

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use roost_api::events::EventsPage;
 use roost_cluster::host::unix_ms;
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::Fault;
@@ -22,14 +23,12 @@ use roost_storage::command::{Command, Condition};
 use roost_storage::feed::FeedKept;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{Mark, View};
-use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, timeout_at};
 
 use super::Service;
 use super::errors::{bad_request, error, submit_error};
 use super::settings::change::update;
-pub use batch::KINDS;
 use batch::{Batch, Source, batch};
 
 /// The longest that a question may wait for something to happen.
@@ -89,16 +88,6 @@ pub struct Page {
     pub place: Place,
 }
 
-/// Answers with events after a place, once there are any or the time is over; without a place, with where the feed
-/// ends now. There is a feed from the first question on.
-pub async fn list(
-    service: &Service,
-    question: Question,
-    wait: Duration,
-) -> Result<Value, ErrorBody> {
-    next(service, question, wait).await.map(shown)
-}
-
 /// Waits up to `wait` for events after the question's cursor.
 pub async fn next(
     service: &Service,
@@ -127,8 +116,8 @@ pub async fn next(
 }
 
 /// A page as the API shows it.
-pub fn shown(Page { batch: Batch { events, more, .. }, place }: Page) -> Value {
-    json!({ "events": events, "next": place.to_text(), "more": more })
+pub(crate) fn shown(Page { batch: Batch { events, more, .. }, place }: Page) -> EventsPage {
+    EventsPage { events, next: place.to_text(), more }
 }
 
 /// A hash of some texts that is the same at every node, for ids.

@@ -239,6 +239,8 @@ impl Turn<'_> {
         if events.is_empty() && !missed {
             return Ok(self.go_on(Vec::new()).await);
         }
+        // With sorted keys, so that a retry has the same bytes on nodes of every release.
+        let events: Vec<Value> = events.iter().map(|event| serde_json::json!(event)).collect();
         let name = format!("{}-{next:x}", self.source.event_id(taken + 1).replace("evt_", "msg_"));
         match (self.to.post(&name, &events, missed).await, &events[..]) {
             (Ok(answer), _) => {

@@ -17,7 +17,7 @@ impl Service {
     /// Revokes the tokens that were issued until now; returns that time and the log index.
     ///
     /// `iat` counts whole seconds, so it returns in the next one: a token that is issued afterwards is valid.
-    pub async fn revoke(
+    pub(super) async fn revoke(
         &self,
         user: UserId,
         device: Option<DeviceId>,

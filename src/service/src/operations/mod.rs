@@ -2,15 +2,25 @@
 //!
 //! Each takes a [proof](crate::Proof) of the rights that it needs, validates its request, and executes it.
 
+mod conversations;
+mod users;
+mod accounts;
 mod access;
+mod feed;
+mod links;
+mod demo_users;
+mod dev;
 
 use roost_api::Deleted;
 use roost_cluster::Committed;
-use roost_protocol::ErrorBody;
+use roost_protocol::{Ask, ErrorBody};
 use roost_storage::command::{Command, Reply};
 
-use crate::Service;
+pub use self::accounts::Export;
+pub use self::feed::FeedReader;
+pub(crate) use self::links::Links;
 use crate::errors::{submit_error, unexpected_reply};
+use crate::{Caller, Service};
 
 /// Has an error about a value name the field that holds it.
 pub fn field<T>(name: &str, read: Result<T, ErrorBody>) -> Result<T, ErrorBody> {
@@ -18,6 +28,11 @@ pub fn field<T>(name: &str, read: Result<T, ErrorBody>) -> Result<T, ErrorBody> 
 }
 
 impl Service {
+    /// [Executes](Self::execute) a backend's command, whose response is that of the request `R`.
+    async fn execute_as<R: Ask>(&self, command: Command) -> Result<R::Ok, ErrorBody> {
+        R::from_ok(self.execute(Caller::Backend, command).await?).ok_or_else(unexpected_reply)
+    }
+
     /// [Submits](Self::submit) a command with a request's usual deadline.
     pub(crate) async fn commit(&self, command: Command) -> Result<Committed, ErrorBody> {
         self.submit(command, self.deadline()).await.map_err(|why| submit_error(&why))

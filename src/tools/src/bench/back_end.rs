@@ -6,25 +6,21 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
+use roost_api::ErrorResponse;
+use roost_api::conversations::NewMessage;
 use roost_client::protocol::reply::Page;
 use roost_client::protocol::request::{Pull, SendMessage};
-use roost_client::protocol::{CompactString, ErrorBody, OkBody, Operation, Target};
+use roost_client::protocol::{CompactString, OkBody, Operation, Target};
 use roost_client::{ClientError, Endpoint};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::api::{NewMessage, messages_path, path_segment};
+use crate::api::{messages_path, path_segment};
 
 /// Handle to the HTTP API of all nodes.
 #[derive(Debug)]
 pub(crate) struct BackEnd {
     http: reqwest::Client,
     token: String,
-}
-
-#[derive(Deserialize)]
-struct Refusal {
-    error: ErrorBody,
 }
 
 impl BackEnd {
@@ -57,8 +53,13 @@ impl BackEnd {
                 content_type: None,
                 ttl_ms: None,
             }) => {
-                let body = body.text()?;
-                let message = NewMessage { sender: user, client_id, body };
+                let body = Some(body.text()?.to_owned());
+                let message = NewMessage {
+                    sender: user.clone(),
+                    client_id: client_id.clone(),
+                    body,
+                    ..NewMessage::default()
+                };
                 let url = format!("http://{node}{}", messages_path(conversation));
                 Some(self.call(self.http.post(url).json(&message)).await.map(OkBody::Sent))
             }
@@ -91,7 +92,7 @@ impl BackEnd {
         if status.is_success() {
             serde_json::from_slice(&bytes).map_err(unexpected)
         } else {
-            let refusal: Refusal = serde_json::from_slice(&bytes).map_err(unexpected)?;
+            let refusal: ErrorResponse = serde_json::from_slice(&bytes).map_err(unexpected)?;
             Err(ClientError::Refused(refusal.error))
         }
     }

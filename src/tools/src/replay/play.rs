@@ -8,7 +8,6 @@
 //! The administrators' HTTP is used rather than a connection for each user: a trace has thousands of
 //! speakers with a few words each, and connecting would be most of the work.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -16,8 +15,11 @@ use std::time::Duration;
 use anyhow::Context as _;
 use bytes::Bytes;
 use reqwest::Method;
+use roost_api::conversations::{NewConversation, NewMessage};
+use roost_protocol::ConversationKind;
+use roost_protocol::reply::{Created, Sent};
 use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
@@ -25,7 +27,7 @@ use super::full_size::Added;
 use super::ledger::{Acknowledged, Page};
 use super::progress::Progress;
 use super::trace::{Day, Trace};
-use crate::api::{Api, NewMessage, messages_path, path_segment};
+use crate::api::{Api, messages_path, path_segment};
 
 /// Members named when a group is made; its owner counts as well.
 const FIRST_MEMBERS: usize = MAX_MEMBERS_PER_COMMAND - 1;
@@ -65,36 +67,6 @@ pub(crate) struct Played {
     pub(crate) latencies_us: Vec<u32>,
     /// How long it took.
     pub(crate) elapsed: Duration,
-}
-
-#[derive(Serialize)]
-struct NewGroup<'a> {
-    owner: &'a str,
-    kind: &'static str,
-    members: Vec<&'a str>,
-    name: &'a str,
-    client_id: String,
-}
-
-#[derive(Serialize)]
-struct Post<'a> {
-    #[serde(flatten)]
-    message: NewMessage<'a>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    data: BTreeMap<&'a str, &'a str>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    mentions: Vec<&'a str>,
-}
-
-#[derive(Deserialize)]
-struct Created {
-    conversation: String,
-}
-
-#[derive(Deserialize)]
-struct Sent {
-    seq: u64,
-    duplicate: bool,
 }
 
 /// The days' order: the longest first, so that none is left over at the end; with a clock, as they
@@ -188,10 +160,17 @@ impl Player {
             let client_id = format!("{}-{}", self.prefix, say.line);
             let sender = &self.trace.users[say.user as usize];
             let added = Added::to(&self.trace, day, index);
-            let json = json(&Post {
-                message: NewMessage { sender, client_id: &client_id, body: self.trace.text(say) },
-                data: added.data().into_iter().collect(),
-                mentions: added.mentions().collect(),
+            let json = json(&NewMessage {
+                sender: sender.as_str().into(),
+                client_id: client_id.into(),
+                body: Some(self.trace.text(say).to_owned()),
+                data: added
+                    .data()
+                    .into_iter()
+                    .map(|(key, value)| (key.into(), value.into()))
+                    .collect(),
+                mentions: added.mentions().map(Into::into).collect(),
+                ..NewMessage::default()
             })?;
             let started = Instant::now();
             let answer =
@@ -252,12 +231,13 @@ impl Player {
     async fn create_group(&self, node: usize, index: usize, day: &Day) -> anyhow::Result<String> {
         let mut names = day.members.iter().map(|user| self.trace.users[*user as usize].as_str());
         let owner = names.next().context("a day without speakers")?;
-        let group = NewGroup {
-            owner,
-            kind: "group",
-            members: names.by_ref().take(FIRST_MEMBERS).collect(),
-            name: &day.name,
-            client_id: format!("{}-day-{index}", self.prefix),
+        let group = NewConversation {
+            owner: Some(owner.into()),
+            kind: ConversationKind::Group,
+            members: names.by_ref().take(FIRST_MEMBERS).map(Into::into).collect(),
+            name: Some(day.name.as_str().into()),
+            retention: None,
+            client_id: Some(format!("{}-day-{index}", self.prefix).into()),
         };
         let deadline = Instant::now() + self.give_up;
         let path = "/v1/conversations";
@@ -268,7 +248,7 @@ impl Player {
             let path = format!("/v1/conversations/{conversation}/members/{}", path_segment(name));
             self.api.call(node, Method::PUT, &path, None, deadline).await?;
         }
-        Ok(created.conversation)
+        Ok(created.conversation.into())
     }
 
     fn micros(&self, at: Instant) -> u64 {

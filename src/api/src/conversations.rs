@@ -1,0 +1,245 @@
+//! Conversations, their members, and messages sent on behalf of users.
+
+use std::collections::BTreeMap;
+
+use roost_protocol::schema::{
+    Base64, ClientId, ContentType, Data, Id, Mentions, Name, PageLimit, Picture, Seq, Text, Users,
+};
+use roost_protocol::{CompactString, ConversationKind, Retention, Role, Terms};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// A conversation to create.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct NewConversation {
+    /// Its owner; the first of `members` by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Id)]
+    pub owner: Option<CompactString>,
+    /// What to create.
+    pub kind: ConversationKind,
+    /// Its members; none by default.
+    #[serde(default)]
+    #[schema(value_type = Users)]
+    pub members: Vec<CompactString>,
+    /// Its display name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Name)]
+    pub name: Option<CompactString>,
+    /// How long it keeps messages; forever by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub retention: Option<Retention>,
+    /// An idempotency key: a retry with the same one gets the same response. Without it, each request creates a
+    /// conversation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = ClientId)]
+    pub client_id: Option<CompactString>,
+}
+
+/// A conversation and its members.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Conversation {
+    /// Its ID.
+    #[schema(value_type = Id)]
+    pub id: CompactString,
+    /// What it is.
+    pub kind: ConversationKind,
+    /// Its display name.
+    #[schema(required)]
+    pub name: Option<String>,
+    /// How long it keeps messages.
+    pub retention: Retention,
+    /// When it was created, in milliseconds since the Unix epoch.
+    pub created_at_ms: u64,
+    /// The newest message's sequence.
+    pub tail: u64,
+    /// The first 5,000 members, by ID.
+    pub members: Vec<Membership>,
+    /// Whether there are other members: `/v1/conversations/{id}/members` lists all.
+    #[serde(default)]
+    #[schema(required)]
+    pub more: bool,
+    /// How many members it has.
+    #[serde(default)]
+    #[schema(required)]
+    pub member_count: usize,
+    /// The address of its picture.
+    #[schema(value_type = Option<String>, required)]
+    pub picture: Option<CompactString>,
+    /// The application's own data.
+    #[serde(default)]
+    #[schema(value_type = Data, required)]
+    pub data: BTreeMap<CompactString, CompactString>,
+    /// How often its name, picture, data or permissions were changed.
+    #[serde(default)]
+    #[schema(required)]
+    pub version: u64,
+    /// The messages that are pinned for all members, by sequence.
+    #[serde(default)]
+    #[schema(value_type = Vec<Seq>, required)]
+    pub pins: Vec<u64>,
+    /// The permissions that were set.
+    #[serde(default)]
+    #[schema(required)]
+    pub terms: Terms,
+    /// The banned users.
+    #[serde(default)]
+    #[schema(value_type = Vec<Id>, required)]
+    pub banned: Vec<CompactString>,
+    /// The log index that the node had applied.
+    pub applied: u64,
+}
+
+/// One member of a conversation.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Membership {
+    /// The member.
+    #[schema(value_type = Id)]
+    pub user: CompactString,
+    /// The member's role.
+    pub role: Role,
+    /// When the member joined, in milliseconds since the Unix epoch.
+    pub joined_at_ms: u64,
+}
+
+/// A change to a conversation. Omitted fields stay; an empty string clears one.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct ConversationChange {
+    /// Changes it only if it still has this version. Otherwise the response has `done: false`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub version: Option<u64>,
+    /// Its display name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Name)]
+    pub name: Option<CompactString>,
+    /// The address of its picture.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Picture)]
+    pub picture: Option<CompactString>,
+    /// The application's own data, which is replaced as a whole.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Data)]
+    pub data: Option<BTreeMap<CompactString, CompactString>>,
+    /// Its permissions.
+    #[serde(default)]
+    pub terms: Terms,
+}
+
+/// A new retention for a conversation.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+pub struct RetentionChange {
+    /// How long it keeps messages, including those that it has now.
+    pub retention: Retention,
+}
+
+/// A new role for a member.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+pub struct RoleChange {
+    /// The role.
+    pub role: Role,
+}
+
+/// A mute of a member.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+pub struct NewMute {
+    /// Until when, in milliseconds since the Unix epoch; indefinitely by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub until_ms: Option<u64>,
+}
+
+/// A member's notification setting for a conversation.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+pub struct NotificationsChange {
+    /// Whether the member is notified of messages while offline.
+    pub on: bool,
+    /// With `on: false`: still notify of messages that mention the user.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(default = false, nullable = false)]
+    pub mentions: Option<bool>,
+}
+
+/// A message to send. It has either `body` or `body_base64`.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct NewMessage {
+    /// The member on whose behalf it is sent.
+    #[schema(value_type = Id)]
+    pub sender: CompactString,
+    /// The sender's idempotency key: the same in each retry.
+    #[schema(value_type = ClientId)]
+    pub client_id: CompactString,
+    /// The body.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Text)]
+    pub body: Option<String>,
+    /// The body in base64.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Base64)]
+    pub body_base64: Option<String>,
+    /// The body's media type.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = ContentType)]
+    pub content_type: Option<CompactString>,
+    /// How long the message is shown, in milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1, nullable = false)]
+    pub ttl_ms: Option<u64>,
+    /// The message of the same conversation that this one replies to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Seq)]
+    pub reply_to: Option<u64>,
+    /// The users that it mentions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Mentions)]
+    pub mentions: Vec<CompactString>,
+    /// The application's own data.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = Data)]
+    pub data: BTreeMap<CompactString, CompactString>,
+    /// Whether it neither counts as unread nor causes a notification.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub silent: bool,
+    /// Like `silent`, and it is from the application rather than the sender.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub system: bool,
+}
+
+/// Which members to list.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct MembersQuery {
+    /// The previous page's `next`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = Id)]
+    pub after: Option<CompactString>,
+    /// The most elements wanted. A page may be shorter, with `more`: it never exceeds a frame.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = PageLimit)]
+    pub limit: Option<u32>,
+    /// Read this node's own state, which may be slightly behind, without asking the leader.
+    #[serde(default)]
+    #[param(default = false)]
+    pub local: bool,
+}
+
+/// Which messages to read.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct HistoryQuery {
+    /// The newest messages below this sequence. Without `before` and `after`: the newest ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub before: Option<u64>,
+    /// The oldest messages above this sequence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<u64>,
+    /// The most elements wanted. A page may be shorter, with `more`: it never exceeds a frame.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = PageLimit)]
+    pub limit: Option<u32>,
+    /// Read this node's own state, which may be slightly behind, without asking the leader.
+    #[serde(default)]
+    #[param(default = false)]
+    pub local: bool,
+}

@@ -1,0 +1,191 @@
+//! The event feed.
+
+use roost_protocol::schema::{Id, ItemMessage, PageLimit};
+use roost_protocol::{CompactString, Message, Reacted, ReadMarker, Recalled, Relation};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// Which events to read.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct EventsQuery {
+    /// The previous response's `next`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = String)]
+    pub after: Option<CompactString>,
+    /// How long to wait for an event, such as `30s`; at most a minute.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = String)]
+    pub wait: Option<CompactString>,
+    /// The most events wanted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = PageLimit)]
+    pub limit: Option<u32>,
+    /// Kinds of events, separated by commas; all by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = String)]
+    pub kinds: Option<CompactString>,
+    /// Only the events of this conversation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = Id)]
+    pub conversation: Option<CompactString>,
+}
+
+/// A page of the feed.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct EventsPage {
+    /// The events, oldest first.
+    pub events: Vec<Event>,
+    /// The cursor after them.
+    pub next: String,
+    /// Whether there are more already.
+    pub more: bool,
+}
+
+/// What happened, as clients see it in their queues, with an `id` instead of a sequence. A `conversation` event has
+/// `change`: `created`, `changed` or `deleted`. A `user` event has `user`, and `change`: `appeared` or `devices`. A
+/// `relation` event has its owner in `user`.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Event {
+    /// Unique among all events.
+    pub id: String,
+    /// Says which other fields it has.
+    pub kind: EventKind,
+    /// The conversation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Id)]
+    pub conversation: Option<CompactString>,
+    /// The message that was sent, edited or recalled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = ItemMessage)]
+    pub message: Option<EventMessage>,
+    /// The user whose membership, relation or devices changed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Id)]
+    pub user: Option<CompactString>,
+    /// How the membership, conversation or user changed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub change: Option<EventChange>,
+    /// Who has read, and the newest message that was read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub read: Option<ReadMarker>,
+    /// Who added or removed which reaction.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub reaction: Option<Reacted>,
+    /// The relation as it is now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub relation: Option<Relation>,
+}
+
+impl Event {
+    /// An event without further fields.
+    pub fn new(id: String, kind: EventKind) -> Self {
+        Self {
+            id,
+            kind,
+            conversation: None,
+            message: None,
+            user: None,
+            change: None,
+            read: None,
+            reaction: None,
+            relation: None,
+        }
+    }
+}
+
+/// The message of an [`Event`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum EventMessage {
+    /// It was sent or edited.
+    Shown(Message),
+    /// It was recalled.
+    Recalled(Recalled),
+}
+
+/// What an event is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum EventKind {
+    /// A message was sent.
+    Message,
+    /// A message was edited.
+    Edit,
+    /// A message was recalled.
+    Recall,
+    /// A member has read.
+    Read,
+    /// A membership changed.
+    Member,
+    /// A reaction was added or removed.
+    Reaction,
+    /// A conversation was created, changed or deleted.
+    Conversation,
+    /// A contact, block or remark changed.
+    Relation,
+    /// A user appeared, or its devices changed.
+    User,
+    /// What the event referred to is gone.
+    Expired,
+}
+
+impl EventKind {
+    /// The name of each kind, in the order of the variants.
+    pub const NAMES: [&str; 10] = [
+        "message",
+        "edit",
+        "recall",
+        "read",
+        "member",
+        "reaction",
+        "conversation",
+        "relation",
+        "user",
+        "expired",
+    ];
+
+    /// Its name.
+    pub fn as_str(self) -> &'static str {
+        Self::NAMES[self as usize]
+    }
+}
+
+/// How a membership, a conversation or a user changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum EventChange {
+    /// The user became a member.
+    Joined,
+    /// The member left.
+    Left,
+    /// The member was removed.
+    Removed,
+    /// The conversation was created.
+    Created,
+    /// The conversation was changed.
+    Changed,
+    /// The conversation was deleted.
+    Deleted,
+    /// The user was named for the first time.
+    Appeared,
+    /// The user's devices changed.
+    Devices,
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use utoipa::PartialSchema as _;
+
+    use super::*;
+
+    #[test]
+    fn the_names_are_those_of_the_variants() {
+        assert_eq!(json!(EventKind::schema())["enum"], json!(EventKind::NAMES));
+    }
+}

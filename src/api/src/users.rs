@@ -1,0 +1,161 @@
+//! What a user has: a queue, conversations and devices. Also tokens, and requests on a user's behalf.
+
+use roost_protocol::reply::ConversationsPage;
+use roost_protocol::schema::{self, Id, PageLimit};
+use roost_protocol::{CompactString, ConversationOrder, DeviceKind, WholeAnswer, impl_schema};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, SchemaFormat, Type};
+use utoipa::{IntoParams, ToSchema};
+
+/// How long a token is valid by default, in seconds.
+pub const DEFAULT_TOKEN_TTL_S: u64 = 60 * 60;
+/// How long a token may be valid, in seconds.
+pub const MAX_TOKEN_TTL_S: u64 = 30 * 24 * 60 * 60;
+
+/// A token to issue.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct NewToken {
+    /// Whose token it is.
+    #[schema(value_type = Id)]
+    pub user: CompactString,
+    /// The only device that may use it; any by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Id)]
+    pub device: Option<CompactString>,
+    /// How long it is valid, in seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = token_ttl)]
+    pub ttl_s: Option<u64>,
+}
+
+fn token_ttl() -> ObjectBuilder {
+    ObjectBuilder::new()
+        .schema_type(Type::Integer)
+        .format(Some(SchemaFormat::KnownFormat(KnownFormat::Int64)))
+        .description(Some("How long it is valid, in seconds."))
+        .minimum(Some(1))
+        .maximum(Some(MAX_TOKEN_TTL_S))
+        .default(Some(DEFAULT_TOKEN_TTL_S.into()))
+}
+
+/// A user's token.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct Token {
+    /// The token, a JWT.
+    pub token: String,
+    /// When it expires, in milliseconds since the Unix epoch.
+    pub expires_at_ms: u64,
+}
+
+/// Which items of a queue to read.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct QueueQuery {
+    /// The sequence below the first item wanted.
+    #[serde(default)]
+    #[param(default = 0)]
+    pub after: u64,
+    /// The most elements wanted. A page may be shorter, with `more`: it never exceeds a frame.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = PageLimit)]
+    pub limit: Option<u32>,
+    /// The resume token that came with `after`. If the cluster was since restored from a backup that predates it, the page
+    /// starts at the queue's head.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = String)]
+    pub mark: Option<CompactString>,
+    /// Read this node's own state, which may be slightly behind, without asking the leader.
+    #[serde(default)]
+    #[param(default = false)]
+    pub local: bool,
+}
+
+/// Which conversations to list.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ConversationsQuery {
+    /// By ID, or by the newest message, the latest first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(default = "id")]
+    pub order: Option<ConversationOrder>,
+    /// The previous page's `next`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = String)]
+    pub after: Option<CompactString>,
+    /// The most elements wanted. A page may be shorter, with `more`: it never exceeds a frame.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = PageLimit)]
+    pub limit: Option<u32>,
+    /// Read this node's own state, which may be slightly behind, without asking the leader.
+    #[serde(default)]
+    #[param(default = false)]
+    pub local: bool,
+}
+
+/// A [`ConversationsPage`] with the fields that its released Rust type lacks.
+#[derive(Debug, Clone, Serialize)]
+pub struct ConversationList(pub WholeAnswer);
+
+impl_schema!(ConversationList as ConversationsPage);
+
+/// A user's devices.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Devices {
+    /// The devices, by ID.
+    pub devices: Vec<Device>,
+}
+
+/// A registered device.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Device {
+    /// Its ID.
+    #[schema(value_type = Id)]
+    pub id: CompactString,
+    /// What it is.
+    pub kind: DeviceKind,
+    /// The highest queue sequence that it acknowledged.
+    pub cursor: u64,
+    /// When it first connected, in milliseconds since the Unix epoch.
+    pub registered_at_ms: u64,
+    /// How it is notified while it is offline.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub push: Option<PushRegistration>,
+}
+
+/// How a device is notified while it is offline.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct PushRegistration {
+    /// The push service's token for the app on this device; not empty.
+    #[schema(value_type = schema::PushToken)]
+    pub token: CompactString,
+    /// The push service, by the application's own name for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = String)]
+    pub service: Option<CompactString>,
+}
+
+/// How to remove a device.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct DeviceRemoval {
+    /// Also revoke the device's tokens that were issued until now, even if it is not registered. Older tokens that name no
+    /// device keep working on the user's other registered devices only.
+    #[serde(default)]
+    #[param(default = false)]
+    pub revoke: bool,
+}
+
+/// One operation of the client protocol. The protocol's own decoder reads it, so that errors are the same everywhere.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct UserRequest(pub Map<String, Value>);
+
+impl_schema!(UserRequest, "UserRequest", schema::component("UserRequest"));
+
+/// The response to a [`UserRequest`].
+#[derive(Debug, Clone, Serialize)]
+pub struct UserResponse(pub WholeAnswer);
+
+impl_schema!(UserResponse, "UserResponse", schema::component("UserResponse"));
