@@ -65,7 +65,7 @@ const PACKAGES: [Package; 19] = [
     Package {
         name: "roost-backups",
         folder: "src/backups/",
-        may_import: &["roost-storage", "roost-cluster", "roost-config"],
+        may_import: &["roost-storage", "roost-cluster", "roost-config", "roost-api"],
         must_not_use: &["axum"],
     },
     Package {

@@ -8,6 +8,7 @@ use std::pin::pin;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
+use roost_api::backups::Backups;
 use roost_backups::{
     Key, Origin, Place, Scratch, Source, Writer, check_backup, check_part, is_cluster_id,
     name_of_keys, seal_keys,
@@ -20,7 +21,6 @@ use roost_tools::exit::{Cause, Failure};
 use roost_tools::output::{note, number, say, time};
 use roost_tools::schedule::Schedule;
 use roost_tools::target::Target;
-use serde::Deserialize;
 use tokio::signal::unix::{SignalKind, signal};
 
 use self::list::List;
@@ -133,15 +133,7 @@ impl Verify {
     }
 }
 
-/// What the command line needs of `GET /v1/backups`.
-#[derive(Deserialize)]
-struct Scheduled {
-    to: Option<String>,
-    /// Earlier releases do not say.
-    cluster: Option<String>,
-}
-
-async fn ask_schedule(target: &Target) -> anyhow::Result<Scheduled> {
+async fn ask_schedule(target: &Target) -> anyhow::Result<Backups> {
     // Each node is asked once, as for the backup itself.
     let mut answer = Vec::new();
     target.api()?.each_part("/v1/backups", |part| Ok(answer.write_all(part)?)).await?;

@@ -6,13 +6,13 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::Args;
 use reqwest::Method;
+use roost_api::health::{CheckProgress, CheckReport};
 use roost_node::StoppedNode;
 use roost_storage::store::{Inspection, Share};
 use roost_tools::exit::{Cause, Failure};
 use roost_tools::output::{aligned, name, number, pretty_json, say};
 use roost_tools::target::Target;
-use roost_tools::webhook::ask;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize as _, Serialize};
 use tokio::time::sleep;
 
 /// Between two questions whether the node is done.
@@ -40,7 +40,7 @@ pub(crate) struct Check {
 }
 
 /// What a node found. Bytes are those before its engine compresses them.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize)]
 struct Report {
     node: u64,
     applied: Option<u64>,
@@ -50,9 +50,8 @@ struct Report {
     users: Vec<Row>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize)]
 struct Row {
-    #[serde(alias = "kind", alias = "conversation", alias = "user")]
     name: String,
     records: u64,
     bytes: u64,
@@ -66,11 +65,10 @@ impl Check {
         } else {
             let api = self.target.api()?;
             loop {
-                let answer = ask(&api, Method::GET, "/v1/check", None).await?;
-                let answer: serde_json::Value = serde_json::from_slice(&answer)?;
-                if answer["done"] == true {
-                    break serde_json::from_value(answer)
-                        .context("invalid response from the node")?;
+                let answer: serde_json::Value = api.fetch(Method::GET, "/v1/check").await?;
+                let invalid = "invalid response from the node";
+                if CheckProgress::deserialize(&answer).context(invalid)?.done {
+                    break CheckReport::deserialize(&answer).context(invalid)?.into();
                 }
                 sleep(PAUSE).await;
             }
@@ -108,6 +106,20 @@ fn rows<T>(shares: &[(T, Share)], name: impl Fn(&T) -> &str) -> Vec<Row> {
         bytes: *bytes,
     };
     shares.iter().map(row).collect()
+}
+
+impl From<CheckReport> for Report {
+    fn from(report: CheckReport) -> Self {
+        let CheckReport { node, applied, wrong, kinds, conversations, users, .. } = report;
+        let row = |name, records, bytes| Row { name, records, bytes };
+        let kinds = kinds.into_iter().map(|it| row(it.kind, it.records, it.bytes)).collect();
+        let conversations = conversations
+            .into_iter()
+            .map(|it| row(it.conversation, it.records, it.bytes))
+            .collect();
+        let users = users.into_iter().map(|it| row(it.user, it.records, it.bytes)).collect();
+        Self { node, applied, wrong, kinds, conversations, users }
+    }
 }
 
 impl Report {

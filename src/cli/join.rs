@@ -3,7 +3,6 @@
 //! The invitation names a node, a secret, and the digest of the cluster's authority. So the new node knows whom it speaks
 //! to before it says the secret, and gets its certificate for that. Then it runs, and asks for its place until it votes.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
@@ -12,6 +11,7 @@ use anyhow::{Context as _, bail};
 use bytes::Bytes;
 use clap::Args;
 use reqwest::Method;
+use roost_api::nodes::{JoinRequest, NodeAdded, NodeCertificate};
 use roost_config::joined::{Joined, Pending};
 use roost_config::keys::{ClusterKeys, Newcomer, from_pem, to_pem};
 use roost_config::{DEFAULT_DATA, DEFAULT_LISTEN, DEFAULT_PEER_LISTEN, NodeConfig, Settings};
@@ -21,8 +21,6 @@ use roost_tools::api::{Api, ApiError};
 use roost_tools::invitation::{Invitation, digest};
 use roost_tools::output::note;
 use rustls::pki_types::CertificateDer;
-use serde::Deserialize;
-use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::serve::Serve;
@@ -51,20 +49,6 @@ pub(crate) struct Join {
     no_start: bool,
     #[command(flatten)]
     node: Serve,
-}
-
-#[derive(Deserialize)]
-struct Certified {
-    node: u64,
-    certificate: String,
-    /// All that are trusted, in PEM; older nodes do not say.
-    authorities: Option<String>,
-    peers: BTreeMap<u64, String>,
-}
-
-#[derive(Deserialize)]
-struct Placed {
-    voter: bool,
 }
 
 impl Join {
@@ -127,12 +111,13 @@ async fn prepare(
     let authority = [authority(invitation).await?];
     let newcomer = Newcomer::open_or_create(keys)?;
     let public_key = newcomer.public_pem();
-    let wish =
-        json!({ "secret": invitation.secret, "public_key": public_key, "peer_addr": peer_addr });
+    let secret = invitation.secret.clone();
+    let wish = JoinRequest { secret, public_key: public_key.clone(), peer_addr, runs: false };
+    let wish = Bytes::from(serde_json::to_vec(&wish)?);
     let api = api(invitation, authority.to_vec())?;
     let deadline = Instant::now() + PATIENCE;
-    let certified: Certified =
-        api.ask(0, Method::POST, "/v1/join", Some(Bytes::from(wish.to_string())), deadline).await?;
+    let certified: NodeCertificate =
+        api.ask(0, Method::POST, "/v1/join", Some(wish), deadline).await?;
     let pending = Pending { invitation: invitation.to_string(), public_key };
     let joined = Joined::new(certified.node, (listen, peer_listen), &certified.peers, pending);
     // The keys last: what comes before may be repeated.
@@ -192,15 +177,18 @@ pub(super) async fn finish(
     let Some(Pending { invitation, public_key }) = &joined.pending else { return };
     let Ok(invitation) = invitation.parse::<Invitation>() else { return };
     let Ok(api) = api(&invitation, authorities) else { return };
-    let wish = json!({
-        "secret": invitation.secret, "public_key": public_key, "peer_addr": peer_addr, "runs": true,
-    });
-    let wish = Bytes::from(wish.to_string());
+    let wish = JoinRequest {
+        secret: invitation.secret,
+        public_key: public_key.clone(),
+        peer_addr: peer_addr.to_owned(),
+        runs: true,
+    };
+    let Ok(wish) = serde_json::to_vec(&wish).map(Bytes::from) else { return };
     let mut told = None;
     loop {
         let deadline = Instant::now() + PATIENCE;
-        match api.ask::<Placed>(0, Method::POST, "/v1/join", Some(wish.clone()), deadline).await {
-            Ok(Placed { voter: true }) => break,
+        match api.ask(0, Method::POST, "/v1/join", Some(wish.clone()), deadline).await {
+            Ok(NodeAdded { voter: true, .. }) => break,
             Ok(_) => {}
             // All was done, and this node died before it heard so.
             Err(ApiError::Refused { .. }) if votes() => break,

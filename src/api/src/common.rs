@@ -2,6 +2,7 @@
 
 use roost_protocol::ErrorBody;
 use serde::{Deserialize, Serialize};
+use utoipa::openapi::{ObjectBuilder, Type};
 use utoipa::{IntoParams, ToSchema};
 
 /// The response to a request that failed.
@@ -19,6 +20,19 @@ pub struct Deleted {
     pub deleted: bool,
     /// A node that applied this log index shows the effect.
     pub applied: u64,
+}
+
+/// A setting was removed.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[schema(as = SettingRemoved)]
+pub struct Removed {
+    /// Always true.
+    pub deleted: bool,
+}
+
+/// The schema of a text that is one of these.
+pub(crate) fn one_of(texts: impl IntoIterator<Item = &'static str>) -> ObjectBuilder {
+    ObjectBuilder::new().schema_type(Type::String).enum_values(Some(texts))
 }
 
 /// How fresh a read must be.

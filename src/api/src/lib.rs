@@ -13,7 +13,17 @@ pub mod access;
 pub mod events;
 pub mod pages;
 
+pub mod health;
+pub mod cluster;
+pub mod nodes;
+pub mod authority;
+pub mod backups;
+pub mod disk;
+pub mod queues;
+pub mod policies;
+pub mod filter;
+pub mod webhooks;
 mod warning;
 
-pub use common::{Deleted, ErrorResponse, Freshness};
+pub use common::{Deleted, ErrorResponse, Freshness, Removed};
 pub use warning::Warning;

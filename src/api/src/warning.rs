@@ -1,12 +1,13 @@
 //! Warnings for operators, in `GET /v1/cluster`.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// Something that an operator should know.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct Warning {
-    /// Its kind, for programs.
+    /// The kind of warning, such as `issuer_unchecked` or `certificate_expiring`. More may be added.
     pub code: String,
     /// What is wrong.
     pub message: String,

@@ -28,27 +28,10 @@ pub use catalog::{Catalog, Chain, Span, up_to};
 pub use check::{check_backup, check_part};
 pub use name::{NO_CLUSTER, Name, Origin, descendant, is_cluster_id, name_of_keys};
 pub use place::{DRAFT, Place};
+pub use roost_api::backups::BackupSchedule as Schedule;
 pub use scratch::Scratch;
 pub use sealed::{KEY_FILE, Key, Writer};
 pub use source::Source;
-
-/// How the cluster makes backups by itself; it keeps this as a setting.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Schedule {
-    /// Where: a folder on each node, or `s3://bucket/prefix`. Without it there are none.
-    pub to: Option<String>,
-    /// From one to the next, in milliseconds.
-    pub every_ms: u64,
-    /// How many stay.
-    pub keep: u32,
-    /// From one part of the log to the next, in milliseconds. Without it only whole backups are made.
-    pub log_ms: Option<u64>,
-    /// Whether they are sealed with the key in the key folder.
-    pub encrypt: bool,
-    /// Why there are none for now.
-    pub paused: Option<String>,
-}
 
 /// What came of the last one that was tried; the cluster keeps this too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,11 +51,9 @@ pub struct Outcome {
     pub upto: Option<LogPosition>,
 }
 
-impl Schedule {
-    /// Where the cluster keeps it.
-    pub fn about() -> About {
-        About::Setting(SettingId::new("backups").expect("a short name"))
-    }
+/// Where the cluster keeps the [`Schedule`].
+pub fn about_schedule() -> About {
+    About::Setting(SettingId::new("backups").expect("a short name"))
 }
 
 impl Outcome {
@@ -122,32 +103,6 @@ impl Record {
     pub fn cluster(&self, lineage: &Lineage) -> Option<String> {
         self.cluster.clone().or_else(|| lineage.first_life().map(name::cluster_id))
     }
-}
-
-/// How a schedule is doing, as `GET /v1/cluster` reports it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Health {
-    /// Whether backups succeed.
-    pub state: State,
-    /// When the last successful full backup began, in milliseconds since the Unix epoch.
-    pub last_ms: Option<u64>,
-    /// Why it is failing or paused.
-    pub reason: Option<String>,
-}
-
-/// The states of a schedule.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum State {
-    /// The last attempt succeeded.
-    Ok,
-    /// The destination has not received its first backup yet.
-    Pending,
-    /// An operator or a restore paused it.
-    Paused,
-    /// Also stands for states of later releases.
-    #[serde(other)]
-    Failing,
 }
 
 /// Seals the files of a key folder into one, but for the key that seals.

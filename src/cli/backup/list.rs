@@ -31,7 +31,7 @@ impl List {
             Some(address) => address,
             None => {
                 let hint = "name a directory or a bucket: roost backup list FOLDER";
-                let scheduled = ask_schedule(&self.target).await.context(hint)?.to;
+                let scheduled = ask_schedule(&self.target).await.context(hint)?.schedule.to;
                 scheduled.with_context(|| format!("no backups are scheduled; {hint}"))?
             }
         };

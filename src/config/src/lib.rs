@@ -47,7 +47,7 @@ pub use otlp::Otlp;
 pub use paths::{path, path_parser};
 pub(crate) use text::decode;
 pub use text::read_text;
-pub use values::{ByteSize, Engine, LogFormat, Peers, PlainHttp, TlsFiles, host_of};
+pub use values::{ByteSize, Engine, LogFormat, Peers, PlainHttp, TlsFiles, host_of, is_local};
 
 use values::{listen_address, plain, plainly};
 

@@ -64,6 +64,14 @@ pub fn host_of(address: &str) -> Option<&str> {
     (!host.is_empty() && !host.contains(odd)).then_some(host)
 }
 
+/// Whether an address, with or without a port, names no other machine than the one that uses it.
+pub fn is_local(address: &str) -> bool {
+    let host = host_of(address).unwrap_or(address);
+    let ip = host.trim_matches(['[', ']']).parse();
+    host.eq_ignore_ascii_case("localhost")
+        || ip.is_ok_and(|ip: std::net::IpAddr| ip.is_loopback() || ip.is_unspecified())
+}
+
 /// Nodes with their peer addresses: `1=host:port,2=host:port`, in a file also a table.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Peers(pub BTreeMap<u64, String>);

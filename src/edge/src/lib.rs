@@ -29,7 +29,6 @@ use roost_service::{Service, StartError, tls};
 
 use bounds::admission::Gate;
 use bounds::unsent::Unsent;
-use http::check::Check;
 use listeners::quic;
 
 pub use http::openapi;
@@ -42,7 +41,6 @@ pub(crate) struct Context {
     service: Arc<Service>,
     gate: Gate,
     unsent: Unsent,
-    check: Check,
 }
 
 impl Context {
@@ -50,7 +48,6 @@ impl Context {
         Arc::new(Self {
             gate: Gate::new(&service.options),
             unsent: Unsent::within(service.options.max_unsent_bytes),
-            check: Check::default(),
             service,
         })
     }

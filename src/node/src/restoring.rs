@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
 use roost_backups::{
-    Outcome, Record, Schedule, Source, Writer, check_backup, check_part, descendant,
+    Outcome, Record, Schedule, Source, Writer, about_schedule, check_backup, check_part, descendant,
 };
 use roost_cluster::{MemberNode, recovery, replay};
 use roost_config::disk::remove_folder;
@@ -207,12 +207,12 @@ fn silence(store: &Store) -> anyhow::Result<Vec<Command>> {
         })
         .collect();
     // Nor may it remove the old one's backups.
-    if let Some(note) = store.view(|view| view.note(&Schedule::about()))?
+    if let Some(note) = store.view(|view| view.note(&about_schedule()))?
         && let Ok(schedule) = serde_json::from_slice::<Schedule>(&note)
     {
         let paused = Schedule { paused: Some(PAUSED.to_owned()), ..schedule };
         let value = Some(serde_json::to_vec(&paused)?.into());
-        commands.push(Command::Note { about: Schedule::about(), value });
+        commands.push(Command::Note { about: about_schedule(), value });
     }
     Ok(commands)
 }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Error, anyhow};
+use roost_api::authority::{Ca, CaRotation, RotationStep as Step};
 use roost_cluster::{NodeId, PeerTls, SubmitError, host};
 use roost_config::keys::{
     ClusterKeys, KeyError, fingerprint, from_pem, hosts_of, is_issued_by, to_pem,
@@ -22,7 +23,6 @@ use roost_storage::model::SettingId;
 use roost_storage::note::About;
 use rustls::pki_types::CertificateDer;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::errors::{bad_request, error, submit_error};
@@ -58,13 +58,6 @@ struct Rotation {
     finishing: bool,
     /// The nodes that have done this step.
     confirmed: BTreeSet<NodeId>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Step {
-    Trusting,
-    Switching,
 }
 
 impl Setting {
@@ -246,29 +239,30 @@ fn internal(why: KeyError) -> ErrorBody {
 }
 
 /// The rotation that is under way, as the API shows it, by this node's state.
-pub fn shown_rotation(service: &Service) -> Option<Value> {
+pub fn shown_rotation(service: &Service) -> Option<CaRotation> {
     let rotation = stored::<Setting>(service, &about()).ok()??.rotation?;
     let waiting_for: Vec<_> = members(service).difference(&rotation.confirmed).copied().collect();
-    Some(json!({
-        "next_fingerprint": from_pem(&rotation.next).first().map(fingerprint),
-        "step": rotation.step,
-        "finishing": rotation.finishing,
-        "waiting_for": waiting_for,
-    }))
+    let next_fingerprint = fingerprint(from_pem(&rotation.next).first()?);
+    Some(CaRotation {
+        next_fingerprint,
+        step: rotation.step,
+        finishing: rotation.finishing,
+        waiting_for,
+    })
 }
 
 /// The authority, as the API shows it.
-pub async fn shown(service: &Service) -> Result<Value, ErrorBody> {
+pub async fn shown(service: &Service) -> Result<Ca, ErrorBody> {
     service.cluster.read_barrier(service.deadline()).await.map_err(|why| submit_error(&why))?;
     let keys = read_keys(service).await.map_err(internal)?;
     let setting = stored::<Setting>(service, &about())?.filter(|it| it.is_about(&keys));
     let trusted = setting.map_or_else(|| keys.trusted().to_vec(), |it| it.trusted());
-    Ok(json!({
-        "fingerprint": trusted.first().map(fingerprint),
-        "certificates": to_pem(&trusted),
-        "has_key": trusted.first().is_some_and(|ca| keys.has_key(ca)),
-        "rotation": shown_rotation(service),
-    }))
+    Ok(Ca {
+        fingerprint: trusted.first().map(fingerprint).unwrap_or_default(),
+        certificates: to_pem(&trusted),
+        has_key: trusted.first().is_some_and(|ca| keys.has_key(ca)),
+        rotation: shown_rotation(service),
+    })
 }
 
 /// Begins a rotation, unless one is under way.

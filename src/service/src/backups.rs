@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use roost_backups::{Outcome, Place, Schedule};
+use roost_backups::{Outcome, Place, Schedule, about_schedule};
 use roost_protocol::ErrorBody;
 use tokio::time::Instant;
 
@@ -37,7 +37,7 @@ async fn run(service: &Arc<Service>) {
     loop {
         noted.mark_unchanged();
         let leads = service.cluster.status().leader == Some(service.cluster.node_id());
-        let schedule = read::<Schedule>(service, Schedule::about()).await.ok().flatten();
+        let schedule = read::<Schedule>(service, about_schedule()).await.ok().flatten();
         let schedule = schedule.filter(|schedule| leads && schedule.paused.is_none());
         // A changed schedule is tried at once: the change may be the fix.
         if scheduler.as_ref().map(|scheduler| &scheduler.schedule) != schedule.as_ref() {

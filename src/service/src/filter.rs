@@ -12,6 +12,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roost_api::filter::{FilterKind as Kind, Otherwise};
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Wanted};
 use roost_storage::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES};
@@ -22,8 +23,7 @@ use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
-pub use self::question::Kind;
-use self::question::question;
+use self::question::{kind_of, question};
 use super::Service;
 use super::convert::message_body;
 use super::errors::error;
@@ -55,16 +55,6 @@ pub struct Settings {
     /// What it is asked about besides messages and edits.
     #[serde(default)]
     pub kinds: BTreeSet<Kind>,
-}
-
-/// The rule for a filter without an answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Otherwise {
-    /// The message is stored as it is.
-    Pass,
-    /// It is refused; the sender may try again.
-    Refuse,
 }
 
 impl Settings {
@@ -180,15 +170,13 @@ impl Filter {
 
 /// Whether a command is of a kind that a filter sees.
 pub(crate) fn is_content(command: &Command) -> bool {
-    Kind::of(command).is_some()
+    kind_of(command).is_some()
 }
 
 /// The filter, if it has a word in a command of this origin.
 pub(crate) fn concerned<'a>(active: &'a Active, command: &Command, by: By) -> Option<&'a Settings> {
     let set = active.filter.as_ref().filter(|set| by == By::User || set.back_ends)?;
-    Kind::of(command)
-        .is_some_and(|kind| kind.has_body() || set.kinds.contains(&kind))
-        .then_some(set)
+    kind_of(command).is_some_and(|kind| kind.has_body() || set.kinds.contains(&kind)).then_some(set)
 }
 
 /// Asks a filter that is [`concerned`] what is to become of a command.
@@ -200,7 +188,7 @@ pub(crate) async fn ask(
     settings: &Settings,
     command: Command,
 ) -> Result<Command, ErrorBody> {
-    let Some(kind) = Kind::of(&command) else { return Ok(command) };
+    let Some(kind) = kind_of(&command) else { return Ok(command) };
     if is_repetition(service, &command).await? {
         return Ok(command);
     }

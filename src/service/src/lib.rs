@@ -109,6 +109,7 @@ pub struct Service {
     uploading: tokio::sync::Mutex<()>,
     paces: policies::Paces,
     links: operations::Links,
+    check: operations::Check,
     /// Called, on a thread that may block, when the store has passed a full check.
     pub on_check_passed: OnceLock<Arc<dyn Fn() + Send + Sync>>,
     began: Instant,
@@ -199,6 +200,7 @@ impl Service {
             uploading: tokio::sync::Mutex::default(),
             paces: policies::Paces::default(),
             links: operations::Links::default(),
+            check: operations::Check::default(),
             on_check_passed: OnceLock::new(),
             began: Instant::now(),
             metrics: Metrics::new(options.data.clone()),

@@ -341,8 +341,8 @@ impl Metrics {
     }
 
     /// Notes how the backup schedule is doing, if there is one.
-    pub(crate) fn backups(&self, health: Option<&roost_backups::Health>) {
-        use roost_backups::State;
+    pub(crate) fn backups(&self, health: Option<&roost_api::backups::BackupHealth>) {
+        use roost_api::backups::BackupState as State;
         let state = health.map(|health| health.state);
         self.backed_up_ms.set(health.and_then(|health| health.last_ms).unwrap_or(0));
         self.backup_scheduled.set(u64::from(state.is_some_and(|state| state != State::Paused)));

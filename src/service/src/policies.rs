@@ -9,13 +9,13 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+pub(crate) use roost_api::policies::{Blocks, Edits, Policies, PushTokens, Whom};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::Fault;
 use roost_storage::command::{Actor, Command, Ground, Revision, Target, Wanted};
 use roost_storage::model::{Contact, ConversationId, ConversationKind, SettingId, UserId};
 use roost_storage::note::About;
 use roost_storage::store::View;
-use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 pub(crate) use self::blocks::{adapt, hide_read_marks, typing_audience};
@@ -33,103 +33,14 @@ const MIN_READ_RATE: u32 = 1_800;
 /// Users whose pace is remembered before those are forgotten who are slow enough.
 const FEW_USERS: usize = 1_024;
 
-/// What holds; by default nothing keeps users from anything.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Policies {
-    /// With whom a user may begin a direct conversation.
-    pub(crate) direct: Whom,
-    /// Who may make groups and channels.
-    pub(crate) groups: Whom,
-    /// Whom a user may add to them.
-    pub(crate) add: Whom,
-    /// Whom a user sees come and go.
-    pub(crate) presence: Whom,
-    /// Who says what a user shows of itself.
-    pub(crate) profiles: Whom,
-    /// How often a user may change something in a minute, at each node; as often as it likes by default.
-    pub(crate) user_rate: Option<u32>,
-    /// The same for each connection.
-    pub(crate) connection_rate: Option<u32>,
-    /// Who may edit their own messages.
-    pub(crate) edits: Edits,
-    /// How far a block reaches.
-    pub(crate) blocks: Blocks,
-    /// Whether several users may have the same push token.
-    pub push_tokens: PushTokens,
+/// Where the cluster keeps the policies.
+pub(crate) fn about() -> About {
+    About::Setting(SettingId::new("policies").expect("a short name"))
 }
 
-/// Who may edit their own messages.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Edits {
-    /// Every sender who is neither muted nor blocked.
-    #[default]
-    Senders,
-    /// Only those who may also send a new message there.
-    Writers,
-}
-
-/// How far a block reaches.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Blocks {
-    /// The blocked user cannot write to the blocker, add them or see their presence.
-    #[default]
-    Basic,
-    /// Nor do they see the blocker's typing and read marks, or cause them a notification.
-    Strict,
-}
-
-/// Whether several users may have the same push token.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum PushTokens {
-    /// They may: an app can have several accounts on one phone.
-    #[default]
-    Shared,
-    /// A token belongs to the user who registered it last.
-    Exclusive,
-}
-
-/// Whom something may be done to.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Whom {
-    /// Anyone.
-    #[default]
-    Anyone,
-    /// Who is in a conversation with the user, and contacts.
-    Shared,
-    /// Contacts.
-    Contacts,
-    /// Nobody: that is the back end's.
-    BackEnd,
-}
-
-impl Policies {
-    /// Where the cluster keeps them.
-    pub fn about() -> About {
-        About::Setting(SettingId::new("policies").expect("a short name"))
-    }
-
-    /// Their rate limits.
-    pub(crate) fn rates(&self) -> Rates {
-        Rates { user: self.user_rate, connection: self.connection_rate }
-    }
-
-    /// What is wrong with them.
-    pub fn check(&self) -> Result<(), String> {
-        for (name, whom) in [("groups", self.groups), ("profiles", self.profiles)] {
-            if matches!(whom, Whom::Shared | Whom::Contacts) {
-                return Err(format!("`{name}` must be `anyone` or `back_end`"));
-            }
-        }
-        if [self.user_rate, self.connection_rate].contains(&Some(0)) {
-            return Err("a rate limit must be at least 1".to_owned());
-        }
-        Ok(())
-    }
+/// Their rate limits.
+pub(crate) fn rates(policies: &Policies) -> Rates {
+    Rates { user: policies.user_rate, connection: policies.connection_rate }
 }
 
 /// How many changes a minute a user and a connection may make.

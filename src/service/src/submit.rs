@@ -117,7 +117,7 @@ impl Service {
             return Ok(Started(Stage::Submitted(ticket, self.cluster.submit(command, deadline))));
         };
         let known = self.settings.get();
-        let rates = known.policies.rates();
+        let rates = policies::rates(&known.policies);
         let paced = checks.device.map_or(Ok(()), |it| self.pace(it, rates, &command, now));
         let passes = paced.is_ok()
             && checks.device.is_none_or(|device| {
@@ -262,7 +262,7 @@ async fn pass(
     let mut grounds = Vec::new();
     if let Some(device) = checks.device {
         device.check(service, fresh.version)?;
-        match fresh.policies.rates() {
+        match policies::rates(&fresh.policies) {
             same if same == rates => paced?,
             other => service.pace(device, other, &command, Instant::now())?,
         }

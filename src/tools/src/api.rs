@@ -13,12 +13,12 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::header::{ETAG, HeaderMap, HeaderValue, IF_MATCH};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use roost_config::host_of;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::access::Access;
-use super::connect::DOWN_FOR;
+use super::connect::{DOWN_FOR, PATIENCE};
 
 /// Time for one attempt.
 const ATTEMPT: Duration = Duration::from_secs(5);
@@ -201,6 +201,26 @@ impl Api {
     ) -> Result<T, ApiError> {
         let answer = self.call(first, method, path, json, deadline).await?;
         self.decode(&answer)
+    }
+
+    /// Calls without a body, for as long as a command waits.
+    pub async fn fetch<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+    ) -> Result<T, ApiError> {
+        self.ask(0, method, path, None, Instant::now() + PATIENCE).await
+    }
+
+    /// Calls with a JSON body, for as long as a command waits.
+    pub(crate) async fn submit<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: &impl Serialize,
+    ) -> anyhow::Result<T> {
+        let body = Some(serde_json::to_vec(body)?.into());
+        Ok(self.ask(0, method, path, body, Instant::now() + PATIENCE).await?)
     }
 
     /// Reads an answer, borrowing from it where the type can.

@@ -3,17 +3,14 @@
 use anyhow::{Context as _, bail};
 use clap::Args;
 use reqwest::Method;
-use roost_cluster::EvictionBlocked;
+use roost_api::disk::{DiskChange, DiskSettings, EvictionBlocked, EvictionForecast, WhenFull};
 use roost_config::duration;
-use serde::{Deserialize, Serialize};
-use serde_json::json;
 
 use super::api::Api;
 use super::output::{note, say, time};
 use super::queue;
 use super::survey::ask_all;
 use super::target::Target;
-use super::webhook::ask;
 
 const PATH: &str = "/v1/disk";
 
@@ -40,51 +37,25 @@ pub struct Disk {
     target: Target,
 }
 
-/// As the nodes take it.
-#[derive(Debug, Default, PartialEq, Serialize)]
-struct Wanted {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    when_full: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    min_age_ms: Option<u64>,
-}
-
-#[derive(Deserialize)]
-struct Shown {
-    when_full: String,
-    kept_from_ms: Option<u64>,
-    min_age_ms: Option<u64>,
-}
-
-#[derive(Deserialize)]
-struct Forecast {
-    node: u64,
-    messages: u64,
-    bytes: u64,
-    before_ms: Option<u64>,
-    blocked: Option<EvictionBlocked>,
-}
-
 impl Disk {
     /// Shows the settings, after the changes if there are any.
     pub async fn run(self) -> anyhow::Result<()> {
-        let mut wanted = Wanted::default();
-        self.changes.iter().try_for_each(|change| wanted.change(change))?;
+        let mut wanted = DiskChange::default();
+        self.changes.iter().try_for_each(|change| apply(&mut wanted, change))?;
         if self.dry_run {
             return self.count(&wanted).await;
         }
         let api = self.target.api()?;
-        if let Wanted { when_full: Some("let_go"), min_age_ms: Some(min_age_ms @ 1..) } = wanted {
+        if let DiskChange { when_full: Some(WhenFull::LetGo), min_age_ms: Some(1..) } = wanted {
             // An older node refuses this. Given both, it would ignore the minimum age and evict.
-            ask(&api, Method::PUT, PATH, Some(json!({ "min_age_ms": min_age_ms }))).await?;
+            let age = DiskChange { when_full: None, ..wanted };
+            api.submit::<DiskSettings>(Method::PUT, PATH, &age).await?;
         }
-        let answer = match self.changes.is_empty() {
-            true => ask(&api, Method::GET, PATH, None).await?,
-            false => ask(&api, Method::PUT, PATH, Some(json!(wanted))).await?,
+        let DiskSettings { when_full, kept_from_ms, min_age_ms } = match self.changes.is_empty() {
+            true => api.fetch(Method::GET, PATH).await?,
+            false => api.submit(Method::PUT, PATH, &wanted).await?,
         };
-        let Shown { when_full, kept_from_ms, min_age_ms } =
-            serde_json::from_slice(&answer).context("invalid response from the node")?;
-        say!("when-full={}", when_full.replace('_', "-"));
+        say!("when-full={}", if when_full == WhenFull::LetGo { "let-go" } else { "refuse" });
         if let Some(min_age_ms) = min_age_ms {
             say!("min-age={}", queue::time(min_age_ms));
         }
@@ -95,12 +66,12 @@ impl Disk {
     }
 
     /// Asks each node: the one that is shortest of space decides what all of them delete.
-    async fn count(&self, wanted: &Wanted) -> anyhow::Result<()> {
+    async fn count(&self, wanted: &DiskChange) -> anyhow::Result<()> {
         let (access, path) = (self.target.access()?, format!("{PATH}/dry-run"));
         let (mut most, mut failure) = (None, None);
         for node in ask_all(self.target.addresses()?, &access).await? {
             let api = Api::new(std::slice::from_ref(&node.address), &access)?;
-            let answer = match ask(&api, Method::POST, &path, Some(json!(wanted))).await {
+            let answer = match api.submit(Method::POST, &path, wanted).await {
                 Ok(answer) => answer,
                 Err(why) => {
                     note!("{} is not counted: {why:#}", node.address);
@@ -108,12 +79,11 @@ impl Disk {
                     continue;
                 }
             };
-            let Forecast { node, messages, bytes, before_ms, blocked } =
-                serde_json::from_slice(&answer).context("invalid response from the node")?;
+            let EvictionForecast { node, messages, bytes, before_ms, blocked } = answer;
             if let Some(before_ms) = before_ms {
                 let (size, before) = (bytes.div_ceil(1 << 20), time(before_ms));
                 say!("node {node} would evict about {size} MiB: data sent before {before}");
-            } else if let Some(why) = blocked {
+            } else if let Some(why) = blocked.map(why_blocked) {
                 say!("node {node} is low on disk space, but would evict nothing: {why}");
             }
             most = most.max(Some(messages));
@@ -126,42 +96,50 @@ impl Disk {
     }
 }
 
-impl Wanted {
-    fn change(&mut self, change: &str) -> anyhow::Result<()> {
-        let (name, value) = change.split_once('=').unwrap_or((change, ""));
-        let plain = |word: &str| word.trim().to_lowercase().replace(['_', ' '], "-");
-        match (plain(name).trim_matches('-'), plain(value).trim_matches('-')) {
-            ("when-full", "let-go" | "evict") => self.when_full = Some("let_go"),
-            ("when-full", "refuse") => self.when_full = Some("refuse"),
-            ("min-age", "none") => self.min_age_ms = Some(0),
-            ("min-age", _) => {
-                self.min_age_ms =
-                    Some(duration::millis(value).with_context(|| format!("`{change}`"))?);
-            }
-            _ => bail!(
-                "invalid change `{change}`: use when-full=evict, when-full=refuse or \
-                 min-age=DURATION"
-            ),
-        }
-        Ok(())
+/// The reason in words, with what to do about it.
+pub(crate) fn why_blocked(why: EvictionBlocked) -> impl std::fmt::Display {
+    match why {
+        EvictionBlocked::OtherFiles => roost_cluster::EvictionBlocked::OtherFiles,
+        EvictionBlocked::TooFewMessages => roost_cluster::EvictionBlocked::TooFewMessages,
+        EvictionBlocked::SpaceNotBack => roost_cluster::EvictionBlocked::SpaceNotBack,
+        EvictionBlocked::Upgrading => roost_cluster::EvictionBlocked::Upgrading,
     }
+}
+
+fn apply(wanted: &mut DiskChange, change: &str) -> anyhow::Result<()> {
+    let (name, value) = change.split_once('=').unwrap_or((change, ""));
+    let plain = |word: &str| word.trim().to_lowercase().replace(['_', ' '], "-");
+    match (plain(name).trim_matches('-'), plain(value).trim_matches('-')) {
+        ("when-full", "let-go" | "evict") => wanted.when_full = Some(WhenFull::LetGo),
+        ("when-full", "refuse") => wanted.when_full = Some(WhenFull::Refuse),
+        ("min-age", "none") => wanted.min_age_ms = Some(0),
+        ("min-age", _) => {
+            wanted.min_age_ms =
+                Some(duration::millis(value).with_context(|| format!("`{change}`"))?);
+        }
+        _ => bail!(
+            "invalid change `{change}`: use when-full=evict, when-full=refuse or \
+                 min-age=DURATION"
+        ),
+    }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn parse(change: &str) -> anyhow::Result<Wanted> {
-        let mut wanted = Wanted::default();
-        wanted.change(change).map(|()| wanted)
+    fn parse(change: &str) -> anyhow::Result<DiskChange> {
+        let mut wanted = DiskChange::default();
+        apply(&mut wanted, change).map(|()| wanted)
     }
 
     #[test]
     fn a_change_is_read_as_people_type_it() {
         for typed in ["when-full=evict", "When_Full = Let_Go", " when-full=let go "] {
-            assert_eq!(parse(typed).unwrap().when_full, Some("let_go"), "{typed}");
+            assert_eq!(parse(typed).unwrap().when_full, Some(WhenFull::LetGo), "{typed}");
         }
-        assert_eq!(parse("when-full=refuse").unwrap().when_full, Some("refuse"));
+        assert_eq!(parse("when-full=refuse").unwrap().when_full, Some(WhenFull::Refuse));
         assert_eq!(parse("Min_Age = 2H").unwrap().min_age_ms, Some(7_200_000));
         assert_eq!(parse("min-age=none").unwrap().min_age_ms, Some(0));
         for wrong in ["let-go", "when-full", "when-full=drop", "min-age", "min-age=1M"] {

@@ -1,15 +1,13 @@
 //! `roost filter`: who has a word before a message is stored.
 
-use anyhow::Context as _;
-use bytes::Bytes;
 use clap::{Args, Subcommand, ValueEnum};
 use reqwest::Method;
-use serde::Serialize;
-use serde_json::{Value, json};
+use roost_api::Removed;
+use roost_api::filter::{self, FilterKind, FilterSet, FilterStatus, NewFilter};
+use serde_json::Value;
 
 use super::output::{name, pretty_json, say};
 use super::target::Target;
-use super::webhook::{ask, tell};
 
 const PATH: &str = "/v1/filter";
 
@@ -78,8 +76,7 @@ enum Otherwise {
     Refuse,
 }
 
-#[derive(Debug, Clone, Copy, ValueEnum, Serialize)]
-#[serde(rename_all = "snake_case")]
+#[derive(Debug, Clone, Copy, ValueEnum)]
 enum Kind {
     /// Users' names, pictures and data
     Profile,
@@ -94,42 +91,48 @@ enum Kind {
 impl Filter {
     /// Does what is wished.
     pub async fn run(self) -> anyhow::Result<()> {
-        match self.wish {
+        let set: FilterSet = match self.wish {
             Wish::Set { url, timeout_ms, otherwise, back_ends, kinds, target } => {
-                let otherwise = match otherwise {
-                    Otherwise::Pass => "pass",
-                    Otherwise::Refuse => "refuse",
-                };
-                let wanted = json!({
-                    "url": url, "timeout_ms": timeout_ms, "otherwise": otherwise, "back_ends": back_ends,
-                    "kinds": kinds,
+                let otherwise = Some(match otherwise {
+                    Otherwise::Pass => filter::Otherwise::Pass,
+                    Otherwise::Refuse => filter::Otherwise::Refuse,
                 });
-                tell(&ask(&target.api()?, Method::PUT, PATH, Some(wanted)).await?)
+                let kinds = kinds.into_iter().map(|kind| match kind {
+                    Kind::Profile => FilterKind::Profile,
+                    Kind::Conversation => FilterKind::Conversation,
+                    Kind::Relation => FilterKind::Relation,
+                    Kind::Reaction => FilterKind::Reaction,
+                });
+                let (timeout_ms, kinds) = (Some(timeout_ms), kinds.collect());
+                let wanted = NewFilter { url, timeout_ms, otherwise, back_ends, kinds };
+                target.api()?.submit(Method::PUT, PATH, &wanted).await?
             }
             Wish::Secret { target } => {
-                tell(&ask(&target.api()?, Method::POST, "/v1/filter/secret", None).await?)
+                target.api()?.fetch(Method::POST, "/v1/filter/secret").await?
             }
             Wish::Remove { target } => {
-                ask(&target.api()?, Method::DELETE, PATH, None).await.map(drop)
+                target.api()?.fetch::<Removed>(Method::DELETE, PATH).await?;
+                return Ok(());
             }
-            Wish::Status { json, target } => {
-                show(&ask(&target.api()?, Method::GET, PATH, None).await?, json)
-            }
-        }
+            Wish::Status { json, target } => return show(&target, json).await,
+        };
+        set.secret.iter().for_each(|secret| say!("{secret}"));
+        Ok(())
     }
 }
 
-fn show(answer: &Bytes, as_json: bool) -> anyhow::Result<()> {
-    let filter: Value = serde_json::from_slice(answer).context("invalid response from the node")?;
+async fn show(target: &Target, as_json: bool) -> anyhow::Result<()> {
+    let api = target.api()?;
     if as_json {
-        return pretty_json(&filter);
+        // With exactly the fields that the node sent, whatever its release.
+        return pretty_json(&api.fetch::<Value>(Method::GET, PATH).await?);
     }
-    let text = |field: &str| filter[field].as_str().map(|text| name(text).into_owned());
-    let state = match (text("last_error"), filter["resting"].as_bool()) {
-        (Some(why), Some(true)) => format!("failing, circuit breaker open: {why}"),
-        (Some(why), _) => format!("the last request failed: {why}"),
-        (None, _) => "answers".to_owned(),
+    let FilterStatus { url, last_error, resting, .. } = api.fetch(Method::GET, PATH).await?;
+    let state = match last_error.as_deref().map(name) {
+        Some(why) if resting => format!("failing, circuit breaker open: {why}"),
+        Some(why) => format!("the last request failed: {why}"),
+        None => "answers".to_owned(),
     };
-    say!("{}  {state}", text("url").unwrap_or_default());
+    say!("{}  {state}", name(&url));
     Ok(())
 }

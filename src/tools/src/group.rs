@@ -8,12 +8,12 @@ use std::time::Duration;
 use clap::{Args, Subcommand, ValueEnum};
 use reqwest::Method;
 use roost_api::conversations::{Conversation, RetentionChange};
+use roost_api::queues::RetentionForecast;
 use roost_client::Calls as _;
 use roost_client::protocol::reply::MembersCount;
 use roost_client::protocol::request::{Conversations, CreateConversation};
 use roost_client::protocol::{CompactString, ConversationKind, Retention};
 use roost_storage::model::{ConversationId, UserId};
-use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -253,11 +253,6 @@ impl ShowMembers {
     }
 }
 
-#[derive(Deserialize)]
-struct Released {
-    messages: u64,
-}
-
 impl Keep {
     async fn run(self) -> anyhow::Result<()> {
         let id = self.conversation.as_str();
@@ -266,7 +261,7 @@ impl Keep {
         if self.dry_run {
             let path = format!("{path}/dry-run");
             let answer = ask(&self.target.api()?, Method::POST, &path, Some(wanted)).await?;
-            let Released { messages } = serde_json::from_slice(&answer)?;
+            let RetentionForecast { messages } = serde_json::from_slice(&answer)?;
             say!("would delete {messages} messages now; nothing was changed");
             return Ok(());
         }

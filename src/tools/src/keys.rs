@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use anyhow::bail;
 use clap::{Args, Subcommand};
 use reqwest::Method;
+use roost_api::authority::TokenKeyRetired;
 use roost_config::keys::ClusterKeys;
 use roost_config::{DEFAULT_DATA, NodeConfig, Peers, host_of, path_parser};
-use serde_json::Value;
 use tokio::time::Instant;
 
 use super::connect::PATIENCE;
@@ -95,7 +95,7 @@ async fn retire(kid: Option<String>, target: &Target) -> anyhow::Result<()> {
     };
     let path = format!("/v1/token-keys/{kid}");
     let deadline = Instant::now() + PATIENCE;
-    target.api()?.ask::<Value>(0, Method::DELETE, &path, None, deadline).await?;
+    target.api()?.ask::<TokenKeyRetired>(0, Method::DELETE, &path, None, deadline).await?;
     say!("tokens that {kid} signed are refused from now on");
     Ok(())
 }

@@ -32,6 +32,7 @@ pub mod schedule;
 pub mod send;
 mod setting;
 pub mod status;
+mod status_json;
 mod survey;
 pub mod tail;
 pub mod target;

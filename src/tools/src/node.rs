@@ -1,20 +1,19 @@
 //! `roost node`: which nodes belong to the cluster, and which one leads.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use bytes::Bytes;
 use clap::{Args, Subcommand};
 use reqwest::Method;
+use roost_api::cluster::NodeStatus;
+use roost_api::nodes::{
+    LeaderMoved, NewLeader, NewNode, NodeAdded, NodeAddress, NodeMoved, NodeRemoved, RemovedNodeKey,
+};
 use roost_config::host_of;
-use serde::Deserialize;
-use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::api::is_loopback;
-use super::connect::PATIENCE;
 use super::output::{note, say};
 use super::target::Target;
 use crate::invitation::{Invitation, digest};
@@ -108,11 +107,6 @@ enum Wish {
     },
 }
 
-#[derive(Deserialize)]
-struct Added {
-    voter: bool,
-}
-
 impl Node {
     /// Carries the wish out.
     pub async fn run(self) -> anyhow::Result<()> {
@@ -124,16 +118,18 @@ impl Node {
             }
             Wish::Move { node, peer_addr, target } => {
                 check_address(&peer_addr)?;
-                let wish = Some(json!({ "peer_addr": peer_addr }));
                 let path = format!("/v1/cluster/nodes/{node}");
-                ask::<Value>(&target, Method::PUT, &path, wish).await?;
+                let NodeMoved { peer_addr, .. } =
+                    target.api()?.submit(Method::PUT, &path, &NodeAddress { peer_addr }).await?;
                 say!("the peer address of node {node} is now {peer_addr}");
                 Ok(())
             }
             Wish::Remove { node, retire_keys, target } => remove(node, retire_keys, &target).await,
             Wish::Lead { node, target } => {
-                let wish = Some(json!({ "node": node }));
-                ask::<Value>(&target, Method::POST, "/v1/cluster/leader", wish).await?;
+                let _: LeaderMoved = target
+                    .api()?
+                    .submit(Method::POST, "/v1/cluster/leader", &NewLeader { node })
+                    .await?;
                 say!("node {node} leads");
                 Ok(())
             }
@@ -141,25 +137,14 @@ impl Node {
     }
 }
 
-#[derive(Deserialize)]
-struct Removed {
-    /// Older nodes do not say.
-    token_keys: Option<Vec<TokenKey>>,
-}
-
-#[derive(Deserialize)]
-struct TokenKey {
-    kid: String,
-}
-
 async fn remove(node: u64, retire_keys: bool, target: &Target) -> anyhow::Result<()> {
     let query = if retire_keys { "?retire_keys=true" } else { "" };
     let path = format!("/v1/cluster/nodes/{node}{query}");
-    let Removed { token_keys } = ask(target, Method::DELETE, &path, None).await?;
+    let NodeRemoved { token_keys, .. } = target.api()?.fetch(Method::DELETE, &path).await?;
     say!("node {node} is no longer a member of the cluster");
     if retire_keys {
         let keys = token_keys.context("an older node answered: the token keys were not retired")?;
-        for TokenKey { kid } in keys {
+        for RemovedNodeKey { kid, .. } in keys {
             say!("tokens that {kid} signed are refused from now on");
         }
     } else if token_keys.is_none_or(|keys| !keys.is_empty()) {
@@ -171,17 +156,6 @@ async fn remove(node: u64, retire_keys: bool, target: &Target) -> anyhow::Result
     Ok(())
 }
 
-#[derive(Deserialize)]
-struct Inviting {
-    node: u64,
-    nodes: BTreeMap<u64, Member>,
-}
-
-#[derive(Deserialize)]
-struct Member {
-    client_addr: String,
-}
-
 async fn invite(
     replaces: Option<u64>,
     retire_keys: bool,
@@ -189,7 +163,7 @@ async fn invite(
     target: &Target,
 ) -> anyhow::Result<()> {
     let keys = target.folders.open_keys()?;
-    let cluster: Inviting = ask(target, Method::GET, "/v1/cluster", None).await?;
+    let cluster: NodeStatus = target.api()?.fetch(Method::GET, "/v1/cluster").await?;
     if let Some(node) = replaces.filter(|node| !cluster.nodes.contains_key(node)) {
         bail!("node {node} is not a member of this cluster");
     }
@@ -239,8 +213,9 @@ async fn add(node: u64, peer_addr: &str, target: &Target) -> anyhow::Result<()> 
     check_address(peer_addr)?;
     let mut told = false;
     loop {
-        let wish = Some(json!({ "node": node, "peer_addr": peer_addr }));
-        let added: Added = ask(target, Method::POST, "/v1/cluster/nodes", wish).await?;
+        let wish = NewNode { node, peer_addr: peer_addr.to_owned() };
+        let added: NodeAdded =
+            target.api()?.submit(Method::POST, "/v1/cluster/nodes", &wish).await?;
         if added.voter {
             say!("node {node} is now a voting member of the cluster");
             return Ok(());
@@ -250,15 +225,4 @@ async fn add(node: u64, peer_addr: &str, target: &Target) -> anyhow::Result<()> 
         }
         sleep(PAUSE).await;
     }
-}
-
-async fn ask<T: for<'a> Deserialize<'a>>(
-    target: &Target,
-    method: Method,
-    path: &str,
-    wish: Option<Value>,
-) -> anyhow::Result<T> {
-    let api = target.api()?;
-    let wish = wish.map(|wish| Bytes::from(wish.to_string()));
-    Ok(api.ask(0, method, path, wish, Instant::now() + PATIENCE).await?)
 }

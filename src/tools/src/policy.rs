@@ -1,6 +1,6 @@
 //! `roost policy`: what the cluster leaves to its users.
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use clap::Args;
 use reqwest::Method;
 use serde_json::{Map, Value};
@@ -8,7 +8,6 @@ use serde_json::{Map, Value};
 use super::output::{pretty_json, say};
 use super::setting;
 use super::target::Target;
-use super::webhook::ask;
 
 const PATH: &str = "/v1/policies";
 
@@ -37,19 +36,18 @@ impl Policy {
     /// Shows the policies, after the changes if there are any.
     pub async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
-        let changed = |mut policies: Map<String, Value>| {
+        // By name rather than as `Policies`: the node's release decides which policies there are.
+        let changed = |policies: &mut Map<String, Value>| {
             for change in &self.changes {
-                let (name, value) = parse(change, &policies)?;
+                let (name, value) = parse(change, policies)?;
                 policies.insert(name, value);
             }
-            Ok(Value::Object(policies))
+            Ok(())
         };
-        let answer = match self.changes.is_empty() {
-            true => ask(&api, Method::GET, PATH, None).await?,
+        let policies: Map<String, Value> = match self.changes.is_empty() {
+            true => api.fetch(Method::GET, PATH).await?,
             false => setting::change(&api, (PATH, PATH), changed).await?,
         };
-        let policies: Map<String, Value> =
-            serde_json::from_slice(&answer).context("invalid response from the node")?;
         if self.json {
             return pretty_json(&Value::Object(policies));
         }

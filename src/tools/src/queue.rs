@@ -3,13 +3,13 @@
 use anyhow::{Context as _, bail};
 use clap::Args;
 use reqwest::Method;
+use roost_api::Removed;
+use roost_api::queues::{QueueLimits, TrimForecast};
 use roost_config::duration;
-use serde::{Deserialize, Serialize};
 
 use super::output::say;
 use super::setting;
 use super::target::Target;
-use super::webhook::ask;
 
 const PATH: &str = "/v1/queues";
 
@@ -40,19 +40,6 @@ pub struct Queue {
     target: Target,
 }
 
-/// As the nodes say it.
-#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
-struct Kept {
-    items: Option<u64>,
-    ms: Option<u64>,
-}
-
-#[derive(Deserialize)]
-struct Trimmed {
-    items: u64,
-    queues: u64,
-}
-
 impl Queue {
     /// Shows how much is kept, after the changes if there are any.
     pub async fn run(self) -> anyhow::Result<()> {
@@ -64,34 +51,27 @@ impl Queue {
             Some(user) => (format!("{PATH}?user={user}"), format!("/v1/users/{user}/queue")),
             None => (PATH.to_owned(), PATH.to_owned()),
         };
-        let read = |answer: &[u8]| {
-            serde_json::from_slice::<Kept>(answer).context("invalid response from the node")
-        };
-        let mut kept = read(&ask(&api, Method::GET, &shown, None).await?)?;
+        let mut kept: QueueLimits = api.fetch(Method::GET, &shown).await?;
+        let changed =
+            |kept: &mut QueueLimits| self.changes.iter().try_for_each(|change| apply(kept, change));
         let is_default = self.changes == ["default"] && self.user.is_some();
         if !is_default {
-            self.changes.iter().try_for_each(|change| kept.change(change))?;
+            changed(&mut kept)?;
         }
         if self.dry_run {
             if is_default {
-                kept = read(&ask(&api, Method::GET, PATH, None).await?)?;
+                kept = api.fetch(Method::GET, PATH).await?;
             }
-            let (path, wanted) = (format!("{set}/dry-run"), serde_json::to_value(kept)?);
-            let answer = ask(&api, Method::POST, &path, Some(wanted)).await?;
-            let Trimmed { items, queues } =
-                serde_json::from_slice(&answer).context("invalid response from the node")?;
+            let TrimForecast { items, queues } =
+                api.submit(Method::POST, &format!("{set}/dry-run"), &kept).await?;
             say!("would delete {items} items from {queues} queues now; nothing was changed");
             return Ok(());
         }
         if is_default {
-            ask(&api, Method::DELETE, &set, None).await?;
-            kept = read(&ask(&api, Method::GET, &shown, None).await?)?;
+            api.fetch::<Removed>(Method::DELETE, &set).await?;
+            kept = api.fetch(Method::GET, &shown).await?;
         } else if !self.changes.is_empty() {
-            let changed = |mut kept: Kept| {
-                self.changes.iter().try_for_each(|change| kept.change(change))?;
-                Ok(serde_json::to_value(kept)?)
-            };
-            kept = read(&setting::change(&api, (&shown, &set), changed).await?)?;
+            kept = setting::change(&api, (&shown, &set), changed).await?;
         }
         let shown = |bound: Option<String>| bound.unwrap_or_else(|| "none".to_owned());
         say!("items={}", shown(kept.items.map(|items| items.to_string())));
@@ -100,25 +80,23 @@ impl Queue {
     }
 }
 
-impl Kept {
-    fn change(&mut self, change: &str) -> anyhow::Result<()> {
-        let (name, value) = change.split_once('=').unwrap_or((change, ""));
-        let (name, value) = (name.trim().to_lowercase(), value.trim());
-        let is_none = value.eq_ignore_ascii_case("none");
-        match name.as_str() {
-            "items" if is_none => self.items = None,
-            "items" => {
-                let digits = value.replace([',', '_'], "");
-                self.items = Some(digits.parse().with_context(|| format!("`{change}`"))?);
-            }
-            "time" if is_none => self.ms = None,
-            "time" => {
-                self.ms = Some(duration::millis(value).with_context(|| format!("`{change}`"))?);
-            }
-            _ => bail!("invalid change `{change}`: use items=NUMBER or time=DURATION"),
+fn apply(kept: &mut QueueLimits, change: &str) -> anyhow::Result<()> {
+    let (name, value) = change.split_once('=').unwrap_or((change, ""));
+    let (name, value) = (name.trim().to_lowercase(), value.trim());
+    let is_none = value.eq_ignore_ascii_case("none");
+    match name.as_str() {
+        "items" if is_none => kept.items = None,
+        "items" => {
+            let digits = value.replace([',', '_'], "");
+            kept.items = Some(digits.parse().with_context(|| format!("`{change}`"))?);
         }
-        Ok(())
+        "time" if is_none => kept.ms = None,
+        "time" => {
+            kept.ms = Some(duration::millis(value).with_context(|| format!("`{change}`"))?);
+        }
+        _ => bail!("invalid change `{change}`: use items=NUMBER or time=DURATION"),
     }
+    Ok(())
 }
 
 /// A time as commands take it.
@@ -135,16 +113,16 @@ mod tests {
 
     #[test]
     fn a_change_is_read_as_people_type_it() {
-        let mut kept = Kept::default();
+        let mut kept = QueueLimits::default();
         for change in [" Items = 100,000 ", "time=90d"] {
-            kept.change(change).unwrap();
+            apply(&mut kept, change).unwrap();
         }
-        assert_eq!(kept, Kept { items: Some(100_000), ms: Some(90 * 86_400_000) });
+        assert_eq!(kept, QueueLimits { items: Some(100_000), ms: Some(90 * 86_400_000) });
         assert_eq!([90 * 86_400_000, 5_400_000, 1_001].map(time), ["90d", "90m", "1001ms"]);
-        kept.change("items=none").unwrap();
+        apply(&mut kept, "items=none").unwrap();
         assert_eq!(kept.items, None);
         for wrong in ["item=3", "items", "items=many", "time=5", "time=1M", "default"] {
-            let why = format!("{:#}", kept.change(wrong).unwrap_err());
+            let why = format!("{:#}", apply(&mut kept, wrong).unwrap_err());
             assert!(why.contains(wrong), "{why}");
         }
     }

@@ -1,11 +1,10 @@
 //! `roost keys rotate-ca`: a new certificate authority for a running cluster.
 
-use std::fmt;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use reqwest::Method;
-use serde::{Deserialize, Serialize};
+use roost_api::authority::{Ca, CaRotation, RotationStep};
 use tokio::time::{Instant, sleep};
 
 use super::connect::PATIENCE;
@@ -43,39 +42,26 @@ enum Action {
     Status,
 }
 
-#[derive(Deserialize)]
-struct Authority {
-    fingerprint: String,
-    rotation: Option<Rotation>,
-}
-
-/// A rotation that is under way, as a node shows it.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Rotation {
-    next_fingerprint: String,
-    step: String,
-    finishing: bool,
-    waiting_for: Vec<u64>,
-}
-
-impl fmt::Display for Rotation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "CA rotation to {}: ", name(&self.next_fingerprint))?;
-        let nodes: Vec<_> = self.waiting_for.iter().map(|node| format!("node {node}")).collect();
-        let task = if self.step == "trusting" { "trust it" } else { "switch to it" };
-        match (nodes.is_empty(), self.finishing) {
-            (false, _) => write!(f, "waiting for {} to {task}", nodes.join(", ")),
-            (true, true) => write!(f, "finishing"),
-            (true, false) => write!(f, "all nodes trust it; next: roost keys rotate-ca finish"),
-        }
-    }
+/// A rotation's progress, in one line.
+pub(crate) fn progress(rotation: &CaRotation) -> String {
+    let nodes: Vec<_> = rotation.waiting_for.iter().map(|node| format!("node {node}")).collect();
+    let task = match rotation.step {
+        RotationStep::Trusting => "trust it",
+        RotationStep::Switching => "switch to it",
+    };
+    let state = match (nodes.is_empty(), rotation.finishing) {
+        (false, _) => &format!("waiting for {} to {task}", nodes.join(", ")),
+        (true, true) => "finishing",
+        (true, false) => "all nodes trust it; next: roost keys rotate-ca finish",
+    };
+    format!("CA rotation to {}: {state}", name(&rotation.next_fingerprint))
 }
 
 impl RotateCa {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let Self { action, target } = self;
         // The key folder changes meanwhile, and with it whom this command trusts.
-        let ask = async |method, path: &str| -> anyhow::Result<Authority> {
+        let ask = async |method, path: &str| -> anyhow::Result<Ca> {
             let path = format!("/v1/cluster/ca{path}");
             Ok(target.api()?.ask(0, method, &path, None, Instant::now() + PATIENCE).await?)
         };
@@ -85,7 +71,7 @@ impl RotateCa {
             Action::Cancel => ask(Method::DELETE, "/rotation").await?,
             Action::Status => ask(Method::GET, "").await?,
         };
-        let is_awaited = |rotation: &Rotation| match action {
+        let is_awaited = |rotation: &CaRotation| match action {
             Action::Start => !rotation.waiting_for.is_empty(),
             Action::Finish => true,
             Action::Cancel | Action::Status => false,
@@ -100,7 +86,7 @@ impl RotateCa {
             say!("no rotation is under way; no other CA is trusted");
             return Ok(());
         };
-        say!("{rotation}");
+        say!("{}", progress(&rotation));
         if action == Action::Start {
             note!(
                 "note: before you finish, give clients that pin the CA both certificates: ca.crt in the key directory, or \

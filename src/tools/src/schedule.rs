@@ -3,14 +3,12 @@
 use anyhow::{Context as _, bail};
 use clap::Args;
 use reqwest::Method;
-use roost_backups::{Outcome, Schedule as Kept};
-use serde::Deserialize;
+use roost_api::backups::{BackupOutcome, BackupSchedule, Backups};
 
 use super::output::{note, say, time};
 use super::queue::time as length;
 use super::setting;
 use super::target::Target;
-use super::webhook::ask;
 
 const PATH: &str = "/v1/backups";
 
@@ -35,32 +33,16 @@ pub struct Schedule {
     target: Target,
 }
 
-/// As the nodes say it.
-#[derive(Debug, Deserialize)]
-struct Shown {
-    #[serde(flatten)]
-    kept: Kept,
-    cluster: Option<String>,
-    last: Option<Outcome>,
-    last_log: Option<Outcome>,
-}
-
 impl Schedule {
     /// Shows the schedule, after the changes if there are any.
     pub async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
-        let changed = |mut kept: Kept| {
-            for wish in &self.changes {
-                change(&mut kept, wish)?;
-            }
-            Ok(serde_json::to_value(kept)?)
-        };
-        let answer = match self.changes.is_empty() {
-            true => ask(&api, Method::GET, PATH, None).await?,
+        let changed =
+            |kept: &mut BackupSchedule| self.changes.iter().try_for_each(|wish| change(kept, wish));
+        let Backups { schedule: kept, cluster, last, last_log } = match self.changes.is_empty() {
+            true => api.fetch(Method::GET, PATH).await?,
             false => setting::change(&api, (PATH, PATH), changed).await?,
         };
-        let Shown { kept, cluster, last, last_log } =
-            serde_json::from_slice(&answer).context("invalid response from the node")?;
         say!("to={}", kept.to.as_deref().unwrap_or("none"));
         say!("every={}", length(kept.every_ms));
         say!("log={}", kept.log_ms.map_or_else(|| "none".to_owned(), length));
@@ -81,7 +63,7 @@ impl Schedule {
             );
         }
         for (what, outcome) in [("last", last), ("last log", last_log)] {
-            let Some(Outcome { at_ms, node, name, error, .. }) = outcome else { continue };
+            let Some(BackupOutcome { at_ms, node, name, error, .. }) = outcome else { continue };
             let at = time(at_ms);
             match (name, error) {
                 (Some(name), Some(why)) => {
@@ -96,7 +78,7 @@ impl Schedule {
     }
 }
 
-fn change(kept: &mut Kept, wish: &str) -> anyhow::Result<()> {
+fn change(kept: &mut BackupSchedule, wish: &str) -> anyhow::Result<()> {
     let (name, value) = wish.split_once('=').unwrap_or((wish, ""));
     let (name, value) = (name.trim().to_lowercase(), value.trim());
     let word = value.to_lowercase();
@@ -131,7 +113,7 @@ mod tests {
 
     #[test]
     fn a_change_is_read_as_people_type_it() {
-        let mut kept = Kept::default();
+        let mut kept = BackupSchedule::default();
         for wish in
             [" To = /mnt/My Backups", "every=6h", "log=1MIN", "KEEP=3", "encrypt=Yes", "paused=yes"]
         {
@@ -144,7 +126,7 @@ mod tests {
             change(&mut kept, wish).unwrap();
         }
         assert_eq!((kept.paused, kept.log_ms), (None, None));
-        kept = Kept::default();
+        kept = BackupSchedule::default();
         for wrong in ["to", "every=daily", "log=often", "keep=all", "encrypt=perhaps", "where=x"] {
             let why = format!("{:#}", change(&mut kept, wrong).unwrap_err());
             assert!(why.contains(wrong), "{why}");

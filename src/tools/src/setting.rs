@@ -5,8 +5,9 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use bytes::Bytes;
 use reqwest::Method;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use tokio::time::{Instant, sleep};
 
 use super::api::{Api, ApiError};
@@ -16,25 +17,55 @@ use super::connect::PATIENCE;
 const LONGEST_PAUSE_MS: u64 = 50;
 
 /// Reads a setting at `shown`, and writes what `change` makes of it to `set` if it has not changed meanwhile;
-/// otherwise again. Returns the answer to the write.
-pub(crate) async fn change<T: DeserializeOwned>(
+/// otherwise again. Returns the response to the write. Fields that `T` lacks, such as a later release's, are written back
+/// as they were read; a node ignores those that cannot be set.
+pub(crate) async fn change<T: Serialize + DeserializeOwned, R: DeserializeOwned>(
     api: &Api,
     (shown, set): (&str, &str),
-    change: impl Fn(T) -> anyhow::Result<Value>,
-) -> anyhow::Result<Bytes> {
+    change: impl Fn(&mut T) -> anyhow::Result<()>,
+) -> anyhow::Result<R> {
     let deadline = Instant::now() + PATIENCE;
     loop {
         let read = api.call(0, Method::GET, shown, None, Instant::now() + PATIENCE).await?;
-        let known = serde_json::from_slice(&read.body).context("invalid response from the node")?;
-        let wanted = Some(Bytes::from(change(known)?.to_string()));
+        let wanted = Some(changed(&read.body, &change)?);
         let api = api.if_match(read.tag);
         match api.call(read.node, Method::PUT, set, wanted, Instant::now() + PATIENCE).await {
             Err(ApiError::Changed) if Instant::now() < deadline => {}
             Err(ApiError::Changed) => {
                 bail!("this setting keeps being changed concurrently: try again")
             }
-            answer => return Ok(answer?.body),
+            answer => return Ok(api.decode(&answer?)?),
         }
         sleep(Duration::from_millis(rand::random_range(0..LONGEST_PAUSE_MS))).await;
+    }
+}
+
+fn changed<T: Serialize + DeserializeOwned>(
+    read: &[u8],
+    change: impl Fn(&mut T) -> anyhow::Result<()>,
+) -> anyhow::Result<Bytes> {
+    let invalid = "invalid response from the node";
+    let mut fields: Map<String, Value> = serde_json::from_slice(read).context(invalid)?;
+    let mut setting: T = serde_json::from_slice(read).context(invalid)?;
+    change(&mut setting)?;
+    if let Value::Object(known) = serde_json::to_value(setting)? {
+        fields.extend(known);
+    }
+    Ok(serde_json::to_vec(&fields)?.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use roost_api::queues::QueueLimits;
+
+    use super::*;
+
+    #[test]
+    fn unknown_fields_are_written_back() {
+        let written = changed(br#"{"items":1,"later":true,"ms":2}"#, |limits: &mut QueueLimits| {
+            limits.items = None;
+            Ok(())
+        });
+        assert_eq!(written.unwrap(), r#"{"items":null,"later":true,"ms":2}"#);
     }
 }

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use clap::Args;
-use roost_backups::{Health, State};
-use roost_cluster::ClockTrust;
+use roost_api::backups::{BackupHealth, BackupState};
+use roost_api::cluster::ClockTrust;
+use roost_cluster::Room;
 
 use super::exit::{Cause, Failure};
 use super::output::{aligned, name, note, pretty_json, say};
@@ -122,17 +123,17 @@ fn print_tables(answers: &[Answer]) {
     }
     let newest = statuses(answers).max_by_key(|status| status.applied);
     if let Some(rotation) = newest.and_then(|status| status.ca_rotation.as_ref()) {
-        say!("{rotation}");
+        say!("{}", super::rotate_ca::progress(rotation));
     }
-    if let Some(Health { state, last_ms, reason }) = backups(answers) {
+    if let Some(BackupHealth { state, last_ms, reason }) = backups(answers) {
         let state = match state {
-            State::Ok => "ok".to_owned(),
-            State::Pending => "waiting for the first one at this destination".to_owned(),
-            State::Paused => format!(
+            BackupState::Ok => "ok".to_owned(),
+            BackupState::Pending => "waiting for the first one at this destination".to_owned(),
+            BackupState::Paused => format!(
                 "paused ({})",
                 super::output::one_line(reason.as_deref().unwrap_or_default())
             ),
-            State::Failing => "failing".to_owned(),
+            BackupState::Failing => "failing".to_owned(),
         };
         let last = last_ms.map_or_else(|| "never".to_owned(), super::output::time);
         say!("scheduled backups: {state}; last success: {last}");
@@ -140,7 +141,7 @@ fn print_tables(answers: &[Answer]) {
 }
 
 /// How scheduled backups are doing, by the node that has applied most.
-fn backups(answers: &[Answer]) -> Option<&Health> {
+fn backups(answers: &[Answer]) -> Option<&BackupHealth> {
     let nodes = statuses(answers).filter(|status| status.backups.is_some());
     nodes.max_by_key(|status| status.applied)?.backups.as_ref()
 }
@@ -193,7 +194,7 @@ pub(crate) fn troubles(answers: &[Answer]) -> Vec<Trouble> {
         )
     }));
     troubles.extend(difference(answers));
-    if let Some(Health { state: State::Failing, reason, .. }) = backups(answers) {
+    if let Some(BackupHealth { state: BackupState::Failing, reason, .. }) = backups(answers) {
         let why = super::output::one_line(reason.as_deref().unwrap_or_default());
         let to_do = "Fix the cause; the leader retries within ten minutes";
         troubles.push(trouble(format!("scheduled backups fail: {why}"), to_do));
@@ -238,6 +239,11 @@ fn silence(answer: &Answer) -> Option<Trouble> {
     Some(trouble(what, format!("Start that node{instead}")))
 }
 
+/// How full a node's disk is.
+pub(crate) fn room(status: &NodeStatus) -> Option<Room> {
+    status.room.map(|room| Room { used: room.used, most: room.most })
+}
+
 /// What a node says that somebody has to see.
 fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
     let removed = status.removed.as_ref().map(|reason| {
@@ -261,7 +267,7 @@ fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
             "Synchronize its clock with NTP",
         )
     });
-    let room = status.room.filter(|room| room.is_scarce()).map(|room| {
+    let room = room(status).filter(|room| room.is_scarce()).map(|room| {
         let what = match room.is_full() {
             true => "its disk is full: sends are refused until there is disk space".to_owned(),
             false => format!(
@@ -271,7 +277,9 @@ fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
             ),
         };
         let what = match status.eviction_blocked {
-            Some(why) => format!("{what}, and nothing is evicted: {why}"),
+            Some(why) => {
+                format!("{what}, and nothing is evicted: {}", super::disk::why_blocked(why))
+            }
             None => what,
         };
         trouble(
@@ -308,7 +316,7 @@ fn difference(answers: &[Answer]) -> Option<Trouble> {
 mod tests {
     use super::super::survey::tests::{answer, silence};
     use super::*;
-    use roost_cluster::Room;
+    use roost_api::cluster::DiskUsage;
 
     const MEMBERS: [&str; 3] = ["a:1", "a:2", "a:3"];
 
@@ -350,12 +358,12 @@ mod tests {
             "clock": "contradicted", "ahead_ms": -90_000, "stamped_ms": 1, "settled_ms": 1,
         });
         status.time = Some(serde_json::from_value(time).unwrap());
-        status.room = Some(Room { used: 90 << 20, most: 100 << 20 });
+        status.room = Some(DiskUsage { used: 90 << 20, most: 100 << 20 });
         status.alarm = Some("states differ".to_owned());
         let told: Vec<_> = warnings(&status).map(|trouble| trouble.what).collect();
         assert!(told[0].contains("90 s behind") && told[2] == "states differ", "{told:?}");
         assert!(told[1].contains("nearly full, with 90 of 100 MiB"), "{told:?}");
-        status.eviction_blocked = Some(roost_cluster::EvictionBlocked::OtherFiles);
+        status.eviction_blocked = Some(roost_api::disk::EvictionBlocked::OtherFiles);
         assert!(warnings(&status).any(|it| it.what.contains("nothing is evicted: other files")));
     }
 }

@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use reqwest::Method;
-use roost_api::Warning;
-use roost_cluster::{EvictionBlocked, PeerStatus, Room, TimeStatus};
+use roost_api::cluster::ClusterNode;
+pub(crate) use roost_api::cluster::NodeStatus;
 use roost_config::host_of;
 use roost_protocol::ErrorCode;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use tokio::time::Instant;
 
 use super::access::Access;
@@ -25,126 +25,15 @@ use super::exit::Cause;
 /// How long a node may take to answer.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// What a node says of itself.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct NodeStatus {
-    /// Its number.
-    pub(crate) node: u64,
-    /// `leader`, `follower`, …
-    pub(crate) role: String,
-    /// Why it does not belong to the cluster any more, if it does not.
-    #[serde(default)]
-    pub(crate) removed: Option<String>,
-    /// The members that it refuses because they run on an older copy of their data folder.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) outdated_nodes: Vec<u64>,
-    /// The rotation of the cluster's CA that is under way.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) ca_rotation: Option<super::rotate_ca::Rotation>,
-    /// What it runs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) build: Option<String>,
-    /// The rules of the log in force, and the newest that it knows; the first release has none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) rules: Option<u32>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) knows_rules: Option<u32>,
-    /// Whether it can serve; older nodes don't say.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) ready: Option<bool>,
-    /// The leader, as it knows it.
-    pub(crate) leader: Option<u64>,
-    /// The current term.
-    pub(crate) term: u64,
-    /// Newest log entry.
-    pub(crate) last_log: Option<u64>,
-    /// Newest committed entry.
-    pub(crate) committed: Option<u64>,
-    /// Newest applied entry.
-    pub(crate) applied: Option<u64>,
-    /// Newest checkpoint.
-    pub(crate) checkpoint: Option<u64>,
-    /// The digest of its state, and the entry after which it was taken.
-    pub(crate) digest: Option<StateDigest>,
-    /// What it holds.
-    #[serde(default)]
-    pub(crate) counts: Counts,
-    /// All members.
-    #[serde(default)]
-    pub(crate) nodes: BTreeMap<u64, Member>,
-    /// How the others look from it; older nodes don't say.
-    #[serde(default)]
-    pub(crate) peers: BTreeMap<u64, PeerStatus>,
-    /// What it believes of the time; older nodes don't say.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) time: Option<TimeStatus>,
-    /// How full its disk is.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) room: Option<Room>,
-    /// Why it evicts nothing although it is short of space.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) eviction_blocked: Option<EvictionBlocked>,
-    /// How scheduled backups are doing, if there are any.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) backups: Option<roost_backups::Health>,
-    /// Why somebody has to look after the cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) alarm: Option<String>,
-    /// What it warns of; older nodes send none.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) warnings: Vec<Warning>,
-}
-
-/// A state's digest.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StateDigest {
-    /// The newest entry in it.
-    pub(crate) applied: Option<u64>,
-    /// The digest in hexadecimal.
-    pub(crate) value: String,
-}
-
-/// How much a node holds.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Counts {
-    /// Users, each with a queue.
-    #[serde(default)]
-    pub(crate) users: u64,
-    /// Conversations.
-    #[serde(default)]
-    pub(crate) conversations: u64,
-    /// Messages.
-    #[serde(default)]
-    pub(crate) messages: u64,
-    /// References in all queues.
-    #[serde(default)]
-    pub(crate) references: u64,
-}
-
-/// A member, as the cluster knows it.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Member {
-    /// Where clients connect.
-    pub(crate) client_addr: String,
-    /// Where the other nodes do.
-    #[serde(default)]
-    pub(crate) peer_addr: String,
-    /// Whether it votes.
-    #[serde(default)]
-    pub(crate) voter: bool,
-}
-
-impl Member {
-    /// Where it may be asked: as it says itself, and at that port of the machine on which the other
-    /// nodes find it. A node that listens everywhere, or for its own machine, names no place.
-    fn addresses(&self) -> impl Iterator<Item = String> + use<> {
-        let is_a_place = host_of(&self.client_addr)
-            .is_some_and(|host| !host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()));
-        let port = self.client_addr.rsplit_once(':').map(|(_, port)| port);
-        let machine = self.peer_addr.rsplit_once(':').map(|(host, _)| host);
-        let there = machine.zip(port).map(|(host, port)| format!("{host}:{port}"));
-        is_a_place.then(|| self.client_addr.clone()).into_iter().chain(there)
-    }
+/// Where a member may be asked: as it says itself, and at that port of the machine on which the other
+/// nodes find it. A node that listens everywhere, or for its own machine, names no place.
+fn addresses(member: &ClusterNode) -> impl Iterator<Item = String> + use<> {
+    let is_a_place = host_of(&member.client_addr)
+        .is_some_and(|host| !host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()));
+    let port = member.client_addr.rsplit_once(':').map(|(_, port)| port);
+    let machine = member.peer_addr.rsplit_once(':').map(|(host, _)| host);
+    let there = machine.zip(port).map(|(host, port)| format!("{host}:{port}"));
+    is_a_place.then(|| member.client_addr.clone()).into_iter().chain(there)
 }
 
 /// One node's answer, or why there is none.
@@ -153,7 +42,7 @@ pub(crate) struct Answer {
     /// Where it was asked.
     pub(crate) address: String,
     /// What it says.
-    #[serde(flatten)]
+    #[serde(flatten, with = "super::status_json")]
     pub(crate) status: Option<NodeStatus>,
     /// Which member it should be, if it says nothing.
     #[serde(rename = "node", skip_serializing_if = "Option::is_none")]
@@ -217,7 +106,7 @@ fn members(answers: &[Answer]) -> BTreeMap<u64, Vec<String>> {
     let statuses = answers.iter().filter_map(|answer| answer.status.as_ref());
     for (id, member) in statuses.flat_map(|status| &status.nodes) {
         let places = members.entry(*id).or_default();
-        for address in member.addresses() {
+        for address in addresses(member) {
             if !places.contains(&address) {
                 places.push(address);
             }

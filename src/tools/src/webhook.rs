@@ -6,8 +6,11 @@ use anyhow::Context as _;
 use bytes::Bytes;
 use clap::{Args, Subcommand};
 use reqwest::Method;
+use roost_api::Deleted;
+use roost_api::webhooks::{
+    NewWebhook, WebhookDrops, WebhookReplay, WebhookReplaying, WebhookSecret, WebhookSet, Webhooks,
+};
 use roost_cluster::host::unix_ms;
-use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -91,45 +94,31 @@ enum Wish {
     },
 }
 
-#[derive(Deserialize)]
-struct Made {
-    secret: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Listed {
-    webhooks: Vec<Value>,
-    node: u64,
-    called_by: Option<u64>,
-}
-
 impl Webhook {
     /// Does what is wished.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.wish {
             Wish::Set { id, url, user, kinds, paused, max_bot_chain, target } => {
-                let mut wanted =
-                    json!({ "url": url, "user": user, "kinds": kinds, "paused": paused });
-                if let Some(limit) = max_bot_chain {
-                    wanted["max_bot_chain"] = limit.into();
-                }
-                let made = ask(&target.api()?, Method::PUT, &path(&id, ""), Some(wanted)).await?;
-                tell(&made)
+                let wanted = NewWebhook { url, user, kinds, paused, max_bot_chain };
+                let set: WebhookSet =
+                    target.api()?.submit(Method::PUT, &path(&id, ""), &wanted).await?;
+                set.secret.iter().for_each(|secret| say!("{secret}"));
             }
             Wish::Secret { id, target } => {
-                tell(&ask(&target.api()?, Method::POST, &path(&id, "/secret"), None).await?)
+                let WebhookSecret { secret, .. } =
+                    target.api()?.fetch(Method::POST, &path(&id, "/secret")).await?;
+                say!("{secret}");
             }
             Wish::Replay { id, after, target } => {
-                let wanted = json!({ "after": after });
-                ask(&target.api()?, Method::POST, &path(&id, "/replay"), Some(wanted))
-                    .await
-                    .map(drop)
+                let (path, wanted) = (path(&id, "/replay"), WebhookReplay { after });
+                target.api()?.submit::<WebhookReplaying>(Method::POST, &path, &wanted).await?;
             }
             Wish::Remove { id, target } => {
-                ask(&target.api()?, Method::DELETE, &path(&id, ""), None).await.map(drop)
+                target.api()?.fetch::<Deleted>(Method::DELETE, &path(&id, "")).await?;
             }
-            Wish::Status { json, target } => status(&target, json).await,
+            Wish::Status { json, target } => status(&target, json).await?,
         }
+        Ok(())
     }
 }
 
@@ -148,59 +137,45 @@ pub async fn ask(
     Ok(api.call(0, method, path, body, Instant::now() + PATIENCE).await?.body)
 }
 
-/// Prints a secret that is told only now.
-pub(crate) fn tell(answer: &Bytes) -> anyhow::Result<()> {
-    let Made { secret } =
-        serde_json::from_slice(answer).context("invalid response from the node")?;
-    if let Some(secret) = secret {
-        say!("{secret}");
-    }
-    Ok(())
-}
-
 /// Shows the webhooks as the node knows them that calls; as another one does where that gives no answer.
 async fn status(target: &Target, as_json: bool) -> anyhow::Result<()> {
-    let mut found: Option<Listed> = None;
+    let mut found: Option<(Webhooks, Bytes)> = None;
     for address in target.addresses()? {
         let api = Api::new(&[address], &target.access()?)?;
         let Ok(answer) = ask(&api, Method::GET, "/v1/webhooks", None).await else { continue };
-        let listed: Listed =
+        let listed: Webhooks =
             serde_json::from_slice(&answer).context("invalid response from the node")?;
-        let calls = listed.called_by == Some(listed.node);
-        found = if calls { Some(listed) } else { found.or(Some(listed)) };
-        if calls {
+        if listed.called_by == Some(listed.node) {
+            found = Some((listed, answer));
             break;
         }
+        found.get_or_insert((listed, answer));
     }
-    let Listed { webhooks, called_by, .. } = found.context("no node answers")?;
+    let (Webhooks { webhooks, called_by, .. }, answer) = found.context("no node answers")?;
     if as_json {
-        return pretty_json(&json!({ "webhooks": webhooks, "called_by": called_by }));
+        // With exactly the fields that the node sent, whatever its release.
+        let sent: Value = serde_json::from_slice(&answer)?;
+        return pretty_json(&json!({ "webhooks": sent["webhooks"], "called_by": called_by }));
     }
     for hook in webhooks {
-        let text = |field: &str| hook[field].as_str().map(|text| name(text).into_owned());
-        let behind = match hook["lag"].as_u64() {
+        let behind = match hook.lag {
             Some(0) => "caught up".to_owned(),
             Some(lag) => format!("{lag} events behind"),
             None => "the node is installing a snapshot".to_owned(),
         };
-        let state = match (text("paused"), text("last_error"), seconds_until(&hook)) {
+        let seconds = hook.next_try_ms.map(|ms| ms.saturating_sub(unix_ms()).div_ceil(1_000));
+        let [paused, error] = [&hook.paused, &hook.last_error].map(|why| why.as_deref().map(name));
+        let state = match (paused, error, seconds) {
             (Some(why), ..) => format!("paused: {why}"),
             (_, Some(why), Some(seconds)) => format!("failing: {why}; next try in {seconds} s"),
             (_, Some(why), None) => format!("{behind}; {why}"),
             _ => behind,
         };
-        say!("{}  {}  {state}", text("id").unwrap_or_default(), text("url").unwrap_or_default());
-        if let Some(last) = hook["dropped"]["last"].as_str() {
-            let ago_s =
-                unix_ms().saturating_sub(hook["dropped"]["at_ms"].as_u64().unwrap_or(0)) / 1_000;
-            let ago = humantime::format_duration(Duration::from_secs(ago_s));
-            say!("  {} dropped; the last {ago} ago: {last}", hook["dropped"]["count"]);
+        say!("{}  {}  {state}", name(&hook.id), name(&hook.url));
+        if let Some(WebhookDrops { count, last, at_ms }) = hook.dropped {
+            let ago = Duration::from_secs(unix_ms().saturating_sub(at_ms) / 1_000);
+            say!("  {count} dropped; the last {} ago: {last}", humantime::format_duration(ago));
         }
     }
     Ok(())
-}
-
-fn seconds_until(hook: &Value) -> Option<u64> {
-    let next_ms = hook["next_try_ms"].as_u64()?;
-    Some(next_ms.saturating_sub(unix_ms()).div_ceil(1_000))
 }

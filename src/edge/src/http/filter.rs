@@ -1,114 +1,74 @@
-//! The filter that has a word before a message is stored.
+//! The settings of the message filter.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use roost_protocol::ErrorCode;
-use roost_service::errors::bad_request;
-use roost_service::events::webhooks::{Networks, check, new_secret};
-use roost_service::filter::{Kind, Otherwise, Settings};
-use roost_service::settings::active;
-use roost_service::settings::change::change;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use roost_api::Removed;
+use roost_api::filter::{FilterSet, FilterStatus, NewFilter};
+use roost_service::Admin;
 
 use super::ApiError;
-use super::input::{JsonBody, field};
+use super::input::{By, JsonBody};
+use super::route::{Route, delete, get, group, post, put};
 use super::unknown::NoBody;
 use crate::Context;
 
-/// How long the filter may take, in milliseconds: unless it is said, and at most.
-const TIMEOUT_MS: (u64, u64) = (1_000, 5_000);
-/// Secrets that questions are signed with at a time: the newest, and the one before it.
-const SECRETS: usize = 2;
-
-fn missing() -> ApiError {
-    ApiError::new(ErrorCode::NotFound, "no filter is set")
+pub(super) fn routes() -> Vec<Route> {
+    let routes = vec![
+get("/v1/filter", "getFilter", show)
+.summary("Read the message filter")
+.details("Its settings, and how its requests go at the node that answers.")
+.ok(200, "The filter")
+.errors(&[404]),
+put("/v1/filter", "setFilter", set)
+.summary("Set the message filter")
+.details("Each message and each edit of users is sent to this URL before it is stored; the response passes, changes or \
+                 refuses it.")
+.ok(200, "It was changed")
+.ok(201, "It was set"),
+delete("/v1/filter", "removeFilter", remove)
+.summary("Remove the message filter")
+.details("Messages are stored unchecked from then on.")
+.ok(200, "It was removed")
+.errors(&[400, 404]),
+post("/v1/filter/secret", "renewFilterSecret", renew_secret)
+.summary("Rotate the filter's secret")
+.details("Requests are also signed with the previous one, until the next rotation.")
+.ok(201, "The new secret")
+.errors(&[400, 404])];
+    group("events", routes)
 }
 
-/// `GET /v1/filter`.
-pub(super) async fn show(State(context): State<Arc<Context>>) -> Result<Json<Value>, ApiError> {
-    let fresh = active::fresh(&context, context.deadline()).await?;
-    let Settings { url, timeout_ms, otherwise, back_ends, kinds, secrets: _ } =
-        fresh.filter.as_ref().ok_or_else(missing)?;
-    let standing = context.filter.standing();
-    Ok(Json(json!({
-        "url": url,
-        "timeout_ms": timeout_ms,
-        "otherwise": otherwise,
-        "back_ends": back_ends,
-        "kinds": kinds,
-        "last_error": standing.error,
-        "resting": standing.is_resting(),
-    })))
-}
-
-#[derive(Deserialize)]
-pub(super) struct NewFilter {
-    url: String,
-    timeout_ms: Option<u64>,
-    otherwise: Option<Otherwise>,
-    #[serde(default)]
-    back_ends: bool,
-    #[serde(default)]
-    kinds: BTreeSet<Kind>,
-}
-
-/// `PUT /v1/filter`: sets the filter, or changes it; a new one's secret is told only here.
-pub(super) async fn set(
+async fn show(
     State(context): State<Arc<Context>>,
+    By(by): By<Admin>,
+) -> Result<Json<FilterStatus>, ApiError> {
+    Ok(Json(context.filter_status(&by).await?))
+}
+
+async fn set(
+    State(context): State<Arc<Context>>,
+    By(by): By<Admin>,
     JsonBody(wanted): JsonBody<NewFilter>,
-) -> Result<(StatusCode, Json<Value>), ApiError> {
-    let NewFilter { url, timeout_ms, otherwise, back_ends, kinds } = wanted;
-    let networks = Networks::new(&context.options.webhook_networks);
-    field("url", check(&url, &networks).map_err(bad_request))?;
-    let timeout_ms = timeout_ms.unwrap_or(TIMEOUT_MS.0);
-    if !(1..=TIMEOUT_MS.1).contains(&timeout_ms) {
-        return Err(
-            bad_request(format!("`timeout_ms` must be between 1 and {}", TIMEOUT_MS.1)).into()
-        );
-    }
-    let otherwise = otherwise.unwrap_or(Otherwise::Pass);
-    let new = change(&context, Settings::about(), |filter: &mut Option<Settings>| {
-        let new = filter.is_none().then(new_secret);
-        let secrets =
-            filter.take().map_or_else(|| new.iter().cloned().collect(), |known| known.secrets);
-        let (url, kinds) = (url.clone(), kinds.clone());
-        *filter = Some(Settings { url, secrets, timeout_ms, otherwise, back_ends, kinds });
-        Ok::<_, ApiError>(new)
-    })
-    .await?;
-    let status = if new.is_some() { StatusCode::CREATED } else { StatusCode::OK };
-    Ok((status, Json(json!({ "url": url, "secret": new }))))
+) -> Result<(StatusCode, Json<FilterSet>), ApiError> {
+    let set = context.set_filter(&by, wanted).await?;
+    Ok((if set.secret.is_some() { StatusCode::CREATED } else { StatusCode::OK }, Json(set)))
 }
 
-/// `POST /v1/filter/secret`: another secret; the last one counts until the next change.
-pub(super) async fn renew_secret(
+async fn remove(
     State(context): State<Arc<Context>>,
+    By(by): By<Admin>,
     _: NoBody,
-) -> Result<(StatusCode, Json<Value>), ApiError> {
-    let secret = new_secret();
-    let url = change(&context, Settings::about(), |filter: &mut Option<Settings>| {
-        let settings = filter.as_mut().ok_or_else(missing)?;
-        settings.secrets.insert(0, secret.clone());
-        settings.secrets.truncate(SECRETS);
-        Ok::<_, ApiError>(settings.url.clone())
-    })
-    .await?;
-    Ok((StatusCode::CREATED, Json(json!({ "url": url, "secret": secret }))))
+) -> Result<Json<Removed>, ApiError> {
+    Ok(Json(context.remove_filter(&by).await?))
 }
 
-/// `DELETE /v1/filter`.
-pub(super) async fn remove(
+async fn renew_secret(
     State(context): State<Arc<Context>>,
+    By(by): By<Admin>,
     _: NoBody,
-) -> Result<Json<Value>, ApiError> {
-    change(&context, Settings::about(), |filter: &mut Option<Settings>| {
-        filter.take().ok_or_else(missing)
-    })
-    .await?;
-    Ok(Json(json!({ "deleted": true })))
+) -> Result<(StatusCode, Json<FilterSet>), ApiError> {
+    Ok((StatusCode::CREATED, Json(context.renew_filter_secret(&by).await?)))
 }

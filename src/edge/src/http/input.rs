@@ -17,8 +17,6 @@ use super::ApiError;
 use super::route::{Describe, Shape};
 use super::unknown::Unknown;
 
-pub(super) use roost_service::operations::field;
-
 /// A JSON body.
 pub(crate) struct JsonBody<T>(pub(crate) T);
 

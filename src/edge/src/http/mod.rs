@@ -14,11 +14,9 @@ mod unknown;
 mod input;
 pub(crate) mod route;
 mod description;
-mod undescribed;
 mod tags;
 mod join;
 mod health;
-mod token_keys;
 mod tokens;
 mod conversations;
 mod users;
@@ -26,9 +24,8 @@ mod accounts;
 mod access;
 mod feed;
 mod disk;
-mod dry_runs;
 mod cluster;
-mod events;
+mod webhooks;
 mod filter;
 mod policies;
 mod queues;
@@ -36,7 +33,6 @@ mod authority;
 mod backup;
 mod live;
 mod trace;
-pub(crate) mod check;
 
 #[cfg(test)]
 mod tests;
@@ -78,7 +74,16 @@ fn routes() -> Vec<Route> {
         users::routes,
         feed::routes,
         // Operators.
-        undescribed::of_administrators,
+        webhooks::routes,
+        filter::routes,
+        policies::routes,
+        queues::routes,
+        disk::routes,
+        backup::routes,
+        cluster::routes,
+        authority::routes,
+        join::routes,
+        health::routes,
     ];
     groups.into_iter().flat_map(|group| group()).collect()
 }

@@ -1,40 +1,42 @@
-//! What the cluster leaves to its users.
+//! The policies on what users may do.
 
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::extract::State;
-use axum::response::Response;
-use roost_config::auth::Identity;
-use roost_service::errors::bad_request;
-use roost_service::policies::Policies;
-use roost_service::settings;
-use roost_service::settings::change::change;
+use roost_api::policies::Policies;
+use roost_service::Admin;
 
 use super::ApiError;
-use super::input::JsonBody;
-use super::tags::{IfMatch, tagged};
+use super::input::{By, JsonBody};
+use super::route::{Route, get, group, put};
+use super::tags::{IfMatch, WithETag};
 use crate::Context;
 
-/// `GET /v1/policies`.
-pub(super) async fn show(State(context): State<Arc<Context>>) -> Result<Response, ApiError> {
-    context.refreshed(false).await?;
-    let policies: Policies = settings::read(&context, Policies::about()).await?.unwrap_or_default();
-    Ok(tagged(&policies, &policies))
+pub(super) fn routes() -> Vec<Route> {
+    let routes = vec![
+        get("/v1/policies", "showPolicies", show)
+            .summary("Read the policies on what users may do")
+            .ok(200, "The policies"),
+        put("/v1/policies", "setPolicies", set)
+            .summary("Set the policies on what users may do")
+            .details("For all nodes at once. What is not named returns to its default.")
+            .ok(200, "The new policies"),
+    ];
+    group("cluster", routes)
 }
 
-/// `PUT /v1/policies`: what is not named goes back to what it is by default.
-pub(super) async fn set(
+async fn show(
     State(context): State<Arc<Context>>,
-    Extension(by): Extension<Identity>,
-    expected: IfMatch,
+    By(by): By<Admin>,
+) -> Result<WithETag<Policies>, ApiError> {
+    Ok(WithETag(context.policies(&by).await?))
+}
+
+async fn set(
+    State(context): State<Arc<Context>>,
+    By(by): By<Admin>,
+    IfMatch(expected): IfMatch,
     JsonBody(wanted): JsonBody<Policies>,
-) -> Result<Response, ApiError> {
-    wanted.check().map_err(bad_request)?;
-    change(&context, Policies::about(), |policies: &mut Option<Policies>| {
-        expected.check(&policies.replace(wanted.clone()).unwrap_or_default())
-    })
-    .await?;
-    tracing::info!(by = by.user.as_str(), policies = ?wanted, "changed the policies");
-    Ok(tagged(&wanted, &wanted))
+) -> Result<WithETag<Policies>, ApiError> {
+    Ok(WithETag(context.set_policies(&by, &expected, wanted).await?))
 }

@@ -1,121 +1,122 @@
-//! How much of users' queues is kept.
+//! The limits of users' queues, and dry runs of limits and retentions.
+//!
+//! A dry run is a route of its own rather than a parameter, which an older node would ignore and then delete.
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::{Path, State};
-use axum::response::Response;
-use axum::{Extension, Json};
-use roost_config::auth::Identity;
-use roost_protocol::CompactString;
-use roost_service::convert::user_id;
-use roost_service::errors::bad_request;
-use roost_service::events::submit;
-use roost_service::settings::change::change_note;
-use roost_storage::command::Command;
-use roost_storage::note::{About, Kept};
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use roost_api::Removed;
+use roost_api::queues::{
+    QueueLimits, QueueOwner, RetentionDryRun, RetentionForecast, TrimForecast,
+};
+use roost_service::{Admin, Backend};
 
 use super::ApiError;
-use super::input::{JsonBody, Params};
-use super::tags::{IfMatch, tagged};
+use super::input::{By, JsonBody, Params};
+use super::route::{Route, delete, get, group, post, put};
+use super::tags::{IfMatch, WithETag};
 use super::unknown::NoBody;
 use crate::Context;
 
-/// Without a bound, all is kept.
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct Bounds {
-    items: Option<u64>,
-    ms: Option<u64>,
+pub(super) fn routes() -> Vec<Route> {
+    let cluster = vec![
+get("/v1/queues", "showQueues", show)
+.summary("Read the limits of queues")
+.ok(200, "The limits"),
+put("/v1/queues", "keepQueues", set)
+.summary("Set the limits of users' queues")
+.details("For all queues that have no limits of their own. What is not named has no limit. The oldest items are \
+                 trimmed first, within seconds.")
+.ok(200, "The new limits"),
+post("/v1/queues/dry-run", "dryRunQueues", dry_run)
+.summary("Count what queue limits would delete")
+.details("Of all queues that have no limits of their own. Nothing is changed.")
+.ok(200, "The count")];
+    let users = vec![
+put("/v1/users/{user}/queue", "keepQueue", set_one)
+.summary("Set the limits of a user's queue")
+.details("They replace the default for all. The oldest items are trimmed first, within seconds. `GET /v1/queues?user=` \
+                 reads them, with their `ETag`.")
+.ok(200, "The new limits"),
+delete("/v1/users/{user}/queue", "unkeepQueue", unset_one)
+.summary("Return a user's queue to the default limits")
+.ok(200, "It has the default limits"),
+post("/v1/users/{user}/queue/dry-run", "dryRunQueue", dry_run_one)
+.summary("Count what limits would delete from a user's queue")
+.details("Instead of its current limits. Nothing is changed.")
+.ok(200, "The count")];
+    let conversations = vec![
+        post("/v1/conversations/{id}/retention/dry-run", "dryRunRetention", dry_run_retention)
+            .summary("Count what a retention would delete")
+            .details("Of the messages that the conversation keeps now. Nothing is changed.")
+            .ok(200, "The count")
+            .errors(&[404]),
+    ];
+    [group("cluster", cluster), group("users", users), group("conversations", conversations)]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
-impl Bounds {
-    pub(super) fn checked(self) -> Result<Kept, ApiError> {
-        let Self { items, ms } = self;
-        if [items, ms].contains(&Some(0)) {
-            let why = "`items` and `ms` must be at least 1";
-            return Err(bad_request(why).into());
-        }
-        Ok(Kept { items, ms })
-    }
-}
-
-impl From<Kept> for Bounds {
-    fn from(Kept { items, ms }: Kept) -> Self {
-        Self { items, ms }
-    }
-}
-
-#[derive(Deserialize)]
-pub(super) struct Whose {
-    user: Option<CompactString>,
-}
-
-/// `GET /v1/queues`.
-pub(super) async fn show(
+async fn show(
     State(context): State<Arc<Context>>,
-    Params(Whose { user }): Params<Whose>,
-) -> Result<Response, ApiError> {
-    let user = user.as_deref().map(user_id).transpose()?;
-    context.refreshed(false).await?;
-    let look = context.reads.view(move |view| match &user {
-        Some(user) => view.kept(user),
-        None => Ok(view.note(&About::Queues)?.map(|note| Kept::read(&note)).unwrap_or_default()),
-    });
-    let bounds = Bounds::from(look.await?);
-    Ok(tagged(&bounds, &bounds))
+    By(by): By<Admin>,
+    Params(QueueOwner { user }): Params<QueueOwner>,
+) -> Result<WithETag<QueueLimits>, ApiError> {
+    Ok(WithETag(context.queue_limits(&by, user.as_deref()).await?))
 }
 
-/// `PUT /v1/queues`.
-pub(super) async fn set(
+async fn set(
     State(context): State<Arc<Context>>,
-    Extension(by): Extension<Identity>,
-    expected: IfMatch,
-    JsonBody(wanted): JsonBody<Bounds>,
-) -> Result<Response, ApiError> {
-    keep(&context, &by, About::Queues, &expected, wanted).await
+    By(by): By<Admin>,
+    IfMatch(expected): IfMatch,
+    JsonBody(wanted): JsonBody<QueueLimits>,
+) -> Result<WithETag<QueueLimits>, ApiError> {
+    Ok(WithETag(context.set_queue_limits(&by, None, &expected, wanted).await?))
 }
 
-/// `PUT /v1/users/{user}/queue`: this one is kept otherwise.
-pub(super) async fn set_one(
+async fn dry_run(
     State(context): State<Arc<Context>>,
-    Extension(by): Extension<Identity>,
-    Path(user): Path<CompactString>,
-    expected: IfMatch,
-    JsonBody(wanted): JsonBody<Bounds>,
-) -> Result<Response, ApiError> {
-    keep(&context, &by, About::Queue(user_id(&user)?), &expected, wanted).await
+    By(by): By<Admin>,
+    JsonBody(wanted): JsonBody<QueueLimits>,
+) -> Result<Json<TrimForecast>, ApiError> {
+    Ok(Json(context.dry_run_queues(&by, wanted).await?))
 }
 
-/// `DELETE /v1/users/{user}/queue`: it is kept like all others.
-pub(super) async fn unset_one(
+async fn set_one(
     State(context): State<Arc<Context>>,
-    Path(user): Path<CompactString>,
+    By(by): By<Admin>,
+    Path(user): Path<String>,
+    IfMatch(expected): IfMatch,
+    JsonBody(wanted): JsonBody<QueueLimits>,
+) -> Result<WithETag<QueueLimits>, ApiError> {
+    Ok(WithETag(context.set_queue_limits(&by, Some(&user), &expected, wanted).await?))
+}
+
+async fn unset_one(
+    State(context): State<Arc<Context>>,
+    By(by): By<Admin>,
+    Path(user): Path<String>,
     _: NoBody,
-) -> Result<Json<Value>, ApiError> {
-    let about = About::Queue(user_id(&user)?);
-    submit(&context, Command::Note { about, value: None }).await?;
-    Ok(Json(json!({ "deleted": true })))
+) -> Result<Json<Removed>, ApiError> {
+    Ok(Json(context.remove_queue_limits(&by, &user).await?))
 }
 
-async fn keep(
-    context: &Context,
-    by: &Identity,
-    about: About,
-    expected: &IfMatch,
-    wanted: Bounds,
-) -> Result<Response, ApiError> {
-    let kept = wanted.checked()?;
-    change_note(context, about.clone(), |own| {
-        // A user without bounds of its own has those of all.
-        let known =
-            own.cloned().map_or_else(|| context.reads.note(&About::Queues), |own| Ok(Some(own)))?;
-        expected.check(&Bounds::from(known.map(|note| Kept::read(&note)).unwrap_or_default()))?;
-        Ok::<_, ApiError>((Some(kept.note()), ()))
-    })
-    .await?;
-    tracing::info!(by = by.user.as_str(), ?about, ?kept, "changed the queue retention limits");
-    let bounds = Bounds::from(kept);
-    Ok(tagged(&bounds, &bounds))
+async fn dry_run_one(
+    State(context): State<Arc<Context>>,
+    By(by): By<Admin>,
+    Path(user): Path<String>,
+    JsonBody(wanted): JsonBody<QueueLimits>,
+) -> Result<Json<TrimForecast>, ApiError> {
+    Ok(Json(context.dry_run_queue(&by, &user, wanted).await?))
+}
+
+async fn dry_run_retention(
+    State(context): State<Arc<Context>>,
+    By(by): By<Backend>,
+    Path(id): Path<String>,
+    JsonBody(wanted): JsonBody<RetentionDryRun>,
+) -> Result<Json<RetentionForecast>, ApiError> {
+    Ok(Json(context.dry_run_retention(&by, &id, wanted).await?))
 }

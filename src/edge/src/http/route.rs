@@ -32,6 +32,8 @@ pub(crate) struct Shape {
     pub(crate) body: Option<Schema>,
     /// The body of a successful response, by media type.
     pub(crate) content: Vec<(&'static str, Schema)>,
+    /// The headers of a successful response: name and description.
+    pub(crate) response_headers: Vec<(&'static str, &'static str)>,
     /// Error statuses.
     pub(crate) errors: BTreeSet<u16>,
     /// The schemas that these refer to.
@@ -42,6 +44,11 @@ impl Shape {
     /// A reference to a type's schema.
     pub(crate) fn refer<T: ToSchema>(&mut self) -> Schema {
         Ref::from_schema_name(schema::add::<T>(&mut self.schemas)).into()
+    }
+
+    /// Adds a successful response's body that is text.
+    pub(crate) fn text(&mut self, media_type: &'static str) {
+        self.content.push((media_type, String::schema()));
     }
 
     /// Adds an optional request header.
@@ -161,7 +168,7 @@ macro_rules! methods {
 
 methods! { get: GET, post: POST, put: PUT, patch: PATCH, delete: DELETE }
 
-pub(super) fn boxed<H: Handler<T, Arc<Context>>, T: 'static>(handler: H) -> Answer {
+fn boxed<H: Handler<T, Arc<Context>>, T: 'static>(handler: H) -> Answer {
     Arc::new(move |request, context| Box::pin(handler.clone().call(request, context)))
 }
 
@@ -171,7 +178,7 @@ pub(crate) fn group(tag: &'static str, routes: Vec<Route>) -> Vec<Route> {
 }
 
 impl Route {
-    pub(super) fn new(
+    fn new(
         method: Method,
         path: &'static str,
         id: &'static str,

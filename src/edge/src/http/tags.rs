@@ -9,49 +9,66 @@ use axum::http::StatusCode;
 use axum::http::header::{ETAG, IF_MATCH};
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use roost_protocol::ErrorCode;
+use roost_service::operations::{ChangeError, Precondition, Tagged};
 use serde::Serialize;
-use sha2::{Digest as _, Sha256};
+use utoipa::ToSchema;
 
 use super::ApiError;
+use super::route::{Describe, Shape};
 
-/// Names a setting's value, alike on every node.
-fn tag(setting: &impl Serialize) -> String {
-    let digest = Sha256::digest(serde_json::to_vec(setting).unwrap_or_default());
-    format!("\"{}\"", URL_SAFE_NO_PAD.encode(&digest[..16]))
+/// A JSON response that shows a setting, with the setting's `ETag`.
+pub(super) struct WithETag<T>(pub(super) Tagged<T>);
+
+impl<T: Serialize> IntoResponse for WithETag<T> {
+    fn into_response(self) -> Response {
+        ([(ETAG, self.0.tag)], Json(self.0.value)).into_response()
+    }
 }
 
-/// An answer that shows a setting, with the setting's `ETag`.
-pub(super) fn tagged(setting: &impl Serialize, shown: &impl Serialize) -> Response {
-    ([(ETAG, tag(setting))], Json(shown)).into_response()
+impl<T: ToSchema> Describe for WithETag<T> {
+    fn describe(shape: &mut Shape) {
+        Json::<T>::describe(shape);
+        shape.response_headers.push(("ETag", "Names the setting's value, for `If-Match`"));
+    }
 }
 
-/// The values of a request's `If-Match` headers.
-pub(super) struct IfMatch(Vec<String>);
+/// What a request's `If-Match` headers demand.
+pub(super) struct IfMatch(pub(super) Precondition);
 
 impl<S: Sync> FromRequestParts<S> for IfMatch {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
-        let values = parts.headers.get_all(IF_MATCH).iter();
-        Ok(Self(values.map(|value| String::from_utf8_lossy(value.as_bytes()).into()).collect()))
+        let mut tags = Vec::new();
+        for value in parts.headers.get_all(IF_MATCH) {
+            let value = String::from_utf8_lossy(value.as_bytes());
+            // A proxy that compresses responses marks their tags as weak.
+            tags.extend(value.split(',').map(|tag| tag.trim().trim_start_matches("W/").to_owned()));
+        }
+        let is_any = tags.is_empty() || tags.iter().any(|tag| tag == "*");
+        Ok(Self(if is_any { Precondition::Any } else { Precondition::OneOf(tags) }))
     }
 }
 
-impl IfMatch {
-    /// Refuses a change of a setting whose value is not one that the caller named, if it named any.
-    pub(super) fn check(&self, setting: &impl Serialize) -> Result<(), ApiError> {
-        let current = tag(setting);
-        // A proxy that compresses answers marks their tags as weak.
-        let named = self.0.iter().flat_map(|value| value.split(','));
-        let mut named = named.map(|tag| tag.trim().trim_start_matches("W/"));
-        if self.0.is_empty() || named.any(|tag| tag == current || tag == "*") {
-            return Ok(());
+impl Describe for IfMatch {
+    fn describe(shape: &mut Shape) {
+        let text =
+            "The `ETag` of an earlier read: the change is refused if the setting has changed since";
+        shape.header("If-Match", text);
+        shape.errors.insert(412);
+    }
+}
+
+impl From<ChangeError> for ApiError {
+    fn from(why: ChangeError) -> Self {
+        match why {
+            ChangeError::Changed => {
+                let message = "the setting has changed since it was read: read it again";
+                Self::new(ErrorCode::BadRequest, message)
+                    .with_status(StatusCode::PRECONDITION_FAILED)
+            }
+            ChangeError::Failed(why) => why.into(),
         }
-        let message = "the setting has changed since it was read: read it again";
-        Err(ApiError::new(ErrorCode::BadRequest, message)
-            .with_status(StatusCode::PRECONDITION_FAILED))
     }
 }

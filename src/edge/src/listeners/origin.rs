@@ -1,11 +1,11 @@
 //! Which web pages may connect. What is no browser says nothing of a page, and may.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 
 use axum::http::HeaderMap;
 use axum::http::header::{HOST, ORIGIN};
 use roost_cluster::NodeId;
-use roost_config::host_of;
+pub(crate) use roost_config::is_local;
 
 use crate::Context;
 
@@ -96,14 +96,6 @@ fn is_everywhere(address: &str) -> bool {
 fn is_same_place(one: &str, other: &str) -> bool {
     let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
     one.eq_ignore_ascii_case(other) || is_local(one) && is_local(other) && port(one) == port(other)
-}
-
-/// Whether only this machine can connect there.
-pub(crate) fn is_local(address: &str) -> bool {
-    let host = host_of(address).unwrap_or(address);
-    let ip = host.trim_matches(['[', ']']).parse();
-    host.eq_ignore_ascii_case("localhost")
-        || ip.is_ok_and(|ip: IpAddr| ip.is_loopback() || ip.is_unspecified())
 }
 
 /// Browsers leave out the port that a scheme has anyway; not all proxies do.

@@ -1,6 +1,7 @@
 //! How the schedule is doing. Every node tells it from the replicated state, for `GET /v1/cluster` and the metrics.
 
-use roost_backups::{Health, Outcome, Record, Schedule, State};
+use roost_api::backups::{BackupHealth, BackupState};
+use roost_backups::{Outcome, Record, Schedule, about_schedule};
 
 use super::{LOOK_EVERY, Service};
 use crate::settings::{next_look, stored};
@@ -21,8 +22,8 @@ pub(super) async fn follow(service: &Service) {
 }
 
 /// `None` without a schedule, or while the store can't be read.
-pub fn health(service: &Service) -> Option<Health> {
-    let schedule: Schedule = stored(service, &Schedule::about()).ok()??;
+pub fn health(service: &Service) -> Option<BackupHealth> {
+    let schedule: Schedule = stored(service, &about_schedule()).ok()??;
     let record: Option<Record> = stored(service, &Record::about()).ok()?;
     let full: Option<Outcome> = stored(service, &Outcome::about()).ok()?;
     let part: Option<Outcome> = stored(service, &Outcome::about_part()).ok()?;
@@ -35,7 +36,7 @@ fn judge(
     full_ms: Option<u64>,
     outcomes: [Option<Outcome>; 2],
     now_ms: u64,
-) -> Option<Health> {
+) -> Option<BackupHealth> {
     let to = schedule.to?;
     let [full, part] = outcomes.map(|outcome| outcome.filter(|outcome| outcome.to == to));
     // A leader of an earlier release records only the outcome.
@@ -47,15 +48,15 @@ fn judge(
         .find_map(|outcome| Some(format!("node {}: {}", outcome.node, outcome.error.as_ref()?)));
     let limit_ms = schedule.every_ms.saturating_mul(2).saturating_add(SLACK_MS);
     let (state, reason) = match (schedule.paused, error, full) {
-        (Some(why), ..) => (State::Paused, Some(why)),
-        (_, Some(why), _) => (State::Failing, Some(why)),
-        (.., None) => (State::Pending, None),
+        (Some(why), ..) => (BackupState::Paused, Some(why)),
+        (_, Some(why), _) => (BackupState::Failing, Some(why)),
+        (.., None) => (BackupState::Pending, None),
         (.., Some(full)) if now_ms.saturating_sub(full.at_ms) > limit_ms => {
-            (State::Failing, Some("the next backup is overdue".to_owned()))
+            (BackupState::Failing, Some("the next backup is overdue".to_owned()))
         }
-        _ => (State::Ok, None),
+        _ => (BackupState::Ok, None),
     };
-    Some(Health { state, last_ms, reason })
+    Some(BackupHealth { state, last_ms, reason })
 }
 
 #[cfg(test)]
@@ -71,12 +72,12 @@ mod tests {
         };
         let (good, bad) = (|| outcome("/a", None), || outcome("/a", Some("no space")));
         for (outcomes, now_ms, expected) in [
-            ([None, None], 9, State::Pending),
-            ([outcome("/b", None), outcome("/b", Some("old"))], 9, State::Pending),
-            ([bad(), None], 9, State::Failing),
-            ([good(), bad()], 9, State::Failing),
-            ([good(), good()], 9, State::Ok),
-            ([good(), good()], 2 * SLACK_MS, State::Failing),
+            ([None, None], 9, BackupState::Pending),
+            ([outcome("/b", None), outcome("/b", Some("old"))], 9, BackupState::Pending),
+            ([bad(), None], 9, BackupState::Failing),
+            ([good(), bad()], 9, BackupState::Failing),
+            ([good(), good()], 9, BackupState::Ok),
+            ([good(), good()], 2 * SLACK_MS, BackupState::Failing),
         ] {
             assert_eq!(judge(schedule.clone(), None, outcomes, now_ms).unwrap().state, expected);
         }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, anyhow, bail};
 use roost_backups::{
     Catalog, DRAFT, Key, Name, Origin, Place, Record, Schedule, Scratch, Source, Tip, Writer,
-    check_backup, check_part, descendant,
+    about_schedule, check_backup, check_part, descendant,
 };
 use roost_cluster::{host, state_part};
 use roost_protocol::ErrorBody;
@@ -200,7 +200,7 @@ impl<'a> Round<'a> {
         let Some(new) = catalog.files().iter().find(|file| file.text == new) else {
             bail!("the destination does not list {new}");
         };
-        let now = read::<Schedule>(self.service, Schedule::about()).await.map_err(refused)?;
+        let now = read::<Schedule>(self.service, about_schedule()).await.map_err(refused)?;
         let Some(now) = now.filter(|now| now.to == self.schedule.to && now.paused.is_none()) else {
             return Ok(());
         };

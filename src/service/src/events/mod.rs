@@ -128,11 +128,6 @@ fn digest(parts: &[&str]) -> u64 {
     hash.finalize().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
-/// Hands in a command whose answer says nothing.
-pub async fn submit(service: &Service, command: Command) -> Result<(), ErrorBody> {
-    service.submit(command, service.deadline()).await.map(drop).map_err(|why| submit_error(&why))
-}
-
 /// Waits until this node shows all that was acknowledged to anybody.
 pub async fn refresh(service: &Service) -> Result<(), ErrorBody> {
     service

@@ -1,5 +1,6 @@
 //! One webhook's receiver: calling it, and recording for the operator what it took and what was dropped.
 
+use roost_api::webhooks::WebhookDrops;
 use roost_cluster::host::unix_ms;
 use roost_protocol::ErrorBody;
 use roost_storage::feed::WebhookSettings;
@@ -32,20 +33,12 @@ impl Options {
     }
 }
 
-/// The events, answers and replies that a webhook has dropped. It is a note, so every node shows it.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Drops {
-    count: u64,
-    /// What was dropped last, and why.
-    last: String,
-    at_ms: u64,
-}
-
-impl Drops {
-    /// Reads what a webhook has dropped.
-    pub async fn of(service: &Service, id: &WebhookId) -> Result<Option<Self>, ErrorBody> {
-        settings::read(service, About::WebhookDrops(id.clone())).await
-    }
+/// What a webhook has dropped. It is a note, so every node shows it.
+pub(crate) async fn drops(
+    service: &Service,
+    id: &WebhookId,
+) -> Result<Option<WebhookDrops>, ErrorBody> {
+    settings::read(service, About::WebhookDrops(id.clone())).await
 }
 
 /// A webhook that this node calls.
@@ -104,9 +97,9 @@ impl Receiver<'_> {
         service.webhooks.note(id, |standing| {
             (standing.error, standing.next_try_ms) = (Some(last.clone()), None);
         });
-        let Ok(known) = Drops::of(service, id).await else { return };
+        let Ok(known) = drops(service, id).await else { return };
         let count = count + known.map_or(0, |known| known.count);
-        let drops = Drops { count, last, at_ms: unix_ms() };
+        let drops = WebhookDrops { count, last, at_ms: unix_ms() };
         if let Ok(note) = commands::note(About::WebhookDrops((*id).clone()), Some(&drops))
             && self.is_upgraded()
         {

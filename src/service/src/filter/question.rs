@@ -1,57 +1,32 @@
 //! What the filter is told of a command: everything in it that other users will see.
 
+use roost_api::filter::FilterKind as Kind;
 use roost_storage::command::{Actor, Command, Description, Relating, Revision, Target, Wanted};
 use roost_storage::model::{Extras, Tone};
 use roost_storage::note::About;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::convert::body_field;
 
-/// What a question is about.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Kind {
-    /// A new message.
-    Message,
-    /// An edit of a message.
-    Edit,
-    /// A user's name, picture and data.
-    Profile,
-    /// A conversation's name, picture and data.
-    Conversation,
-    /// A contact request, or its acceptance.
-    Relation,
-    /// A reaction to a message.
-    Reaction,
-}
-
-impl Kind {
-    /// The kind of a command that shows something to other users.
-    pub(super) fn of(command: &Command) -> Option<Self> {
-        Some(match command {
-            Command::Send { .. } | Command::Post { wanted: Wanted::Message { .. }, .. } => {
-                Self::Message
-            }
-            Command::Revise { revision: Revision::Edit { .. }, .. }
-            | Command::Post { wanted: Wanted::Edit { .. }, .. } => Self::Edit,
-            Command::Note { about: About::User(_), value: Some(_) } => Self::Profile,
-            Command::CreateConversation { name: Some(_), .. } => Self::Conversation,
-            Command::Describe { wanted: Description { name, picture, data, terms: _ }, .. }
-                if name.is_some() || picture.is_some() || data.is_some() =>
-            {
-                Self::Conversation
-            }
-            Command::Relate { wanted: Relating { contact: Some(true), .. }, .. } => Self::Relation,
-            Command::React { on: true, .. } => Self::Reaction,
-            _ => return None,
-        })
-    }
-
-    /// Whether every filter is asked about it, and may replace its body.
-    pub(super) fn has_body(self) -> bool {
-        matches!(self, Self::Message | Self::Edit)
-    }
+/// The kind of a command that shows something to other users.
+pub(super) fn kind_of(command: &Command) -> Option<Kind> {
+    Some(match command {
+        Command::Send { .. } | Command::Post { wanted: Wanted::Message { .. }, .. } => {
+            Kind::Message
+        }
+        Command::Revise { revision: Revision::Edit { .. }, .. }
+        | Command::Post { wanted: Wanted::Edit { .. }, .. } => Kind::Edit,
+        Command::Note { about: About::User(_), value: Some(_) } => Kind::Profile,
+        Command::CreateConversation { name: Some(_), .. } => Kind::Conversation,
+        Command::Describe { wanted: Description { name, picture, data, terms: _ }, .. }
+            if name.is_some() || picture.is_some() || data.is_some() =>
+        {
+            Kind::Conversation
+        }
+        Command::Relate { wanted: Relating { contact: Some(true), .. }, .. } => Kind::Relation,
+        Command::React { on: true, .. } => Kind::Reaction,
+        _ => return None,
+    })
 }
 
 /// The question about a command of this kind.

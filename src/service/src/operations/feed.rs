@@ -51,7 +51,7 @@ impl Service {
 }
 
 /// Rejects names that are not kinds of events.
-fn check_kinds<'a>(mut kinds: impl Iterator<Item = &'a str>) -> Result<(), ErrorBody> {
+pub(super) fn check_kinds<'a>(mut kinds: impl Iterator<Item = &'a str>) -> Result<(), ErrorBody> {
     if kinds.all(|kind| EventKind::NAMES.contains(&kind)) {
         return Ok(());
     }

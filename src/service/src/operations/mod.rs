@@ -11,12 +11,27 @@ mod links;
 mod demo_users;
 mod dev;
 
+mod conditional;
+mod status;
+mod nodes;
+mod join;
+mod keys;
+mod backups;
+mod check;
+mod disk;
+mod queue_limits;
+mod policies;
+mod filter;
+mod webhooks;
+
 use roost_api::Deleted;
 use roost_cluster::Committed;
 use roost_protocol::{Ask, ErrorBody};
 use roost_storage::command::{Command, Reply};
 
 pub use self::accounts::Export;
+pub(crate) use self::check::Check;
+pub use self::conditional::{ChangeError, Precondition, Tagged};
 pub use self::feed::FeedReader;
 pub(crate) use self::links::Links;
 use crate::errors::{submit_error, unexpected_reply};

@@ -59,7 +59,7 @@ pub fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
     if known.version == version && (version.is_some() || known.applied == applied) {
         return Ok(known);
     }
-    let policies = stored(service, &Policies::about())?.unwrap_or_default();
+    let policies = stored(service, &crate::policies::about())?.unwrap_or_default();
     let filter = stored(service, &filter::Settings::about())?;
     signers::take_up(service)?;
     if filter != known.filter {

@@ -11,7 +11,7 @@ use ratatui::widgets::{Block, Cell, Paragraph, Row, Sparkline, Table, Wrap};
 use super::Picture;
 use super::figures::Figures;
 use crate::output::{name, number};
-use crate::status::{notices, statuses, troubles, unhealthy};
+use crate::status::{notices, room, statuses, troubles, unhealthy};
 use crate::survey::Answer;
 
 /// The table's columns, with their widths.
@@ -112,7 +112,7 @@ fn row(answer: &Answer, figures: &Figures, newest: u64) -> Row<'static> {
         Cell::from(text).style(if is_bad { Style::new().fg(Color::Red) } else { Style::new() })
     };
     let role = name(&status.role).into_owned();
-    let scarce = status.room.is_some_and(|room| room.is_scarce());
+    let scarce = room(status).is_some_and(|room| room.is_scarce());
     let crowded = figures.files.is_some_and(|(open, most)| open > most * 0.9);
     Row::new([
         id.into(),

@@ -12,7 +12,8 @@ use utoipa::openapi::request_body::RequestBodyBuilder;
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::tag::TagBuilder;
 use utoipa::openapi::{
-    Components, Content, Info, License, OpenApi, Paths, Ref, Required, ResponseBuilder, Server,
+    Components, Content, HeaderBuilder, Info, License, OpenApi, Paths, Ref, Required,
+    ResponseBuilder, Server,
 };
 use utoipa::{PartialSchema as _, ToSchema as _};
 
@@ -159,6 +160,9 @@ fn operation(route: &Route, found: &mut Found) -> Operation {
         let mut response = ResponseBuilder::new().description(description);
         for (media_type, schema) in content {
             response = response.content(media_type, Content::new(Some(schema)));
+        }
+        for &(name, text) in &shape.response_headers {
+            response = response.header(name, HeaderBuilder::new().description(Some(text)).build());
         }
         operation = operation.response(status.to_string(), response);
     }

@@ -1,0 +1,68 @@
+//! The cluster's certificate authority (CA), and the keys that sign tokens.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The cluster's CA.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Ca {
+    /// The SHA-256 of the signing CA's certificate, in hexadecimal.
+    pub fingerprint: String,
+    /// What clients should trust, in PEM: two certificates during a rotation.
+    pub certificates: String,
+    /// Whether this node has the signing CA's key, and so can invite nodes.
+    pub has_key: bool,
+    /// The rotation that is in progress.
+    #[schema(required)]
+    pub rotation: Option<CaRotation>,
+}
+
+/// A rotation of the cluster's CA.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct CaRotation {
+    /// The SHA-256 of the new CA's certificate, in hexadecimal.
+    pub next_fingerprint: String,
+    /// The current step.
+    pub step: RotationStep,
+    /// Whether the switch has been allowed.
+    pub finishing: bool,
+    /// The nodes that have not done this step yet.
+    pub waiting_for: Vec<u64>,
+}
+
+/// Nodes first trust the new CA beside the old one, then switch their certificates to it.
+// Also stored, in the rotation's setting.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum RotationStep {
+    /// The first step.
+    Trusting,
+    /// The second step.
+    Switching,
+}
+
+/// The keys with which nodes sign tokens, or did.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct TokenKeys {
+    /// All of them.
+    pub keys: Vec<TokenKey>,
+}
+
+/// A key that signs tokens.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct TokenKey {
+    /// Its ID, as tokens name it.
+    pub kid: String,
+    /// Whether its tokens are refused.
+    pub retired: bool,
+    /// The nodes that hold it, or did; none once it is retired.
+    #[serde(default)]
+    pub nodes: Vec<u64>,
+}
+
+/// A token key was retired.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct TokenKeyRetired {
+    /// Its ID.
+    pub retired: String,
+}

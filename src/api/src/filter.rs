@@ -1,0 +1,95 @@
+//! The message filter, which moderates content before it is stored.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The filter's settings.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct NewFilter {
+    /// The filter's URL.
+    pub url: String,
+    /// How long it may take.
+    #[schema(minimum = 1, maximum = 5000, default = 1000)]
+    pub timeout_ms: Option<u64>,
+    /// What happens to a message if it does not respond; by default `pass`.
+    pub otherwise: Option<Otherwise>,
+    /// Whether it is also asked about what backends send.
+    #[serde(default)]
+    #[schema(default = false)]
+    pub back_ends: bool,
+    /// What it is asked about besides messages and edits, which are always included.
+    #[serde(default)]
+    pub kinds: BTreeSet<FilterKind>,
+}
+
+/// The filter, and how its requests go at the node that answers.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct FilterStatus {
+    /// The filter's URL.
+    pub url: String,
+    /// How long it may take.
+    #[schema(minimum = 1, maximum = 5000)]
+    pub timeout_ms: u64,
+    /// What happens to a message if it does not respond.
+    pub otherwise: Otherwise,
+    /// Whether it is also asked about what backends send.
+    pub back_ends: bool,
+    /// What it is asked about besides messages and edits, which are always included.
+    #[serde(default)]
+    pub kinds: BTreeSet<FilterKind>,
+    /// Why the last request failed, if it did.
+    #[schema(required)]
+    pub last_error: Option<String>,
+    /// Whether the circuit breaker is open: after repeated failures, the filter is not asked for a while.
+    pub resting: bool,
+}
+
+/// The filter was set, or has a new secret.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct FilterSet {
+    /// The filter's URL.
+    pub url: String,
+    /// The new secret that requests are signed with, if there is one. It is returned only once.
+    #[schema(required)]
+    pub secret: Option<String>,
+}
+
+/// `pass` stores the message unchanged; `refuse` refuses it, and the sender may retry.
+// Also stored, in the filter's setting.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = FilterFallback)]
+pub enum Otherwise {
+    /// The message is stored as it is.
+    Pass,
+    /// It is refused.
+    Refuse,
+}
+
+/// What the filter can be asked about.
+// Also stored, in this order, in the filter's setting.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum FilterKind {
+    /// A new message.
+    Message,
+    /// An edit of a message.
+    Edit,
+    /// A user's name, picture and data.
+    Profile,
+    /// A conversation's name, picture and data.
+    Conversation,
+    /// A contact request, or its acceptance.
+    Relation,
+    /// A reaction.
+    Reaction,
+}
+
+impl FilterKind {
+    /// Whether every filter is asked about it, and may replace its body.
+    pub fn has_body(self) -> bool {
+        matches!(self, Self::Message | Self::Edit)
+    }
+}

@@ -1,0 +1,130 @@
+//! Adding, moving and removing nodes, transferring leadership, and joining by invitation.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// A node to add.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct NewNode {
+    /// Its ID, higher than any that the cluster has ever used.
+    #[schema(minimum = 1)]
+    pub node: u64,
+    /// Where its peers reach it, `host:port`.
+    pub peer_addr: String,
+}
+
+/// A node is a member.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+pub struct NodeAdded {
+    /// Its ID.
+    #[schema(minimum = 1)]
+    pub node: u64,
+    /// Whether it votes; until then it is catching up.
+    pub voter: bool,
+}
+
+/// A node's new address.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct NodeAddress {
+    /// Where its peers reach it, `host:port`.
+    pub peer_addr: String,
+}
+
+/// A node has a new address.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct NodeMoved {
+    /// Its ID.
+    #[schema(minimum = 1)]
+    pub node: u64,
+    /// Where its peers reach it.
+    pub peer_addr: String,
+}
+
+/// How a node is removed.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct NodeRemoval {
+    /// Also retire the token keys that no remaining node holds. Works for a node that was removed earlier, too.
+    #[serde(default)]
+    #[param(default = false)]
+    pub retire_keys: bool,
+}
+
+/// A node is no longer a member.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct NodeRemoved {
+    /// Its ID.
+    #[schema(minimum = 1)]
+    pub removed: u64,
+    /// The keys that only this node held, and that were valid until now.
+    #[schema(nullable = false)]
+    pub token_keys: Option<Vec<RemovedNodeKey>>,
+}
+
+/// A token key of a removed node.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct RemovedNodeKey {
+    /// Its ID, as tokens name it.
+    pub kid: String,
+    /// Whether its tokens are refused from now on.
+    pub retired: bool,
+}
+
+/// The next leader.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+pub struct NewLeader {
+    /// The node that is to lead.
+    #[schema(minimum = 1)]
+    pub node: u64,
+}
+
+/// Leadership was transferred.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+pub struct LeaderMoved {
+    /// The node that leads.
+    #[schema(minimum = 1)]
+    pub leader: u64,
+}
+
+/// An invited node's request.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct JoinRequest {
+    /// The invitation's secret.
+    pub secret: String,
+    /// The node's own public key, in PEM. The private key stays on the node.
+    pub public_key: String,
+    /// Where its peers reach it, `host:port`.
+    pub peer_addr: String,
+    /// Whether the node is running, and asks to become a member.
+    #[serde(default)]
+    #[schema(default = false)]
+    pub runs: bool,
+}
+
+/// An invited node's certificate; with `runs`, its membership.
+#[derive(Debug, Clone, Serialize, ToSchema)]
+#[serde(untagged)]
+pub enum JoinResponse {
+    /// Without `runs`.
+    Certified(NodeCertificate),
+    /// With `runs`.
+    Added(NodeAdded),
+}
+
+/// What an invited node needs to start.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct NodeCertificate {
+    /// Its ID.
+    #[schema(minimum = 1)]
+    pub node: u64,
+    /// Its certificate, in PEM.
+    pub certificate: String,
+    /// The trusted CAs' certificates, in PEM.
+    #[schema(nullable = false)]
+    pub authorities: Option<String>,
+    /// The peer addresses of all nodes, by ID.
+    #[schema(value_type = BTreeMap<String, String>)]
+    pub peers: BTreeMap<u64, String>,
+}

@@ -1,0 +1,101 @@
+//! The cluster-wide policies on what users may do.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use utoipa::openapi::ObjectBuilder;
+
+use crate::common::one_of;
+
+/// What users may do. By default nothing is restricted, and backends never are.
+// Also the stored setting, whose bytes give its `ETag`: keep the order of the fields.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct Policies {
+    /// With whom a user may begin a direct conversation.
+    pub direct: Whom,
+    /// Who may create groups and channels.
+    #[schema(schema_with = groups)]
+    pub groups: Whom,
+    /// Whom a user may add to groups and channels.
+    pub add: Whom,
+    /// Whose presence a user sees.
+    pub presence: Whom,
+    /// Who sets a user's profile.
+    #[schema(schema_with = profiles)]
+    pub profiles: Whom,
+    /// A user's writes per minute, at each node; a sixth of them may come at once. Read marks have a separate, larger
+    /// allowance. `null` for no limit.
+    #[schema(minimum = 1)]
+    pub user_rate: Option<u32>,
+    /// The same for each connection.
+    #[schema(minimum = 1)]
+    pub connection_rate: Option<u32>,
+    /// Who may edit their own messages.
+    pub edits: Edits,
+    /// How far a block reaches.
+    pub blocks: Blocks,
+    /// Whether several users may have the same push token.
+    pub push_tokens: PushTokens,
+}
+
+fn groups() -> ObjectBuilder {
+    one_of(["anyone", "back_end"]).description(Some("Who may create groups and channels."))
+}
+
+fn profiles() -> ObjectBuilder {
+    one_of(["anyone", "back_end"])
+        .description(Some("Who sets a user's profile: the user as well, or the backend alone."))
+}
+
+/// `anyone` is the default; `shared` is those who are in a conversation with the user, and contacts; `back_end` is nobody.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = PolicyScope)]
+pub enum Whom {
+    /// Anyone.
+    #[default]
+    Anyone,
+    /// Those who are in a conversation with the user, and contacts.
+    Shared,
+    /// Contacts.
+    Contacts,
+    /// Nobody: only the backend does it.
+    BackEnd,
+}
+
+/// `senders` (the default): every sender who is neither muted nor blocked. `writers`: only those who may also send there.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = EditPolicy)]
+pub enum Edits {
+    /// Every sender who is neither muted nor blocked.
+    #[default]
+    Senders,
+    /// Only those who may also send a new message there.
+    Writers,
+}
+
+/// With `strict`, a blocked user also sees neither the blocker's typing nor read marks, and causes the blocker no
+/// notification in groups. The default is `basic`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = BlockPolicy)]
+pub enum Blocks {
+    /// The blocked user cannot write to the blocker, add them or see their presence.
+    #[default]
+    Basic,
+    /// Nor do they see the blocker's typing and read marks, or cause them a notification.
+    Strict,
+}
+
+/// With `exclusive`, a push token belongs to the user who registered it last. The default is `shared`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = PushTokenPolicy)]
+pub enum PushTokens {
+    /// Users may share one: an app can have several accounts on one phone.
+    #[default]
+    Shared,
+    /// A token belongs to the user who registered it last.
+    Exclusive,
+}

@@ -1,0 +1,52 @@
+//! The limits of users' queues, and dry runs of limits and retentions.
+
+use roost_protocol::Retention;
+use roost_protocol::schema::Id;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// How much of a queue is kept.
+// Its JSON gives its `ETag`: keep the order of the fields.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+#[schema(as = Kept)]
+pub struct QueueLimits {
+    /// How many of the newest items; all without it.
+    #[schema(minimum = 1)]
+    pub items: Option<u64>,
+    /// The items of the last so many milliseconds; all without it.
+    #[schema(minimum = 1)]
+    pub ms: Option<u64>,
+}
+
+/// Whose queue limits are read.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct QueueOwner {
+    /// This user's, instead of the default for all.
+    #[param(value_type = Option<Id>)]
+    pub user: Option<String>,
+}
+
+/// What queue limits would delete.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
+pub struct TrimForecast {
+    /// Items that would be deleted.
+    pub items: u64,
+    /// Queues that would lose some.
+    pub queues: u64,
+}
+
+/// A retention to try.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct RetentionDryRun {
+    /// How long messages would be kept.
+    pub retention: Retention,
+}
+
+/// What a retention would delete.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+pub struct RetentionForecast {
+    /// Messages that would be deleted.
+    pub messages: u64,
+}

@@ -1,0 +1,98 @@
+//! Verifying a node's data, and reporting what uses its space.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roost_api::health::{CheckReport, ConversationUsage, KindUsage, UserUsage};
+use roost_cluster::{NodeId, host};
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::Fault;
+use roost_storage::store::{Inspection, Share};
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use super::status::store_counts;
+use crate::errors::error;
+use crate::{Admin, Service};
+
+/// How long a request waits for the result.
+const WAIT: Duration = Duration::from_secs(3);
+
+type Found = Option<Result<Arc<Inspection>, String>>;
+
+/// The check that is running, or whose result nobody has received yet.
+#[derive(Default)]
+pub(crate) struct Check(Mutex<Option<watch::Receiver<Found>>>);
+
+impl Service {
+    /// Reads and verifies all of this node's data. `None` while that runs: a later call gets the result.
+    pub async fn check_node(&self, _: &Admin) -> Result<Option<CheckReport>, ErrorBody> {
+        let mut found = self.check.0.lock().get_or_insert_with(|| begin(self)).clone();
+        let Ok(ended) = timeout(WAIT, found.wait_for(Option::is_some)).await else {
+            return Ok(None);
+        };
+        let ended = ended.ok().and_then(|found| found.clone());
+        self.check.0.lock().take();
+        match ended {
+            Some(Ok(inspection)) => Ok(Some(check_report(self.cluster.node_id(), &inspection))),
+            Some(Err(why)) => Err(error(ErrorCode::Internal, why)),
+            None => Err(error(ErrorCode::NotAvailable, "this node is shutting down")),
+        }
+    }
+}
+
+fn begin(service: &Service) -> watch::Receiver<Found> {
+    let (tell, found) = watch::channel(None);
+    let store = Arc::clone(service.cluster.store());
+    let has_peers = !service.cluster.peers().is_empty();
+    let on_passed = service.on_check_passed.get().cloned();
+    host::spawn(async move {
+        let checked = Arc::clone(&store);
+        let inspected = host::background(move || checked.inspect()).await;
+        let wrong = inspected.as_ref().ok().and_then(|found| found.wrong.clone());
+        if let Some(on_passed) = on_passed.filter(|_| inspected.is_ok() && wrong.is_none()) {
+            // Fails only if the runtime ends.
+            let _ = host::apart(move || on_passed()).await;
+        }
+        // The caller may be gone; then the next one gets the result.
+        tell.send_replace(Some(inspected.map(Arc::new).map_err(|why: io::Error| why.to_string())));
+        // A peer's state replaces a corrupt one. A single node has nothing better.
+        if let Some(wrong) = wrong.filter(|_| has_peers) {
+            store.fail(&Fault::Corrupt(wrong));
+        }
+    });
+    found
+}
+
+/// What an inspection of a node's store found, as the API reports it.
+fn check_report(node: NodeId, inspection: &Inspection) -> CheckReport {
+    let Inspection { applied, counts, wrong, kinds, conversations, users } = inspection;
+    CheckReport {
+        done: true,
+        node,
+        applied: applied.map(|position| position.index),
+        wrong: wrong.clone(),
+        counts: store_counts(*counts, None),
+        kinds: rows(kinds, |kind, records, bytes| KindUsage {
+            kind: kind.to_string(),
+            records,
+            bytes,
+        }),
+        conversations: rows(conversations, |id, records, bytes| ConversationUsage {
+            conversation: id.as_str().to_owned(),
+            records,
+            bytes,
+        }),
+        users: rows(users, |id, records, bytes| UserUsage {
+            user: id.as_str().to_owned(),
+            records,
+            bytes,
+        }),
+    }
+}
+
+fn rows<T, R>(shares: &[(T, Share)], row: impl Fn(&T, u64, u64) -> R) -> Vec<R> {
+    shares.iter().map(|(of, share)| row(of, share.records, share.bytes)).collect()
+}

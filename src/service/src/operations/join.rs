@@ -1,0 +1,102 @@
+//! Admitting invited nodes. The invitation's secret is their proof.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use roost_api::nodes::{JoinRequest, JoinResponse, NodeAdded, NodeCertificate};
+use roost_cluster::{NodeChange, NodeChanged, NodeId};
+use roost_config::keys::{Admission, ClusterKeys, InvitationError, KeyError};
+use roost_config::{host_of, is_local};
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::Gather as _;
+
+use super::nodes::{change, remove};
+use crate::errors::{bad_request, error};
+use crate::{Service, authority};
+
+/// Who requested a change, in the log.
+const INVITATION: &str = "an invitation";
+
+impl Service {
+    /// The certificate of the cluster's CA in PEM, and a second one during a rotation. It is no secret.
+    pub async fn ca_certificates(&self) -> Result<String, ErrorBody> {
+        with_keys(self, |keys| Ok(keys.ca_pem().to_owned())).await
+    }
+
+    /// Gives an invited node its ID and certificate; then, once it runs, makes it a member.
+    pub async fn join(&self, request: JoinRequest) -> Result<JoinResponse, ErrorBody> {
+        let host = host_of(&request.peer_addr).map(str::to_owned);
+        let host = host.ok_or_else(|| bad_request("`peer_addr` is not host:port"))?;
+        match request.runs {
+            true => admit(self, request).await.map(JoinResponse::Added),
+            false => certify(self, request, host).await.map(JoinResponse::Certified),
+        }
+    }
+}
+
+async fn admit(service: &Service, request: JoinRequest) -> Result<NodeAdded, ErrorBody> {
+    let JoinRequest { secret, public_key, peer_addr, .. } = request;
+    let known = secret.clone();
+    let admitted = with_keys(service, move |keys| keys.claimed(&known, &public_key)).await?;
+    let Admission { node, replaces } = admitted;
+    let addition = NodeChange::Add { node, peer_addr };
+    if change(service, INVITATION, addition).await? == NodeChanged::CatchingUp {
+        return Ok(NodeAdded { node, voter: false });
+    }
+    // This node may be the one that leaves; it answers all the same.
+    if let Some(old) = replaces {
+        let known = secret.clone();
+        let retires = with_keys(service, move |keys| Ok(keys.retires_keys(&known)?)).await?;
+        if retires || service.cluster.status().nodes.contains_key(&old) {
+            remove(service, INVITATION, old, retires).await?;
+        }
+    }
+    with_keys(service, move |keys| Ok(keys.admitted(&secret)?)).await?;
+    Ok(NodeAdded { node, voter: true })
+}
+
+async fn certify(
+    service: &Service,
+    request: JoinRequest,
+    host: String,
+) -> Result<NodeCertificate, ErrorBody> {
+    let JoinRequest { secret, public_key, peer_addr, .. } = request;
+    service.refreshed(false).await?;
+    let members = service.cluster.status().nodes;
+    let mut peers: BTreeMap<NodeId, String> =
+        members.into_iter().map(|(id, node)| (id, node.peer_addr)).gather();
+    if let Some((id, address)) =
+        peers.iter().find(|(_, address)| is_local(address) && !is_local(&host))
+    {
+        return Err(bad_request(format!(
+            "node {id} listens for peers at {address}, which other machines cannot reach; start it with a \
+             different --peer-listen"
+        )));
+    }
+    let numbers: BTreeSet<NodeId> = peers.keys().copied().collect();
+    let retired = service.cluster.store().retired_nodes();
+    let next = numbers.iter().chain(&retired).max().map_or(1, |newest| newest + 1);
+    let claimed = with_keys(service, move |keys| {
+        Ok((keys.claim(&secret, &public_key, &[host], (&numbers, next))?, keys.ca_pem().to_owned()))
+    });
+    let (claimed, trusted) = claimed.await?;
+    peers.insert(claimed.node, peer_addr);
+    let (node, certificate) = (claimed.node, claimed.certificate);
+    Ok(NodeCertificate { node, certificate, authorities: Some(trusted), peers })
+}
+
+/// Does something with this node's key directory, whose disk may be slow.
+async fn with_keys<T: Send + 'static>(
+    service: &Service,
+    work: impl FnOnce(&ClusterKeys) -> Result<T, InvitationError> + Send + 'static,
+) -> Result<T, ErrorBody> {
+    authority::with_keys(service, move |keys| work(&keys)).await.map_err(|why| {
+        let code = match &why {
+            InvitationError::Unknown | InvitationError::Used => ErrorCode::Unauthorized,
+            InvitationError::NoKey => ErrorCode::BadRequest,
+            InvitationError::Busy(_) => ErrorCode::NotAvailable,
+            InvitationError::Keys(KeyError::NoAuthority { .. }) => ErrorCode::NotFound,
+            InvitationError::Keys(_) => ErrorCode::Internal,
+        };
+        error(code, why.to_string())
+    })
+}

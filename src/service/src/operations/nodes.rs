@@ -1,0 +1,135 @@
+//! Changing the cluster's members, and transferring leadership.
+
+use roost_api::nodes::{
+    LeaderMoved, NewLeader, NewNode, NodeAdded, NodeAddress, NodeMoved, NodeRemoval, NodeRemoved,
+    RemovedNodeKey,
+};
+use roost_cluster::{NodeChange, NodeChangeError, NodeChanged, NodeId};
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::command::Rejection;
+use roost_storage::store::NEWEST_RULES;
+
+use crate::errors::{bad_request, error, submit_error};
+use crate::{Admin, Service, signers};
+
+impl Service {
+    /// Adds a running node. It votes once it has caught up; until then the request is to be repeated.
+    pub async fn add_node(&self, by: &Admin, new: NewNode) -> Result<NodeAdded, ErrorBody> {
+        let NewNode { node, peer_addr } = new;
+        let changed = change(self, by.user.as_str(), NodeChange::Add { node, peer_addr }).await?;
+        Ok(NodeAdded { node, voter: changed == NodeChanged::Done })
+    }
+
+    /// Changes the peer address of a node that moved with its data.
+    pub async fn move_node(
+        &self,
+        by: &Admin,
+        node: NodeId,
+        NodeAddress { peer_addr }: NodeAddress,
+    ) -> Result<NodeMoved, ErrorBody> {
+        let moved = NodeMoved { node, peer_addr: peer_addr.clone() };
+        change(self, by.user.as_str(), NodeChange::Move { node, peer_addr }).await?;
+        Ok(moved)
+    }
+
+    /// Removes a node.
+    pub async fn remove_node(
+        &self,
+        by: &Admin,
+        node: NodeId,
+        NodeRemoval { retire_keys }: NodeRemoval,
+    ) -> Result<NodeRemoved, ErrorBody> {
+        let kids = remove(self, by.user.as_str(), node, retire_keys).await?;
+        let keys = kids.into_iter().map(|kid| RemovedNodeKey { kid, retired: retire_keys });
+        Ok(NodeRemoved { removed: node, token_keys: Some(keys.collect()) })
+    }
+
+    /// Transfers leadership to a voter, which may be this node.
+    pub async fn move_leader(
+        &self,
+        by: &Admin,
+        NewLeader { node }: NewLeader,
+    ) -> Result<LeaderMoved, ErrorBody> {
+        if !self.cluster.status().nodes.get(&node).is_some_and(|info| info.voter) {
+            return Err(bad_request(format!("node {node} is not a voting member of this cluster")));
+        }
+        change(self, by.user.as_str(), NodeChange::Lead { node }).await?;
+        Ok(LeaderMoved { leader: node })
+    }
+}
+
+/// Removes a node, and retires the token keys that only it holds if that is asked for. Returns those keys.
+pub(super) async fn remove(
+    service: &Service,
+    by: &str,
+    node: NodeId,
+    retires: bool,
+) -> Result<Vec<String>, ErrorBody> {
+    let removal = || change(service, by, NodeChange::Remove { node });
+    if !retires {
+        removal().await?;
+        let kids = signers::only_of(service, node).unwrap_or_default();
+        tracing::info!(node, ?kids, "the token keys of the removed node stay valid");
+        return Ok(kids);
+    }
+    service.refreshed(false).await?;
+    if service.cluster.store().settings_version().is_none() {
+        // Older nodes do not say which keys they share.
+        return Err(submit_error(&Rejection::NotYet(NEWEST_RULES).into()));
+    }
+    // A node that has removed itself can write nothing more. A repeated request may find only the keys left to do.
+    let is_self = node == service.cluster.node_id();
+    let has_left = service.cluster.store().retired_nodes().contains(&node)
+        && !service.cluster.status().nodes.contains_key(&node);
+    if !is_self && !has_left {
+        removal().await?;
+    }
+    let kids = signers::only_of(service, node)?;
+    for kid in &kids {
+        signers::retire(service, kid).await?;
+    }
+    tracing::info!(by, node, ?kids, "retired the token keys of a removed node");
+    if is_self {
+        removal().await?;
+    }
+    Ok(kids)
+}
+
+/// Executes a change, and logs who requested it and the result.
+pub(super) async fn change(
+    service: &Service,
+    by: &str,
+    change: NodeChange,
+) -> Result<NodeChanged, ErrorBody> {
+    let deadline = service.deadline();
+    let request = match &change {
+        NodeChange::Add { node, peer_addr } => format!("add node {node} at {peer_addr:?}"),
+        NodeChange::Join { node, peer_addr, replica, .. } => {
+            format!("add {} {node} at {peer_addr:?}", if *replica { "replica" } else { "node" })
+        }
+        NodeChange::Promote { node } => format!("promote node {node}"),
+        NodeChange::Demote { node } => format!("demote node {node}"),
+        NodeChange::Remove { node } => format!("remove node {node}"),
+        NodeChange::Lead { node } => format!("transfer leadership to node {node}"),
+        NodeChange::Move { node, peer_addr } => {
+            format!("change the address of node {node} to {peer_addr:?}")
+        }
+    };
+    let changed = service.cluster.change_nodes(change, deadline).await;
+    match &changed {
+        Ok(NodeChanged::Done) => tracing::info!(by, "request to {request}: done"),
+        Ok(NodeChanged::CatchingUp) => {
+            tracing::info!(by, "request to {request}: the node is catching up");
+        }
+        Err(why) => tracing::warn!(by, "request to {request}: {why}"),
+    }
+    changed.map_err(|why| {
+        let code = match why {
+            NodeChangeError::NotAvailable => ErrorCode::NotAvailable,
+            NodeChangeError::DeadlineExceeded => ErrorCode::DeadlineExceeded,
+            NodeChangeError::NotFound(_) => ErrorCode::NotFound,
+            NodeChangeError::Refused(_) => ErrorCode::BadRequest,
+        };
+        error(code, why.to_string())
+    })
+}
