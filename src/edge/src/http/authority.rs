@@ -15,25 +15,26 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let cluster = vec![
-get("/v1/cluster/ca", "getCa", show)
-.summary("Read the cluster's CA, and the progress of its rotation")
-.ok(200, "The CA and its rotation"),
-post("/v1/cluster/ca/rotation", "startCaRotation", start)
-.summary("Create a new CA, and make all nodes trust it beside the old one")
-.details("Does nothing if a rotation is in progress. All nodes must run a version that can rotate.")
-.ok(200, "The CA and its rotation")
-.errors(&[400]),
-delete("/v1/cluster/ca/rotation", "cancelCaRotation", cancel)
-.summary("Drop the new CA")
-.details("Refused once nodes are switching to it.")
-.ok(200, "The CA and its rotation")
-.errors(&[400]),
-post("/v1/cluster/ca/rotation/finish", "finishCaRotation", finish)
-.summary("Switch all nodes to the new CA, and stop trusting the old one")
-.details("Responds at once. The rotation is over when `rotation` is `null`; it waits for every node. Clients that pin \
+        get("/v1/cluster/ca", "getCa", show)
+            .summary("Read the cluster's CA, and the progress of its rotation")
+            .ok(200, "The CA and its rotation"),
+        post("/v1/cluster/ca/rotation", "startCaRotation", start)
+            .summary("Create a new CA, and make all nodes trust it beside the old one")
+            .details("Does nothing if a rotation is in progress. All nodes must run a version that can rotate.")
+            .ok(200, "The CA and its rotation")
+            .errors(&[400]),
+        delete("/v1/cluster/ca/rotation", "cancelCaRotation", cancel)
+            .summary("Drop the new CA")
+            .details("Refused once nodes are switching to it.")
+            .ok(200, "The CA and its rotation")
+            .errors(&[400]),
+        post("/v1/cluster/ca/rotation/finish", "finishCaRotation", finish)
+            .summary("Switch all nodes to the new CA, and stop trusting the old one")
+            .details("Responds at once. The rotation is over when `rotation` is `null`; it waits for every node. Clients that pin \
                  only the old CA cannot connect afterwards.")
-.ok(200, "The CA and its rotation")
-.errors(&[400])];
+            .ok(200, "The CA and its rotation")
+            .errors(&[400]),
+    ];
     let tokens = vec![
         get("/v1/token-keys", "tokenKeys", token_keys)
             .summary("List the keys with which nodes sign tokens")

@@ -18,22 +18,23 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-get("/v1/backup", "backup", download)
-.summary("Download everything that the cluster stores, as a file")
-.details("All that was acknowledged before, at one moment; or, with `after`, only what came since. `roost backup` \
+        get("/v1/backup", "backup", download)
+            .summary("Download everything that the cluster stores, as a file")
+            .details("All that was acknowledged before, at one moment; or, with `after`, only what came since. `roost backup` \
                  writes and verifies it, and `roost restore` makes a cluster of it.")
-.ok(200, "The file; only a complete one can be restored")
-.errors(&[404])
-.with(file),
-get("/v1/backups", "showBackups", schedule)
-.summary("Read the schedule of automatic backups, and the last results")
-.ok(200, "The schedule"),
-put("/v1/backups", "setBackups", set_schedule)
-.summary("Set the schedule of automatic backups")
-.details("What is not named returns to its default. The leader makes the backups. A new or resumed destination that \
+            .ok(200, "The file; only a complete one can be restored")
+            .errors(&[404])
+            .with(file),
+        get("/v1/backups", "showBackups", schedule)
+            .summary("Read the schedule of automatic backups, and the last results")
+            .ok(200, "The schedule"),
+        put("/v1/backups", "setBackups", set_schedule)
+            .summary("Set the schedule of automatic backups")
+            .details("What is not named returns to its default. The leader makes the backups. A new or resumed destination that \
                  this node cannot write to is refused with 400. Turning `encrypt` on creates `backup.key` on this node if it \
                  has none.")
-.ok(200, "The new schedule")];
+            .ok(200, "The new schedule"),
+    ];
     group("cluster", routes)
 }
 

@@ -22,34 +22,35 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-get("/v1/cluster", "getCluster", show)
-.summary("Read this node's view of itself and of the cluster")
-.ok(200, "The node's view"),
-post("/v1/cluster/nodes", "addNode", add_node)
-.summary("Add a node that is running and has no data yet")
-.details("It becomes a voter once it has caught up with the others. Until then the status is 202: repeat the request.")
-.ok(200, "It votes")
-.ok(202, "It is a member, and is catching up"),
-put("/v1/cluster/nodes/{id}", "moveNode", move_node)
-.summary("Change the peer address of a node that moved with its data")
-.details("A node announces its new address itself, unless it listens on all addresses. It must answer there.")
-.ok(200, "The other nodes use the new address")
-.errors(&[404]),
-delete("/v1/cluster/nodes/{id}", "removeNode", remove_node)
-.summary("Remove a node, whether or not it is running")
-.details("Another node takes over if it leads. Refused if a majority of the others would not answer. Its token keys \
+        get("/v1/cluster", "getCluster", show)
+            .summary("Read this node's view of itself and of the cluster")
+            .ok(200, "The node's view"),
+        post("/v1/cluster/nodes", "addNode", add_node)
+            .summary("Add a node that is running and has no data yet")
+            .details("It becomes a voter once it has caught up with the others. Until then the status is 202: repeat the request.")
+            .ok(200, "It votes")
+            .ok(202, "It is a member, and is catching up"),
+        put("/v1/cluster/nodes/{id}", "moveNode", move_node)
+            .summary("Change the peer address of a node that moved with its data")
+            .details("A node announces its new address itself, unless it listens on all addresses. It must answer there.")
+            .ok(200, "The other nodes use the new address")
+            .errors(&[404]),
+        delete("/v1/cluster/nodes/{id}", "removeNode", remove_node)
+            .summary("Remove a node, whether or not it is running")
+            .details("Another node takes over if it leads. Refused if a majority of the others would not answer. Its token keys \
                  stay valid unless `retire_keys` is given.")
-.ok(200, "It is no longer a member")
-.errors(&[404]),
-post("/v1/cluster/leader", "moveLeader", move_leader)
-.summary("Transfer leadership to another node, or to this one")
-.ok(200, "It leads"),
-get("/v1/check", "checkNode", check)
-.summary("Verify all of this node's data")
-.details("Verifies counts, queues and references against the stored records, and shows what uses the space. The node \
+            .ok(200, "It is no longer a member")
+            .errors(&[404]),
+        post("/v1/cluster/leader", "moveLeader", move_leader)
+            .summary("Transfer leadership to another node, or to this one")
+            .ok(200, "It leads"),
+        get("/v1/check", "checkNode", check)
+            .summary("Verify all of this node's data")
+            .details("Verifies counts, queues and references against the stored records, and shows what uses the space. The node \
                  keeps serving meanwhile.")
-.ok_with::<CheckReport>(200, "The result")
-.ok_with::<CheckProgress>(202, "It is still reading: repeat the request")];
+            .ok_with::<CheckReport>(200, "The result")
+            .ok_with::<CheckProgress>(202, "It is still reading: repeat the request"),
+    ];
     group("cluster", routes)
 }
 

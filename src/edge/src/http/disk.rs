@@ -14,18 +14,19 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-get("/v1/disk", "showDisk", show)
-.summary("Read what happens when a node's disk is nearly full")
-.ok(200, "The settings"),
-put("/v1/disk", "setDisk", set)
-.summary("Set what happens when a node's disk is nearly full")
-.details("What is not named stays as it is. A change ends a running eviction round.")
-.ok(200, "The new settings"),
-post("/v1/disk/dry-run", "dryRunDisk", dry_run)
-.summary("Count what disk settings would evict")
-.details("For the node that answers, as full as its disk is now. The node that is shortest of space decides for all. \
+        get("/v1/disk", "showDisk", show)
+            .summary("Read what happens when a node's disk is nearly full")
+            .ok(200, "The settings"),
+        put("/v1/disk", "setDisk", set)
+            .summary("Set what happens when a node's disk is nearly full")
+            .details("What is not named stays as it is. A change ends a running eviction round.")
+            .ok(200, "The new settings"),
+        post("/v1/disk/dry-run", "dryRunDisk", dry_run)
+            .summary("Count what disk settings would evict")
+            .details("For the node that answers, as full as its disk is now. The node that is shortest of space decides for all. \
                  Nothing is changed.")
-.ok(200, "The count")];
+            .ok(200, "The count"),
+    ];
     group("cluster", routes)
 }
 

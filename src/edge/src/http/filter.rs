@@ -17,27 +17,28 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-get("/v1/filter", "getFilter", show)
-.summary("Read the message filter")
-.details("Its settings, and how its requests go at the node that answers.")
-.ok(200, "The filter")
-.errors(&[404]),
-put("/v1/filter", "setFilter", set)
-.summary("Set the message filter")
-.details("Each message and each edit of users is sent to this URL before it is stored; the response passes, changes or \
+        get("/v1/filter", "getFilter", show)
+            .summary("Read the message filter")
+            .details("Its settings, and how its requests go at the node that answers.")
+            .ok(200, "The filter")
+            .errors(&[404]),
+        put("/v1/filter", "setFilter", set)
+            .summary("Set the message filter")
+            .details("Each message and each edit of users is sent to this URL before it is stored; the response passes, changes or \
                  refuses it.")
-.ok(200, "It was changed")
-.ok(201, "It was set"),
-delete("/v1/filter", "removeFilter", remove)
-.summary("Remove the message filter")
-.details("Messages are stored unchecked from then on.")
-.ok(200, "It was removed")
-.errors(&[400, 404]),
-post("/v1/filter/secret", "renewFilterSecret", renew_secret)
-.summary("Rotate the filter's secret")
-.details("Requests are also signed with the previous one, until the next rotation.")
-.ok(201, "The new secret")
-.errors(&[400, 404])];
+            .ok(200, "It was changed")
+            .ok(201, "It was set"),
+        delete("/v1/filter", "removeFilter", remove)
+            .summary("Remove the message filter")
+            .details("Messages are stored unchecked from then on.")
+            .ok(200, "It was removed")
+            .errors(&[400, 404]),
+        post("/v1/filter/secret", "renewFilterSecret", renew_secret)
+            .summary("Rotate the filter's secret")
+            .details("Requests are also signed with the previous one, until the next rotation.")
+            .ok(201, "The new secret")
+            .errors(&[400, 404]),
+    ];
     group("events", routes)
 }
 

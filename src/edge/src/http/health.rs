@@ -16,23 +16,25 @@ use super::route::{Route, get, group};
 use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
-    let routes =
-        vec![
-get("/healthz", "healthz", healthz)
-.summary("Whether this node is alive: it has not stopped on a fault")
-.ok(200, "It is alive"),
-get("/readyz", "readyz", readyz)
-.summary("Whether this node can serve: it knows a leader and has caught up")
-.ok(200, "It can"),
-get("/metrics", "metrics", metrics)
-.summary("Metrics: OpenMetrics if the caller accepts that, else the Prometheus text format")
-.ok(200, "The exposition")
-.with(|shape| shape.text(OPENMETRICS))
-.with(|shape| shape.text("text/plain")),
-get("/openapi.json", "openapi", openapi)
-.summary("This description")
-.ok(200, "OpenAPI 3.1")
-.with(|shape| shape.content.push(("application/json", ObjectBuilder::new().into())))];
+    let routes = vec![
+        get("/healthz", "healthz", healthz)
+            .summary("Whether this node is alive: it has not stopped on a fault")
+            .ok(200, "It is alive"),
+        get("/readyz", "readyz", readyz)
+            .summary("Whether this node can serve: it knows a leader and has caught up")
+            .ok(200, "It can"),
+        get("/metrics", "metrics", metrics)
+            .summary(
+                "Metrics: OpenMetrics if the caller accepts that, else the Prometheus text format",
+            )
+            .ok(200, "The exposition")
+            .with(|shape| shape.text(OPENMETRICS))
+            .with(|shape| shape.text("text/plain")),
+        get("/openapi.json", "openapi", openapi)
+            .summary("This description")
+            .ok(200, "OpenAPI 3.1")
+            .with(|shape| shape.content.push(("application/json", ObjectBuilder::new().into()))),
+    ];
     group("node", routes)
 }
 

@@ -16,18 +16,19 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-get("/v1/authority", "authority", authority)
-.summary("Read the certificate of the cluster's CA, in PEM")
-.details("It is no secret. To trust it, a caller must know its digest. During a rotation there are two.")
-.ok(200, "The certificate")
-.with(|shape| shape.text(PEM)),
-post("/v1/join", "join", join)
-.summary("Request an invited node's ID and certificate, then its vote")
-.details("`roost join` calls it, at the node that made the invitation. It may be repeated. Once the node is running, \
+        get("/v1/authority", "authority", authority)
+            .summary("Read the certificate of the cluster's CA, in PEM")
+            .details("It is no secret. To trust it, a caller must know its digest. During a rotation there are two.")
+            .ok(200, "The certificate")
+            .with(|shape| shape.text(PEM)),
+        post("/v1/join", "join", join)
+            .summary("Request an invited node's ID and certificate, then its vote")
+            .details("`roost join` calls it, at the node that made the invitation. It may be repeated. Once the node is running, \
                  it repeats the request with `runs` until it votes.")
-.ok(200, "Its certificate; with `runs`: it votes")
-.errors(&[401, 404, 504])
-.ok_with::<NodeAdded>(202, "It is a member, and is catching up")];
+            .ok(200, "Its certificate; with `runs`: it votes")
+            .errors(&[401, 404, 504])
+            .ok_with::<NodeAdded>(202, "It is a member, and is catching up"),
+    ];
     group("cluster", routes)
 }
 

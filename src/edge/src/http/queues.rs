@@ -21,31 +21,33 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let cluster = vec![
-get("/v1/queues", "showQueues", show)
-.summary("Read the limits of queues")
-.ok(200, "The limits"),
-put("/v1/queues", "keepQueues", set)
-.summary("Set the limits of users' queues")
-.details("For all queues that have no limits of their own. What is not named has no limit. The oldest items are \
+        get("/v1/queues", "showQueues", show)
+            .summary("Read the limits of queues")
+            .ok(200, "The limits"),
+        put("/v1/queues", "keepQueues", set)
+            .summary("Set the limits of users' queues")
+            .details("For all queues that have no limits of their own. What is not named has no limit. The oldest items are \
                  trimmed first, within seconds.")
-.ok(200, "The new limits"),
-post("/v1/queues/dry-run", "dryRunQueues", dry_run)
-.summary("Count what queue limits would delete")
-.details("Of all queues that have no limits of their own. Nothing is changed.")
-.ok(200, "The count")];
+            .ok(200, "The new limits"),
+        post("/v1/queues/dry-run", "dryRunQueues", dry_run)
+            .summary("Count what queue limits would delete")
+            .details("Of all queues that have no limits of their own. Nothing is changed.")
+            .ok(200, "The count"),
+    ];
     let users = vec![
-put("/v1/users/{user}/queue", "keepQueue", set_one)
-.summary("Set the limits of a user's queue")
-.details("They replace the default for all. The oldest items are trimmed first, within seconds. `GET /v1/queues?user=` \
+        put("/v1/users/{user}/queue", "keepQueue", set_one)
+            .summary("Set the limits of a user's queue")
+            .details("They replace the default for all. The oldest items are trimmed first, within seconds. `GET /v1/queues?user=` \
                  reads them, with their `ETag`.")
-.ok(200, "The new limits"),
-delete("/v1/users/{user}/queue", "unkeepQueue", unset_one)
-.summary("Return a user's queue to the default limits")
-.ok(200, "It has the default limits"),
-post("/v1/users/{user}/queue/dry-run", "dryRunQueue", dry_run_one)
-.summary("Count what limits would delete from a user's queue")
-.details("Instead of its current limits. Nothing is changed.")
-.ok(200, "The count")];
+            .ok(200, "The new limits"),
+        delete("/v1/users/{user}/queue", "unkeepQueue", unset_one)
+            .summary("Return a user's queue to the default limits")
+            .ok(200, "It has the default limits"),
+        post("/v1/users/{user}/queue/dry-run", "dryRunQueue", dry_run_one)
+            .summary("Count what limits would delete from a user's queue")
+            .details("Instead of its current limits. Nothing is changed.")
+            .ok(200, "The count"),
+    ];
     let conversations = vec![
         post("/v1/conversations/{id}/retention/dry-run", "dryRunRetention", dry_run_retention)
             .summary("Count what a retention would delete")

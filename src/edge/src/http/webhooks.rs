@@ -19,39 +19,40 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-put("/v1/feed", "keepFeed", keep_feed)
-.summary("Set how much of the feed is kept")
-.details("By default a week or ten million events, whichever is less.")
-.ok(200, "That much is kept"),
-delete("/v1/feed", "endFeed", end_feed)
-.summary("End the feed")
-.details("Refused while there are webhooks.")
-.ok(200, "It has ended")
-.errors(&[400]),
-get("/v1/webhooks", "listWebhooks", list)
-.summary("List the webhooks and their progress")
-.details("Only the node that calls them, `called_by`, knows `calls`, `last_error` and `next_try_ms`.")
-.ok(200, "The webhooks")
-.errors(&[400]),
-put("/v1/webhooks/{id}", "setWebhook", set)
-.summary("Create or change a webhook")
-.details("It is called with what happens from then on. Requests are signed according to the Standard Webhooks \
+        put("/v1/feed", "keepFeed", keep_feed)
+            .summary("Set how much of the feed is kept")
+            .details("By default a week or ten million events, whichever is less.")
+            .ok(200, "That much is kept"),
+        delete("/v1/feed", "endFeed", end_feed)
+            .summary("End the feed")
+            .details("Refused while there are webhooks.")
+            .ok(200, "It has ended")
+            .errors(&[400]),
+        get("/v1/webhooks", "listWebhooks", list)
+            .summary("List the webhooks and their progress")
+            .details("Only the node that calls them, `called_by`, knows `calls`, `last_error` and `next_try_ms`.")
+            .ok(200, "The webhooks")
+            .errors(&[400]),
+        put("/v1/webhooks/{id}", "setWebhook", set)
+            .summary("Create or change a webhook")
+            .details("It is called with what happens from then on. Requests are signed according to the Standard Webhooks \
                  specification.")
-.ok(200, "It was changed")
-.ok(201, "It was created"),
-delete("/v1/webhooks/{id}", "removeWebhook", remove)
-.summary("Remove a webhook")
-.ok(200, "It was removed")
-.errors(&[404]),
-post("/v1/webhooks/{id}/secret", "renewWebhookSecret", renew_secret)
-.summary("Rotate a webhook's secret")
-.details("Requests are also signed with the previous one, until the next rotation.")
-.ok(201, "The new secret")
-.errors(&[404]),
-post("/v1/webhooks/{id}/replay", "replayWebhook", replay)
-.summary("Deliver retained events to a webhook again")
-.ok(202, "Delivery continues from there")
-.errors(&[404])];
+            .ok(200, "It was changed")
+            .ok(201, "It was created"),
+        delete("/v1/webhooks/{id}", "removeWebhook", remove)
+            .summary("Remove a webhook")
+            .ok(200, "It was removed")
+            .errors(&[404]),
+        post("/v1/webhooks/{id}/secret", "renewWebhookSecret", renew_secret)
+            .summary("Rotate a webhook's secret")
+            .details("Requests are also signed with the previous one, until the next rotation.")
+            .ok(201, "The new secret")
+            .errors(&[404]),
+        post("/v1/webhooks/{id}/replay", "replayWebhook", replay)
+            .summary("Deliver retained events to a webhook again")
+            .ok(202, "Delivery continues from there")
+            .errors(&[404]),
+    ];
     group("events", routes)
 }
 
