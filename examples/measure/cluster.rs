@@ -44,7 +44,7 @@ pub(crate) struct Cluster {
 impl Roost {
     /// Starts so many nodes on empty data.
     pub(crate) fn start(&self, nodes: usize) -> anyhow::Result<Cluster> {
-        let program = self.program()?;
+        let program = self.roost.clone().map_or_else(beside_this_program, Ok)?;
         let folder = match &self.scratch {
             Some(scratch) => TempDir::new_in(scratch)?,
             None => TempDir::new()?,
@@ -67,15 +67,13 @@ impl Roost {
         until(START, || Ok(nodes.clone().all(is_ready))).context("the cluster did not start")?;
         Ok(cluster)
     }
+}
 
-    fn program(&self) -> anyhow::Result<PathBuf> {
-        if let Some(program) = &self.roost {
-            return Ok(program.clone());
-        }
-        let own = std::env::current_exe()?;
-        let target = own.parent().and_then(Path::parent).context("this program has no folder")?;
-        Ok(target.join("roost"))
-    }
+/// The program that was built with this one.
+pub(crate) fn beside_this_program() -> anyhow::Result<PathBuf> {
+    let own = std::env::current_exe()?;
+    let target = own.parent().and_then(Path::parent).context("this program has no folder")?;
+    Ok(target.join("roost"))
 }
 
 impl Cluster {

@@ -7,10 +7,11 @@
 //! target/release/examples/measure sweep --out costs.jsonl
 //! target/release/examples/measure plot costs.jsonl target/costs
 //! target/release/examples/measure upkeep mend
+//! target/release/examples/measure connections
 //! target/release/examples/measure flame stacks.folded send.svg
 //! ```
 //!
-//! Every measurement is a `roost bench` against a cluster of its own on this machine (or a peer's
+//! Every measurement but [`connections`] is a `roost bench` against a cluster of its own on this machine (or a peer's
 //! driver, which prints the same keys), and one line of JSON in a file. [`compare`] and [`sweep`] run
 //! them, [`report`] and [`svg`] show what the files hold; [`flame`] shows what a profiler saw. Figures of two machines, or of one on two
 //! days, do not compare; ratios from one sitting do.
@@ -22,6 +23,7 @@ use clap::{Parser, Subcommand};
 
 mod cluster;
 mod compare;
+mod connections;
 mod flame;
 mod lines;
 mod report;
@@ -48,6 +50,8 @@ enum Command {
     Sweep(sweep::Sweep),
     /// Measure sends while a node is backed up or mended
     Upkeep(upkeep::Upkeep),
+    /// Measure idle WebSocket connections on one node, and their return after its restart
+    Connections(connections::Connections),
     /// Draw what `sweep` wrote
     Plot {
         /// The lines
@@ -70,6 +74,7 @@ fn main() -> anyhow::Result<()> {
         Command::Report { file } => report::print(&file),
         Command::Sweep(sweep) => sweep.run(),
         Command::Upkeep(upkeep) => upkeep.run(),
+        Command::Connections(connections) => connections.run(),
         Command::Plot { file, folder } => svg::plot(&file, &folder),
         Command::Flame { file, out } => flame::draw(&file, &out),
     }

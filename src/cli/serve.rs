@@ -89,6 +89,7 @@ impl Serve {
     /// Runs the node until a signal stops it or it fails.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let mut config = self.load()?;
+        check::connection_limit(&config)?;
         if self.check {
             return check::check(&config);
         }
@@ -180,11 +181,11 @@ async fn run_node(
         std::future::pending::<()>().await;
     };
     let join = async {
-        let votes = || {
+        let is_placed = || {
             let nodes = node.cluster().status().nodes;
-            nodes.get(&config.node_id).is_some_and(|own| own.voter)
+            nodes.get(&config.node_id).is_some_and(|own| own.voter || own.replica)
         };
-        join::finish(&config.data, &config.peer_address(), authority, votes).await;
+        join::finish(&config.data, &config.peer_address(), authority, is_placed).await;
         std::future::pending::<()>().await;
     };
     let failure = tokio::select! {

@@ -110,6 +110,7 @@ impl TestNode {
             keys: None,
             engine: Some(EngineKind::Sled),
             verify_store: None,
+            max_connections: None,
             memory: roost::config::MemoryBudget::default(),
             dirty_bytes: 64 * 1024 * 1024,
             log_keep_entries: 1_000,

@@ -9,7 +9,7 @@ use std::path::Path;
 use anyhow::{Context as _, Error, anyhow};
 use roost_config::auth::Verifier;
 use roost_config::keys::{ClusterKeys, KeyError};
-use roost_config::{NodeConfig, PlainHttp};
+use roost_config::{NodeConfig, PlainHttp, open_files};
 use roost_node::{check_founding, check_identity};
 use roost_tools::exit::{Cause, Failure};
 use roost_tools::folder::refuse_cluster_folder;
@@ -57,6 +57,7 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
     let authorities = config.webhook_authorities.iter().map(|file| path(file));
     settings.extend(authorities.map(|file| ("webhook_authorities", file)));
     settings.extend(config.memory.0.map(|budget| ("memory", format!("{}MiB", budget >> 20))));
+    settings.extend(config.max_connections.map(|count| ("max_connections", count.to_string())));
     settings.push(("log", config.log.clone()));
     settings.extend(config.otlp.iter().map(|otlp| ("otlp_endpoint", otlp.url.to_string())));
     say!("These settings can be used:");
@@ -67,6 +68,22 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
         note!("warning: {open}. {}", roost_service::warnings::SET_ISSUERS);
     }
     Ok(())
+}
+
+/// Refuses a `max_connections` for which the process cannot open enough files.
+pub(super) fn connection_limit(config: &NodeConfig) -> Result<(), Failure> {
+    let Some(wanted) = config.max_connections else { return Ok(()) };
+    let files = open_files::raise_limit();
+    let possible = roost_edge::EdgeOptions::from(config).max_websockets;
+    if possible >= wanted {
+        return Ok(());
+    }
+    let message = format!(
+        "max-connections: the open file limit of {files} allows {possible}; for {wanted}, raise it to {} \
+         (LimitNOFILE= or ulimit -n)",
+        wanted + open_files::MOST_RESERVED
+    );
+    Err(Failure::new(Cause::Settings, message))
 }
 
 fn tried(config: &NodeConfig) -> anyhow::Result<()> {

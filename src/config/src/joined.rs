@@ -34,6 +34,9 @@ pub struct Pending {
     pub invitation: String,
     /// The public key that was certified, in PEM.
     pub public_key: String,
+    /// Whether it joins as a replica.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replica: bool,
 }
 
 impl Joined {
@@ -110,7 +113,8 @@ mod tests {
     fn who_listens_elsewhere_is_found_there() {
         let addresses = ("10.0.0.4:7070".parse().unwrap(), "0.0.0.0:7071".parse().unwrap());
         let peers = BTreeMap::from([(1, "a:1".to_owned()), (4, "d:1".to_owned())]);
-        let pending = Pending { invitation: String::new(), public_key: String::new() };
+        let pending =
+            Pending { invitation: String::new(), public_key: String::new(), replica: false };
         let joined = Joined::new(4, addresses, &peers, pending);
         for (now, found) in [
             (None, "d:1"),

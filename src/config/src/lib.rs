@@ -162,6 +162,10 @@ pub struct Settings {
     /// budget]
     #[arg(long, env = "ROOST_MEMORY", value_name = "SIZE")]
     pub memory: Option<ByteSize>,
+    /// The maximum number of client sessions, over WebSocket and QUIC together; the open file limit must allow as
+    /// many [default: 50000, or what the open file limit and --memory allow]
+    #[arg(long, env = "ROOST_MAX_CONNECTIONS", value_name = "N", value_parser = plainly::<usize>)]
+    pub max_connections: Option<usize>,
     /// The limit for in-memory state not yet written to the storage engine, such as 64MiB [default: 256MiB, or 1/16
     /// of --memory]
     #[arg(long, env = "ROOST_DIRTY_BYTES", value_name = "SIZE")]
@@ -328,6 +332,7 @@ impl Settings {
             engine: self.engine.or(other.engine),
             verify_store: self.verify_store.or(other.verify_store),
             memory: self.memory.or(other.memory),
+            max_connections: self.max_connections.or(other.max_connections),
             dirty_bytes: self.dirty_bytes.or(other.dirty_bytes),
             log_keep_entries: self.log_keep_entries.or(other.log_keep_entries),
             max_disk: self.max_disk.or(other.max_disk),
@@ -389,6 +394,7 @@ impl Settings {
             engine: self.engine.map(|engine| engine.0),
             verify_store: self.verify_store,
             memory,
+            max_connections: self.max_connections,
             dirty_bytes: self.dirty_bytes.map_or(memory.dirty_bytes(), |size| size.0),
             log_keep_entries: self.log_keep_entries.unwrap_or(roost_cluster::LOG_KEEP_ENTRIES),
             max_disk: self.max_disk.map(|size| size.0 as u64),

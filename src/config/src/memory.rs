@@ -63,7 +63,12 @@ impl MemoryBudget {
 
     /// How many WebSockets may be open.
     pub fn websockets(self, default: usize) -> usize {
-        self.share(16 * WEBSOCKET_BYTES, default)
+        self.share(Self::for_websockets(1), default)
+    }
+
+    /// The budget that allows so many.
+    pub(crate) fn for_websockets(count: usize) -> usize {
+        count.saturating_mul(16 * WEBSOCKET_BYTES)
     }
 
     /// How many QUIC sessions may be open.

@@ -14,6 +14,8 @@ use crate::auth::Rights;
 
 /// A smaller limit of the disk would leave no room for messages: the log alone keeps a quarter of this.
 const LEAST_DISK: u64 = 512 << 20;
+/// The highest `max_connections`, far above what one machine holds.
+const MOST_CONNECTIONS: usize = 10_000_000;
 
 /// Everything that `roost serve` needs, with all sources merged.
 #[derive(Debug, Clone)]
@@ -55,6 +57,8 @@ pub struct NodeConfig {
     pub verify_store: Option<bool>,
     /// The memory that the node should stay within.
     pub memory: MemoryBudget,
+    /// The most client sessions, if the operator has set that.
+    pub max_connections: Option<usize>,
     /// Dirty state that the hot tier may hold, in bytes.
     pub dirty_bytes: usize,
     /// Log entries kept behind the newest checkpoint, for followers that were away.
@@ -184,6 +188,20 @@ pub(crate) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
     }
     if config.memory.0.is_some_and(|budget| budget < MIN_BUDGET) {
         return invalid(format!("memory: at least {}MiB are needed", MIN_BUDGET >> 20));
+    }
+    match config.max_connections {
+        Some(count) if !(1..=MOST_CONNECTIONS).contains(&count) => {
+            return invalid(format!("max-connections: must be from 1 to {MOST_CONNECTIONS}"));
+        }
+        Some(count) if config.memory.websockets(count) < count => {
+            return invalid(format!(
+                "max-connections: this memory budget allows {}; for {count}, set memory to {}MiB or \
+                 unset it",
+                config.memory.websockets(count),
+                MemoryBudget::for_websockets(count).div_ceil(1 << 20)
+            ));
+        }
+        _ => {}
     }
     if config.dirty_bytes < MIN_DIRTY_BYTES {
         return invalid(format!("dirty-bytes: at least {MIN_DIRTY_BYTES} are needed"));

@@ -13,6 +13,10 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 /// merges under way, and what every process has.
 const OWN_FILES: usize = 192;
 
+/// The most files that a node sets aside for anything but WebSockets: its own and its peers', 900 for the engine, and 1,536
+/// for other connections.
+pub const MOST_RESERVED: usize = OWN_FILES + PEER_FILES + 900 + 1_536;
+
 /// How many connections clients may have on TCP.
 pub fn for_clients() -> usize {
     limit().saturating_sub(OWN_FILES + engine_files() + PEER_FILES)

@@ -20,7 +20,7 @@ fn file(text: &str) -> Result<Settings, String> {
 }
 
 /// Every setting: its name, a value as a flag and the same as TOML.
-const ALL: [(&str, &str, &str); 36] = [
+const ALL: [(&str, &str, &str); 37] = [
     ("data", "/d", "'/d'"),
     ("node_id", "2", "2"),
     ("listen", "0.0.0.0:1", "'0.0.0.0:1'"),
@@ -38,6 +38,7 @@ const ALL: [(&str, &str, &str); 36] = [
     ("engine", "fjall", "'fjall'"),
     ("verify_store", "true", "true"),
     ("memory", "1GiB", "'1GiB'"),
+    ("max_connections", "9000", "9000"),
     ("dirty_bytes", "32MiB", "'32MiB'"),
     ("log_keep_entries", "5", "5"),
     ("max_disk", "20GiB", "'20GiB'"),
@@ -150,6 +151,8 @@ fn contradictions_are_errors_that_name_the_setting() {
         (&["--allowed-origins", "https://chat.example.org/app"], "allowed-origins"),
         (&["--dirty-bytes", "1KiB"], "dirty-bytes"),
         (&["--memory", "191MiB"], "memory"),
+        (&["--max-connections", "0"], "max-connections"),
+        (&["--memory", "256MiB", "--max-connections", "4097"], "max-connections"),
         (&["--memory", "256MiB", "--dirty-bytes", "33MiB"], "dirty-bytes"),
     ] {
         let error = flags(arguments).resolve().unwrap_err().to_string();

@@ -9,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::bail;
-use roost_cluster::Founding;
+use roost_cluster::{Founding, MAX_NODES};
 use roost_config::keys::ClusterKeys;
 use roost_config::{NodeConfig, keys};
 use serde::{Deserialize, Serialize};
@@ -86,8 +86,15 @@ pub(crate) fn allowed(config: &NodeConfig) -> Founding {
     if may_have_peers && is_alone(config) { Founding::IfNobodyCalls } else { Founding::Allowed }
 }
 
-/// Refuses to start a former member on an empty data folder, if it has nobody to wait for. Writes nothing.
+/// Refuses to start a former member on an empty data folder, if it has nobody to wait for, and to bootstrap too large a
+/// cluster. Writes nothing.
 pub fn check(config: &NodeConfig) -> anyhow::Result<()> {
+    let would_found = config.peers.keys().next() == Some(&config.node_id)
+        && !config.data.join(IDENTITY_FILE).exists()
+        && !config.rejoin;
+    if would_found && config.peers.len() > MAX_NODES {
+        bail!("peers: a cluster has at most {MAX_NODES} nodes, not {}", config.peers.len());
+    }
     let can_rejoin = config.rejoin && !recorded(config).is_empty();
     if config.data.join(IDENTITY_FILE).exists() || !is_alone(config) || can_rejoin {
         return Ok(());

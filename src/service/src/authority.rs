@@ -1,7 +1,8 @@
 //! The cluster's certificate authority on a running node: getting its key from the other members, and rotating it.
 //!
 //! A rotation is a setting that holds certificates only; keys go from member to member. It has two steps, and each ends
-//! when *every* member has confirmed it, so a node that is down is never locked out:
+//! when *every* member has confirmed it, so a voter that is down is never locked out. A replica that is down is
+//! not waited for:
 //!
 //! 1. *Trusting*: nodes trust the new authority beside the old one, and fetch its key. The rotation then waits for the
 //!    operator, who gives the new certificate to clients.
@@ -210,11 +211,11 @@ async fn look(service: &Service, in_use: &mut InUse) -> anyhow::Result<bool> {
     let Some(setting) = setting else { return Ok(has_key) };
     in_use.renew(service, &keys).await?;
     let (node, mut confirmed) = (service.cluster.node_id(), setting.clone());
-    confirmed.confirm(node, &members(service));
+    confirmed.confirm(node, &service.cluster.awaited_members());
     if has_key && in_use.is_issued_by(keys.ca()) && confirmed != setting {
         let changed = change(service, about(), |now: &mut Option<Setting>| {
             if let Some(now) = now.as_mut().filter(|now| now.trusted() == in_use.trusted) {
-                now.confirm(node, &members(service));
+                now.confirm(node, &service.cluster.awaited_members());
             }
             Ok::<_, ErrorBody>(())
         });

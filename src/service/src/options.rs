@@ -145,6 +145,7 @@ impl From<&NodeConfig> for EdgeOptions {
         let arrivals = (files / 8).clamp(FEW, defaults.max_arrivals);
         let http = (files / 4).clamp(FEW, defaults.max_http_connections);
         let websockets = files.saturating_sub(arrivals + http).max(FEW);
+        let sessions = config.max_connections.unwrap_or(defaults.max_sessions);
         Self {
             data: Some(config.data.clone()),
             tls: config.tls(),
@@ -161,8 +162,9 @@ impl From<&NodeConfig> for EdgeOptions {
             otlp: config.otlp.clone(),
             max_arrivals: arrivals,
             max_http_connections: http,
-            max_websockets: websockets.min(config.memory.websockets(defaults.max_sessions)),
-            max_quic_sessions: config.memory.quic_sessions(defaults.max_quic_sessions),
+            max_sessions: sessions,
+            max_websockets: websockets.min(config.memory.websockets(sessions)),
+            max_quic_sessions: config.memory.quic_sessions(sessions),
             max_command_bytes: config.memory.buffer_bytes(defaults.max_command_bytes),
             max_unsent_bytes: config.memory.buffer_bytes(defaults.max_unsent_bytes),
             ..defaults
@@ -183,5 +185,19 @@ mod tests {
         assert_eq!((edge.max_command_bytes, edge.max_unsent_bytes), (16 << 20, 16 << 20));
         assert_eq!(edge.max_quic_sessions, 1_024);
         assert!(edge.max_websockets <= 4_096);
+    }
+
+    #[test]
+    fn the_connection_limit_is_a_setting_that_the_open_file_limit_caps() {
+        let files = open_files::raise_limit();
+        let with = |count| {
+            let settings = Settings { max_connections: Some(count), ..Settings::default() };
+            EdgeOptions::from(&settings.resolve().unwrap())
+        };
+        let edge = with(200_000);
+        assert_eq!((edge.max_sessions, edge.max_quic_sessions), (200_000, 200_000));
+        let promised = files.saturating_sub(open_files::MOST_RESERVED).min(200_000);
+        assert!((promised..files).contains(&edge.max_websockets));
+        assert_eq!(with(5).max_websockets, 5);
     }
 }

@@ -82,11 +82,20 @@ fn require(identity: &Identity, needed: Rights) -> Result<(), ErrorBody> {
 }
 
 impl Service {
+    /// Refuses clients while this node is a replica that cannot keep up.
+    ///
+    /// # Errors
+    /// `not_available`, with the reason.
+    pub fn check_fit(&self) -> Result<(), ErrorBody> {
+        let Some(why) = self.cluster.unfit() else { return Ok(()) };
+        Err(error(ErrorCode::NotAvailable, format!("{why}; use another node")))
+    }
+
     /// Checks a token for an operation that needs these rights.
     ///
     /// # Errors
     /// `unauthorized` for a token that is invalid or revoked, `forbidden` for one with lesser rights, and `not_available` if
-    /// only an identity provider that cannot be reached could tell.
+    /// only an identity provider that cannot be reached could tell, or this replica serves only administration now.
     pub async fn authenticate(
         &self,
         token: &str,
@@ -94,6 +103,9 @@ impl Service {
     ) -> Result<Authenticated, ErrorBody> {
         let identity = providers::verify(self, token).await?;
         require(&identity, needed)?;
+        if needed < Rights::Admin {
+            self.check_fit()?;
+        }
         if !identity.is_command_line() {
             // Where the store can't be asked now, what needs it says so.
             if let Ok(Some(refusal)) = self.reads.deleted_token(&identity) {

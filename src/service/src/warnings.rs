@@ -1,6 +1,7 @@
 //! What a node tells its operator in `GET /v1/cluster`. `roost status` and the console show each warning as it is.
 
 use roost_api::Warning;
+use roost_cluster::Unfit;
 use roost_cluster::host::unix_ms;
 
 use super::Service;
@@ -19,6 +20,14 @@ pub fn all(service: &Service) -> Vec<Warning> {
     let mut all = Vec::new();
     if let Some(open) = &service.options.unchecked_issuer {
         all.push(Warning::new("issuer_unchecked", open.clone(), SET_ISSUERS, false));
+    }
+    if let Some(why) = service.cluster.unfit() {
+        let action = match why {
+            Unfit::DiskFull => "Free up disk space there, or raise max_disk",
+            _ => "Check its disk, its CPU and its link to the voters. It resumes by itself",
+        };
+        let message = format!("{why}, so it redirects its clients");
+        all.push(Warning::new("replica_not_serving", message, action, true));
     }
     let failures = service.providers.failures();
     if !failures.is_empty() {

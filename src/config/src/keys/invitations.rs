@@ -155,6 +155,18 @@ impl ClusterKeys {
         })
     }
 
+    /// The node that an invitation replaces, if any.
+    ///
+    /// # Errors
+    /// [`InvitationError::Unknown`], or the invitations cannot be read.
+    pub fn replaces(&self, secret: &str) -> Result<Option<u64>, InvitationError> {
+        let secret = digest(secret);
+        let found = self.change_invitations(|all| {
+            all.iter().find(|one| one.secret == secret).map(|one| one.replaces)
+        });
+        found?.ok_or(InvitationError::Unknown)
+    }
+
     /// Exchanges a secret for a certificate of a node's public key. `next` is the lowest number that may be given to
     /// a new node, above those of all `members`. The same key gets the same again.
     ///

@@ -76,6 +76,7 @@ pub async fn admit(
     if connect.after.is_some_and(|after| after >= MAX_AFTER) {
         return Err(bad_request("`after` exceeds the largest possible sequence number"));
     }
+    service.check_fit()?;
     let verified_at = service.settings.get().version;
     let identity = authorize(service, &connect, &device).await?;
     let deadline = service.deadline();

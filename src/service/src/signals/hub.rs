@@ -288,6 +288,10 @@ impl Observer for Hub {
         typing::show(self, conversation, user, members);
     }
 
+    fn turn_away(&self) {
+        self.mark_all(STOPPED);
+    }
+
     fn stopped(&self, reason: &str) {
         self.stopped.send_replace(Some(reason.to_owned()));
         self.mark_all(STOPPED);

@@ -1,0 +1,219 @@
+//! What idle WebSocket connections cost one node, and how long they take to come back after its restart.
+//!
+//! Each client is a device of its own user, with an Ed25519 token. It answers pings, and reconnects with the pauses of the
+//! JavaScript SDK. Clients come from several loopback addresses, since one address has only some 28,000 ports.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use futures_util::{SinkExt as _, StreamExt as _};
+use roost::auth::{Grant, Rights, SigningKey};
+use roost::keys::ClusterKeys;
+use roost::open_files;
+use serde_json::{Value, json};
+use tokio::net::{TcpSocket, TcpStream};
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
+use tokio_tungstenite::{WebSocketStream, client_async_with_config};
+
+use super::cluster::{LOOK_EVERY, beside_this_program};
+
+/// Clients for each source address. The system slows down when it runs short of ports.
+const PER_ADDRESS: usize = 8_000;
+/// Clients that make their first connection at the same time. After the restart there is no such limit.
+const FIRST_AT_A_TIME: usize = 256;
+/// How long one attempt may take.
+const ATTEMPT: Duration = Duration::from_secs(10);
+/// How long all clients may take to connect.
+const PATIENCE: Duration = Duration::from_secs(900);
+
+/// What to run.
+#[derive(Debug, Args)]
+pub(crate) struct Connections {
+    /// How many connections; fewer are made if the open file limit is too low for them
+    #[arg(long, default_value_t = 200_000)]
+    count: usize,
+    /// Seconds for which they stay idle before memory is read; pings come every 25
+    #[arg(long, default_value_t = 30)]
+    idle_seconds: u64,
+    /// The program [default: beside this one]
+    #[arg(long, value_name = "FILE")]
+    roost: Option<PathBuf>,
+    /// The node's client port; its peer port is the next one
+    #[arg(long, value_name = "PORT", default_value_t = 7_070)]
+    port: u16,
+}
+
+/// A node's process, which ends with this value.
+struct Node(Child);
+
+impl Node {
+    /// Its resident memory, in bytes.
+    fn resident(&self) -> anyhow::Result<u64> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.0.id()))?;
+        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+        let kib = line.and_then(|line| line.split_whitespace().next()).context("no VmRSS")?;
+        Ok(kib.parse::<u64>()? * 1024)
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        // It may have ended already.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// What all clients share.
+struct Crowd {
+    node: SocketAddr,
+    first: Semaphore,
+    /// Connections that were made, and that ended, since the beginning.
+    made: AtomicUsize,
+    ended: AtomicUsize,
+}
+
+impl Crowd {
+    /// Waits until so many connections are open, after `ended` have ended.
+    async fn reaches(&self, open: usize, ended: usize) -> anyhow::Result<()> {
+        let began = Instant::now();
+        loop {
+            let (made, gone) =
+                (self.made.load(Ordering::SeqCst), self.ended.load(Ordering::SeqCst));
+            if gone >= ended && made.saturating_sub(gone) >= open {
+                return Ok(());
+            }
+            ensure!(began.elapsed() < PATIENCE, "{made} connections were made, and {gone} ended");
+            sleep(LOOK_EVERY / 10).await;
+        }
+    }
+}
+
+impl Connections {
+    /// Prints one line of JSON.
+    pub(crate) fn run(&self) -> anyhow::Result<()> {
+        let line = tokio::runtime::Runtime::new()?.block_on(self.measure())?;
+        println!("{line}");
+        Ok(())
+    }
+
+    async fn measure(&self) -> anyhow::Result<Value> {
+        let files = open_files::raise_limit();
+        let count = self.count.min(files.saturating_sub(open_files::MOST_RESERVED));
+        ensure!(count > 0, "--count or the open file limit is too low");
+        let data = tempfile::TempDir::new()?;
+        let node = self.start(data.path(), count).await?;
+        let key = SigningKey::new(ClusterKeys::open(&data.path().join("keys"))?.token())?;
+        let empty = node.resident()?;
+        let crowd = Arc::new(Crowd {
+            node: (Ipv4Addr::LOCALHOST, self.port).into(),
+            first: Semaphore::new(FIRST_AT_A_TIME),
+            made: AtomicUsize::new(0),
+            ended: AtomicUsize::new(0),
+        });
+        let hellos = (0..count).map(|client| hello(&key, client));
+        let hellos = hellos.collect::<anyhow::Result<Vec<_>>>()?;
+        let began = Instant::now();
+        for (client, hello) in hellos.into_iter().enumerate() {
+            let source = Ipv4Addr::from(0x7f00_0101 + u32::try_from(client / PER_ADDRESS)?);
+            tokio::spawn(live(crowd.clone(), source, hello));
+        }
+        crowd.reaches(count, 0).await?;
+        let connect_s = began.elapsed().as_secs_f64();
+        sleep(Duration::from_secs(self.idle_seconds)).await;
+        let (idle, lost) = (node.resident()?, crowd.ended.load(Ordering::SeqCst));
+        ensure!(lost == 0, "{lost} idle connections ended");
+
+        let killed = Instant::now();
+        drop(node);
+        let node = self.start(data.path(), count).await?;
+        let (ready_s, recovered) = (killed.elapsed().as_secs_f64(), node.resident()?);
+        crowd.reaches(count, count).await?;
+        let reconnect_s = killed.elapsed().as_secs_f64();
+        sleep(Duration::from_secs(self.idle_seconds)).await;
+        let each = |bytes: u64, before: u64| bytes.saturating_sub(before) / count as u64;
+        Ok(json!({
+            "connections": count,
+            "open_file_limit": files,
+            "connect_s": connect_s,
+            "rss_mb": idle >> 20,
+            "rss_bytes_each": each(idle, empty),
+            "ready_after_kill_s": ready_s,
+            "all_reconnected_after_kill_s": reconnect_s,
+            "rss_bytes_each_after_restart": each(node.resident()?, recovered),
+        }))
+    }
+
+    /// Starts the node, and waits until it is ready.
+    async fn start(&self, data: &Path, count: usize) -> anyhow::Result<Node> {
+        let program = self.roost.clone().map_or_else(beside_this_program, Ok)?;
+        let mut command = Command::new(&program);
+        command.args(["serve", "--log=error", "--data"]).arg(data);
+        command.arg(format!("--listen=127.0.0.1:{}", self.port));
+        command.arg(format!("--peer-listen=127.0.0.1:{}", self.port + 1));
+        command.arg(format!("--max-connections={count}"));
+        let process = command.stdin(Stdio::null()).stdout(Stdio::null()).spawn();
+        let mut node = Node(process.with_context(|| format!("cannot run {}", program.display()))?);
+        let http = reqwest::Client::builder().no_proxy().timeout(ATTEMPT).build()?;
+        let (url, began) = (format!("http://127.0.0.1:{}/readyz", self.port), Instant::now());
+        while !http.get(&url).send().await.is_ok_and(|answer| answer.status().is_success()) {
+            ensure!(node.0.try_wait()?.is_none() && began.elapsed() < PATIENCE, "no node started");
+            sleep(LOOK_EVERY).await;
+        }
+        Ok(node)
+    }
+}
+
+/// A client's `connect` request.
+fn hello(key: &SigningKey, client: usize) -> anyhow::Result<Message> {
+    let user = format!("user-{client}").parse()?;
+    let token = key.mint(&Grant { user, device: None, rights: Rights::User, ttl_s: 86_400 })?;
+    let connect = json!({ "token": token, "device": { "id": "phone", "kind": "app" } });
+    Ok(Message::text(json!({ "id": 1, "connect": connect }).to_string()))
+}
+
+/// One client: it stays connected for ever.
+async fn live(crowd: Arc<Crowd>, source: Ipv4Addr, hello: Message) {
+    let (mut turn, mut tries) = (crowd.first.acquire().await.ok(), 0);
+    loop {
+        let attempt = timeout(ATTEMPT, Box::pin(connect(source, crowd.node, hello.clone())));
+        if let Ok(Ok(mut socket)) = attempt.await {
+            drop(turn.take());
+            tries = 0;
+            crowd.made.fetch_add(1, Ordering::SeqCst);
+            // Reading answers the pings.
+            while let Some(Ok(_)) = socket.next().await {}
+            crowd.ended.fetch_add(1, Ordering::SeqCst);
+        }
+        let longest = Duration::from_millis(100 << tries.min(8)).min(Duration::from_secs(15));
+        sleep(longest.mul_f64(rand::random_range(0.5..1.0))).await;
+        tries += 1;
+    }
+}
+
+async fn connect(
+    source: Ipv4Addr,
+    node: SocketAddr,
+    hello: Message,
+) -> anyhow::Result<WebSocketStream<TcpStream>> {
+    let socket = TcpSocket::new_v4()?;
+    socket.bind((source, 0).into())?;
+    let stream = socket.connect(node).await?;
+    let small = WebSocketConfig::default().read_buffer_size(1024).write_buffer_size(0);
+    let url = format!("ws://{node}/v1/ws");
+    let (mut socket, _) = client_async_with_config(url, stream, Some(small)).await?;
+    socket.send(hello).await?;
+    let reply = socket.next().await.context("the connection ended")??;
+    let reply: Value = serde_json::from_str(reply.to_text()?)?;
+    ensure!(reply["ok"].is_object(), "refused: {reply}");
+    Ok(socket)
+}
