@@ -66,7 +66,7 @@ pub use letting_go::EXPIRE_EVERY;
 pub use mending::{fetch_state, state_part};
 pub use nodes::{NodeChange, NodeChangeError, NodeChanged};
 pub use presence::{MAX_USERS_PER_CALL, OnlineDevice, OnlineUser, Silent};
-pub use roles::MAX_NODES;
+pub use roles::{MAX_NODES, REPLICA_RULES};
 pub use room::{MeasureRoom, Room};
 pub use roost_raft::log_store::entry_payload;
 pub use roost_raft::timeline::Step;

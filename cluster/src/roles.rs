@@ -19,7 +19,7 @@ use crate::{Cluster, NodeChange, NodeChangeError, NodeChanged};
 /// The most members of a cluster, voters and replicas together. A replacement may exceed it until the old node has left.
 pub const MAX_NODES: usize = 16;
 /// The state machine version from which on all members know about replicas.
-const RULES: u32 = 7;
+pub const REPLICA_RULES: u32 = 7;
 /// Time for a node to say how it stands before it is promoted.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -29,11 +29,11 @@ fn refused<T>(why: String) -> Result<T, NodeChangeError> {
 
 /// Refuses what a leader of an older build would not understand.
 pub(crate) fn check_version(route: &Route) -> Result<(), NodeChangeError> {
-    if route.replica.store().rules() >= RULES {
+    if route.replica.store().rules() >= REPLICA_RULES {
         return Ok(());
     }
     refused(format!(
-        "this requires state machine version {RULES}: upgrade all nodes first (roost upgrade check)"
+        "this requires state machine version {REPLICA_RULES}: upgrade all nodes first (roost upgrade check)"
     ))
 }
 

@@ -1,7 +1,7 @@
 //! `roost join`: a new node that comes into a cluster by itself, with what one of its nodes printed.
 //!
 //! The invitation names a node, a secret, and the digest of the cluster's authority. So the new node knows whom it speaks
-//! to before it says the secret, and gets its certificate for that. Then it runs, and asks for its place until it votes.
+//! to before it says the secret, and gets its certificate for that. Then it runs, and asks for its place until it has one.
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::Path;
@@ -33,7 +33,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Join a cluster as a new node, and run it
 ///
 /// The data directory must be empty. The node receives its keys, its node ID and its peers' addresses, catches up,
-/// and becomes a voter. Afterwards, start it with `roost serve` and the same data directory. All settings of
+/// and becomes a voter, or a replica with --replica. Afterwards, start it with `roost serve` and the same data directory. All settings of
 /// `roost serve` are accepted.
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -44,6 +44,9 @@ Examples:
 pub(crate) struct Join {
     /// The invitation that `roost node invite` or `roost node replace` printed
     invitation: Invitation,
+    /// Join as a replica: a node that serves clients but never votes
+    #[arg(long)]
+    replica: bool,
     /// Only fetch the keys and the node ID; the node finishes joining when a service manager starts it
     #[arg(long)]
     no_start: bool,
@@ -70,7 +73,14 @@ impl Join {
             }
             // What was broken off goes on at the same addresses.
             let settings = settings.or(begun.map(Settings::from).unwrap_or_default());
-            prepare(&self.invitation, &settings, &data, &keys).await?;
+            prepare(&self.invitation, self.replica, &settings, &data, &keys).await?;
+        } else if self.replica
+            && begun.and_then(|joined| joined.pending).is_some_and(|pending| !pending.replica)
+        {
+            bail!(
+                "this node began to join as a voter: finish that without --replica, and then run \
+                 `roost node demote`"
+            );
         }
         if self.no_start && !self.node.is_check() {
             note!("start the node now, with the same settings: it then finishes joining");
@@ -97,6 +107,7 @@ pub(super) fn refuse_unfinished(config: &NodeConfig) -> anyhow::Result<()> {
 /// Gets keys, number and addresses, and writes them down.
 async fn prepare(
     invitation: &Invitation,
+    replica: bool,
     settings: &Settings,
     data: &Path,
     keys: &Path,
@@ -112,13 +123,19 @@ async fn prepare(
     let newcomer = Newcomer::open_or_create(keys)?;
     let public_key = newcomer.public_pem();
     let secret = invitation.secret.clone();
-    let wish = JoinRequest { secret, public_key: public_key.clone(), peer_addr, runs: false };
+    let wish =
+        JoinRequest { secret, public_key: public_key.clone(), peer_addr, runs: false, replica };
     let wish = Bytes::from(serde_json::to_vec(&wish)?);
     let api = api(invitation, authority.to_vec())?;
     let deadline = Instant::now() + PATIENCE;
     let certified: NodeCertificate =
         api.ask(0, Method::POST, "/v1/join", Some(wish), deadline).await?;
-    let pending = Pending { invitation: invitation.to_string(), public_key };
+    // Older nodes ignore the request, and would add a voter.
+    if replica && !certified.replica {
+        bail!("{} is too old for replicas: upgrade all nodes first", invitation.address);
+    }
+    let replica = certified.replica;
+    let pending = Pending { invitation: invitation.to_string(), public_key, replica };
     let joined = Joined::new(certified.node, (listen, peer_listen), &certified.peers, pending);
     // The keys last: what comes before may be repeated.
     joined.write(data)?;
@@ -166,15 +183,15 @@ fn api(invitation: &Invitation, authorities: Vec<CertificateDer<'static>>) -> an
     Api::new(&[format!("https://{}", invitation.address)], &access)
 }
 
-/// Asks for this node's place among the others until it has that, if it still has none. `votes` is what it knows itself.
+/// Asks for this node's place among the others until it has that, if it still has none. `is_placed` is what it knows itself.
 pub(super) async fn finish(
     data: &Path,
     peer_addr: &str,
     authorities: Vec<CertificateDer<'static>>,
-    votes: impl Fn() -> bool,
+    is_placed: impl Fn() -> bool,
 ) {
     let Ok(Some(joined)) = Joined::read(data) else { return };
-    let Some(Pending { invitation, public_key }) = &joined.pending else { return };
+    let Some(Pending { invitation, public_key, replica }) = &joined.pending else { return };
     let Ok(invitation) = invitation.parse::<Invitation>() else { return };
     let Ok(api) = api(&invitation, authorities) else { return };
     let wish = JoinRequest {
@@ -182,16 +199,17 @@ pub(super) async fn finish(
         public_key: public_key.clone(),
         peer_addr: peer_addr.to_owned(),
         runs: true,
+        replica: *replica,
     };
     let Ok(wish) = serde_json::to_vec(&wish).map(Bytes::from) else { return };
     let mut told = None;
     loop {
         let deadline = Instant::now() + PATIENCE;
         match api.ask(0, Method::POST, "/v1/join", Some(wish.clone()), deadline).await {
-            Ok(NodeAdded { voter: true, .. }) => break,
+            Ok(added) if NodeAdded::is_done(added) => break,
             Ok(_) => {}
             // All was done, and this node died before it heard so.
-            Err(ApiError::Refused { .. }) if votes() => break,
+            Err(ApiError::Refused { .. }) if is_placed() => break,
             Err(why) => {
                 let why = why.to_string();
                 if told.as_ref() != Some(&why) {
@@ -202,7 +220,8 @@ pub(super) async fn finish(
         }
         sleep(PAUSE).await;
     }
-    tracing::info!("this node is now a voting member of the cluster");
+    let role = if *replica { "a replica in" } else { "a voting member of" };
+    tracing::info!("this node is now {role} the cluster");
     if let Err(why) = joined.placed().write(data) {
         tracing::warn!(%why, "the next start will request this node's membership again");
     }

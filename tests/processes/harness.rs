@@ -92,9 +92,15 @@ impl Cluster {
 
     /// Starts a node that does not belong to the cluster yet, under the next number; gives its place.
     pub(crate) fn start_another(&mut self) -> usize {
+        let node = self.add_stopped();
+        self.restart(node);
+        node
+    }
+
+    /// Addresses for one more node, which does not run yet; gives its place.
+    pub(crate) fn add_stopped(&mut self) -> usize {
         let new = free_addresses(1, &self.nodes);
         self.nodes.extend(new);
-        self.restart(self.len() - 1);
         self.len() - 1
     }
 

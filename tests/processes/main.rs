@@ -20,6 +20,7 @@ mod refusals;
 mod reconnect;
 mod catch_up;
 mod mending;
+mod replicas;
 mod lost_nodes;
 mod folders;
 mod authority;

@@ -1,4 +1,4 @@
-//! Adding, moving and removing nodes, transferring leadership, and joining by invitation.
+//! Adding, moving, promoting, demoting and removing nodes, transferring leadership, and joining by invitation.
 
 use std::collections::BTreeMap;
 
@@ -13,6 +13,9 @@ pub struct NewNode {
     pub node: u64,
     /// Where its peers reach it, `host:port`.
     pub peer_addr: String,
+    /// Whether it joins as a replica, which serves clients but never votes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replica: bool,
 }
 
 /// A node is a member.
@@ -21,8 +24,36 @@ pub struct NodeAdded {
     /// Its ID.
     #[schema(minimum = 1)]
     pub node: u64,
-    /// Whether it votes; until then it is catching up.
+    /// Whether it votes. One that is neither a voter nor a replica is catching up.
     pub voter: bool,
+    /// Whether it is a replica; absent if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replica: bool,
+}
+
+impl NodeAdded {
+    /// Whether it has the role that it joins for.
+    pub fn is_done(self) -> bool {
+        self.voter || self.replica
+    }
+}
+
+/// A member's role after a promotion or demotion.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct RoleChanged {
+    /// Its ID.
+    #[schema(minimum = 1)]
+    pub node: u64,
+    /// Whether it votes.
+    pub voter: bool,
+}
+
+impl RoleChanged {
+    /// That of a node that votes now, or does not.
+    pub fn new(node: u64, voter: bool) -> Self {
+        Self { node, voter }
+    }
 }
 
 /// A node's new address.
@@ -101,6 +132,9 @@ pub struct JoinRequest {
     #[serde(default)]
     #[schema(default = false)]
     pub runs: bool,
+    /// Whether it joins as a replica. A node that replaces a replica does so in any case.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replica: bool,
 }
 
 /// An invited node's certificate; with `runs`, its membership.
@@ -127,4 +161,7 @@ pub struct NodeCertificate {
     /// The peer addresses of all nodes, by ID.
     #[schema(value_type = BTreeMap<String, String>)]
     pub peers: BTreeMap<u64, String>,
+    /// Whether it will be a replica; absent if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replica: bool,
 }

@@ -8,8 +8,10 @@ use clap::{Args, Subcommand};
 use reqwest::Method;
 use roost_api::cluster::NodeStatus;
 use roost_api::nodes::{
-    LeaderMoved, NewLeader, NewNode, NodeAdded, NodeAddress, NodeMoved, NodeRemoved, RemovedNodeKey,
+    LeaderMoved, NewLeader, NewNode, NodeAdded, NodeAddress, NodeMoved, NodeRemoved,
+    RemovedNodeKey, RoleChanged,
 };
+use roost_cluster::REPLICA_RULES;
 use roost_config::host_of;
 use tokio::time::sleep;
 
@@ -21,7 +23,7 @@ use crate::invitation::{Invitation, digest};
 /// Between two questions whether a new node has caught up.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Invite, add, move, replace or remove a node, or transfer leadership
+/// Invite, add, move, replace, promote, demote or remove a node, or transfer leadership
 ///
 /// Any node accepts these commands while the cluster has a quorum. They are safe to retry.
 #[derive(Debug, Args)]
@@ -30,6 +32,7 @@ Examples:
   roost node invite
   roost node replace 3
   roost node add 4 10.0.0.4:7071
+  roost node promote 4
   roost node remove 3
   roost node lead 2 --data /var/lib/roost")]
 pub struct Node {
@@ -39,13 +42,16 @@ pub struct Node {
 
 #[derive(Debug, Subcommand)]
 enum Wish {
-    /// Add a new node that is already running, and wait until it is a voter
+    /// Add a new node that is already running, and wait until it is a member
     Add {
         /// The new node's ID, higher than any that the cluster has ever used
         node: u64,
         /// The node's peer address
         #[arg(value_name = "HOST:PORT")]
         peer_addr: String,
+        /// Add it as a replica: a node that serves clients but never votes
+        #[arg(long)]
+        replica: bool,
         #[command(flatten)]
         target: Target,
     },
@@ -61,7 +67,7 @@ enum Wish {
     },
     /// Print a single-use `roost join …` command for a machine that replaces a node
     ///
-    /// The old node need not be running. It is removed when the new one becomes a voter.
+    /// The old node need not be running. The new one takes its role, voter or replica, and the old one is then removed.
     Replace {
         /// The ID of the node to replace
         node: u64,
@@ -98,6 +104,22 @@ enum Wish {
         #[command(flatten)]
         target: Target,
     },
+    /// Make a replica a voter, once it has caught up
+    Promote {
+        /// The node ID
+        node: u64,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Make a voter a replica: a node that serves clients but never votes
+    ///
+    /// A leader transfers leadership first. The only voter cannot be demoted.
+    Demote {
+        /// The node ID
+        node: u64,
+        #[command(flatten)]
+        target: Target,
+    },
     /// Transfer leadership to a node
     Lead {
         /// The ID of the new leader
@@ -111,7 +133,16 @@ impl Node {
     /// Carries the wish out.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.wish {
-            Wish::Add { node, peer_addr, target } => add(node, &peer_addr, &target).await,
+            Wish::Add { node, peer_addr, replica, target } => {
+                add(NewNode { node, peer_addr, replica }, &target).await
+            }
+            Wish::Promote { node, target } => promote(node, &target).await,
+            Wish::Demote { node, target } => {
+                let path = format!("/v1/cluster/nodes/{node}/demote");
+                let _: RoleChanged = target.api()?.fetch(Method::POST, &path).await?;
+                say!("node {node} is now a replica");
+                Ok(())
+            }
             Wish::Invite { lasts, target } => invite(None, false, lasts, &target).await,
             Wish::Replace { node, retire_keys, lasts, target } => {
                 invite(Some(node), retire_keys, lasts, &target).await
@@ -209,15 +240,37 @@ fn check_address(peer_addr: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn add(node: u64, peer_addr: &str, target: &Target) -> anyhow::Result<()> {
-    check_address(peer_addr)?;
+async fn promote(node: u64, target: &Target) -> anyhow::Result<()> {
+    let (path, mut told) = (format!("/v1/cluster/nodes/{node}/promote"), false);
+    while !target.api()?.fetch::<RoleChanged>(Method::POST, &path).await?.voter {
+        if !std::mem::replace(&mut told, true) {
+            note!("node {node} is catching up …");
+        }
+        sleep(PAUSE).await;
+    }
+    say!("node {node} is now a voter");
+    Ok(())
+}
+
+async fn add(wish: NewNode, target: &Target) -> anyhow::Result<()> {
+    check_address(&wish.peer_addr)?;
+    let node = wish.node;
+    if wish.replica {
+        // An older node would ignore that, and add a voter.
+        let cluster: NodeStatus = target.api()?.fetch(Method::GET, "/v1/cluster").await?;
+        if cluster.rules < Some(REPLICA_RULES) {
+            bail!(
+                "replicas require state machine version {REPLICA_RULES}: upgrade all nodes first"
+            );
+        }
+    }
     let mut told = false;
     loop {
-        let wish = NewNode { node, peer_addr: peer_addr.to_owned() };
         let added: NodeAdded =
             target.api()?.submit(Method::POST, "/v1/cluster/nodes", &wish).await?;
-        if added.voter {
-            say!("node {node} is now a voting member of the cluster");
+        if added.is_done() {
+            let role = if added.replica { "a replica in" } else { "a voting member of" };
+            say!("node {node} is now {role} the cluster");
             return Ok(());
         }
         if !std::mem::replace(&mut told, true) {

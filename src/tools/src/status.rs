@@ -94,6 +94,9 @@ fn print_tables(answers: &[Answer]) {
         row[1] = name(&answer.address).into_owned();
         let Some(status) = &answer.status else {
             row[2] = if answer.refuses { "refuses" } else { "unreachable" }.to_owned();
+            if answer.node().is_some_and(|node| replicas(answers).contains(&node)) {
+                row[2] += " replica";
+            }
             positions.push(row);
             continue;
         };
@@ -144,6 +147,13 @@ fn print_tables(answers: &[Answer]) {
 fn backups(answers: &[Answer]) -> Option<&BackupHealth> {
     let nodes = statuses(answers).filter(|status| status.backups.is_some());
     nodes.max_by_key(|status| status.applied)?.backups.as_ref()
+}
+
+/// The replicas, by the node that has applied most.
+pub(crate) fn replicas(answers: &[Answer]) -> BTreeSet<u64> {
+    let newest = statuses(answers).max_by_key(|status| status.applied);
+    let members = newest.into_iter().flat_map(|status| &status.nodes);
+    members.filter(|(_, member)| member.replica).map(|(id, _)| *id).collect()
 }
 
 /// What the nodes that answer say.
@@ -254,6 +264,9 @@ fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
             "it can't serve now: it knows no leader",
             "A majority of the nodes must run, and reach each other",
         ),
+        _ if status.warnings.iter().any(|it| it.code == "replica_not_serving") => {
+            trouble("it can't serve now, and redirects its clients", "The voters are not affected")
+        }
         Some(_) => trouble("it can't serve now: it is catching up", "Wait; no action is needed"),
     });
     let time = status.time.filter(|time| time.clock == ClockTrust::Contradicted).map(|time| {
@@ -269,6 +282,7 @@ fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
     });
     let room = room(status).filter(|room| room.is_scarce()).map(|room| {
         let what = match room.is_full() {
+            true if status.role == "replica" => "its disk is full".to_owned(),
             true => "its disk is full: sends are refused until there is disk space".to_owned(),
             false => format!(
                 "its disk is nearly full, with {} of {} MiB",

@@ -71,6 +71,8 @@ struct PrintedMember {
     client_addr: String,
     peer_addr: String,
     voter: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    replica: bool,
 }
 
 fn members<S: Serializer>(nodes: &BTreeMap<u64, ClusterNode>, to: S) -> Result<S::Ok, S::Error> {

@@ -5,7 +5,7 @@ use roost_storage::store::FIRST_RULES;
 
 use super::exit::{Cause, Failure};
 use super::output::{aligned, name, note, say};
-use super::status::{statuses, troubles, verdict};
+use super::status::{replicas, statuses, troubles, verdict};
 use super::survey::{Answer, NodeStatus, ask_all};
 use super::target::Target;
 
@@ -27,7 +27,7 @@ pub struct Upgrade {
 enum Wish {
     /// Check whether a node can be stopped now, and which one is next
     ///
-    /// Exits with status 0 if all nodes respond, can serve, agree and are caught up; otherwise reports what to wait
+    /// Exits with status 0 if all voters respond, can serve, agree and are caught up; otherwise reports what to wait
     /// for and exits with status 7.
     Check {
         #[command(flatten)]
@@ -39,20 +39,23 @@ impl Upgrade {
     /// Carries the wish out.
     pub async fn run(self) -> anyhow::Result<()> {
         let Wish::Check { target } = self.wish;
-        let answers = ask_all(target.addresses()?, &target.access()?).await?;
-        let mut reasons: Vec<_> = troubles(&answers).iter().map(ToString::to_string).collect();
-        reasons.extend(behind(&answers));
+        let mut answers = ask_all(target.addresses()?, &target.access()?).await?;
         table(&answers).iter().for_each(|line| say!("{line}"));
-        reasons.iter().for_each(|reason| note!("{reason}"));
-        if let Some(failure) = verdict(&answers, 0) {
+        let (failure, advice, replicas) =
+            (verdict(&answers, 0), advice(&answers), replicas(&answers));
+        troubles(&answers).iter().for_each(|trouble| note!("{trouble}"));
+        behind(&answers).iter().for_each(|reason| note!("{reason}"));
+        // Stopping a node is safe whatever the replicas do.
+        answers.retain(|answer| answer.node().is_none_or(|node| !replicas.contains(&node)));
+        if let Some(failure) = failure {
             return Err(failure.into());
         }
-        if !reasons.is_empty() {
+        if !troubles(&answers).is_empty() || !behind(&answers).is_empty() {
             let message = "don't stop another node yet: see above".to_owned();
             return Err(Failure::new(Cause::Unhealthy, message).into());
         }
         say!("");
-        advice(&answers).iter().for_each(|line| say!("{line}"));
+        advice.iter().for_each(|line| say!("{line}"));
         Ok(())
     }
 }
@@ -101,14 +104,14 @@ fn advice(answers: &[Answer]) -> Vec<String> {
         2 => vec!["A node may be stopped. Writes are unavailable until it is back.".to_owned()],
         _ => vec!["One node may be stopped. Check again before you stop the next.".to_owned()],
     };
-    // Who leads hands over when it is stopped; last, so that this happens once.
+    // Who leads hands over when it is stopped; last, so that this happens once. Replicas come first: nobody waits for them.
     let mut old: Vec<&NodeStatus> =
         statuses(answers).filter(|status| known(status) < newest).collect();
-    old.sort_by_key(|status| (status.role == "leader", status.node));
+    old.sort_by_key(|status| (status.role != "replica", status.role == "leader", status.node));
     if let Some(next) = old.first() {
         lines.push(format!("Next is node {}: it runs an older build than others.", next.node));
         lines.push(format!(
-            "Until the last node is upgraded, each can be rolled back to its previous build. \
+            "Until the last voter is upgraded, each can be rolled back to its previous build. \
              Then state machine version {newest} takes effect automatically."
         ));
     } else {
@@ -141,6 +144,9 @@ mod tests {
         assert!(next.contains("node 3"), "{next}");
         let next = of([node(1, None, 9), node(2, Some(5), 9), node(3, Some(5), 9)]);
         assert!(next.contains("node 1"), "{next}");
+        let mut replica = node(3, None, 9);
+        replica.status.as_mut().unwrap().role = "replica".to_owned();
+        assert!(of([node(1, Some(5), 9), node(2, None, 9), replica]).contains("node 3"));
         let done = of([1, 2, 3].map(|id| node(id, Some(5), 9)));
         assert!(done.contains("can no longer join"), "{done}");
     }

@@ -10,6 +10,7 @@ use roost_api::cluster::NodeStatus;
 use roost_api::health::{CheckProgress, CheckReport};
 use roost_api::nodes::{
     LeaderMoved, NewLeader, NewNode, NodeAdded, NodeAddress, NodeMoved, NodeRemoval, NodeRemoved,
+    RoleChanged,
 };
 use roost_protocol::ErrorCode;
 use roost_service::Admin;
@@ -28,7 +29,7 @@ pub(super) fn routes() -> Vec<Route> {
         post("/v1/cluster/nodes", "addNode", add_node)
             .summary("Add a node that is running and has no data yet")
             .details("It becomes a voter once it has caught up with the others. Until then the status is 202: repeat the request.")
-            .ok(200, "It votes")
+            .ok(200, "It is a voter, or a replica if that was requested")
             .ok(202, "It is a member, and is catching up"),
         put("/v1/cluster/nodes/{id}", "moveNode", move_node)
             .summary("Change the peer address of a node that moved with its data")
@@ -40,6 +41,17 @@ pub(super) fn routes() -> Vec<Route> {
             .details("Another node takes over if it leads. Refused if a majority of the others would not answer. Its token keys \
                  stay valid unless `retire_keys` is given.")
             .ok(200, "It is no longer a member")
+            .errors(&[404]),
+        post("/v1/cluster/nodes/{id}/promote", "promoteNode", promote_node)
+            .summary("Make a replica a voter")
+            .details("Refused if it does not respond, or its disk is full. While it catches up the status is 202: repeat the request.")
+            .ok(200, "It votes")
+            .ok(202, "It is catching up, and has not been promoted yet")
+            .errors(&[404]),
+        post("/v1/cluster/nodes/{id}/demote", "demoteNode", demote_node)
+            .summary("Make a voter a replica")
+            .details("Another node takes over if it leads. Refused for the only voter, and if a majority of the others would not answer.")
+            .ok(200, "It is a replica")
             .errors(&[404]),
         post("/v1/cluster/leader", "moveLeader", move_leader)
             .summary("Transfer leadership to another node, or to this one")
@@ -67,7 +79,7 @@ async fn add_node(
     JsonBody(wanted): JsonBody<NewNode>,
 ) -> Result<(StatusCode, Json<NodeAdded>), ApiError> {
     let added = context.add_node(&by, wanted).await?;
-    Ok((if added.voter { StatusCode::OK } else { StatusCode::ACCEPTED }, Json(added)))
+    Ok((if added.is_done() { StatusCode::OK } else { StatusCode::ACCEPTED }, Json(added)))
 }
 
 async fn move_node(
@@ -87,6 +99,25 @@ async fn remove_node(
     _: NoBody,
 ) -> Result<Json<NodeRemoved>, ApiError> {
     Ok(Json(context.remove_node(&by, node_id(&id)?, removal).await?))
+}
+
+async fn promote_node(
+    State(context): State<Arc<Context>>,
+    By(by): By<Admin>,
+    Path(id): Path<String>,
+    _: NoBody,
+) -> Result<(StatusCode, Json<RoleChanged>), ApiError> {
+    let changed = context.promote_node(&by, node_id(&id)?).await?;
+    Ok((if changed.voter { StatusCode::OK } else { StatusCode::ACCEPTED }, Json(changed)))
+}
+
+async fn demote_node(
+    State(context): State<Arc<Context>>,
+    By(by): By<Admin>,
+    Path(id): Path<String>,
+    _: NoBody,
+) -> Result<Json<RoleChanged>, ApiError> {
+    Ok(Json(context.demote_node(&by, node_id(&id)?).await?))
 }
 
 async fn move_leader(

@@ -22,10 +22,10 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "The certificate")
             .with(|shape| shape.text(PEM)),
         post("/v1/join", "join", join)
-            .summary("Request an invited node's ID and certificate, then its vote")
+            .summary("Request an invited node's ID and certificate, then its membership")
             .details("`roost join` calls it, at the node that made the invitation. It may be repeated. Once the node is running, \
-                 it repeats the request with `runs` until it votes.")
-            .ok(200, "Its certificate; with `runs`: it votes")
+                 it repeats the request with `runs` until it has its role.")
+            .ok(200, "Its certificate; with `runs`: it is a voter or a replica")
             .errors(&[401, 404, 504])
             .ok_with::<NodeAdded>(202, "It is a member, and is catching up"),
     ];
@@ -43,6 +43,6 @@ async fn join(
     JsonBody(wanted): JsonBody<JoinRequest>,
 ) -> Result<(StatusCode, Json<JoinResponse>), ApiError> {
     let response = context.join(wanted).await?;
-    let waits = matches!(response, JoinResponse::Added(NodeAdded { voter: false, .. }));
+    let waits = matches!(response, JoinResponse::Added(added) if !added.is_done());
     Ok((if waits { StatusCode::ACCEPTED } else { StatusCode::OK }, Json(response)))
 }

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roost_api::nodes::{JoinRequest, JoinResponse, NodeAdded, NodeCertificate};
-use roost_cluster::{NodeChange, NodeChanged, NodeId};
+use roost_api::nodes::{JoinRequest, JoinResponse, NewNode, NodeAdded, NodeCertificate};
+use roost_cluster::NodeId;
 use roost_config::keys::{Admission, ClusterKeys, InvitationError, KeyError};
 use roost_config::{host_of, is_local};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::Gather as _;
 
-use super::nodes::{change, remove};
+use super::nodes::{add, remove};
 use crate::errors::{bad_request, error};
 use crate::{Service, authority};
 
@@ -34,13 +34,15 @@ impl Service {
 }
 
 async fn admit(service: &Service, request: JoinRequest) -> Result<NodeAdded, ErrorBody> {
-    let JoinRequest { secret, public_key, peer_addr, .. } = request;
+    let JoinRequest { secret, public_key, peer_addr, replica, .. } = request;
     let known = secret.clone();
     let admitted = with_keys(service, move |keys| keys.claimed(&known, &public_key)).await?;
     let Admission { node, replaces } = admitted;
-    let addition = NodeChange::Add { node, peer_addr };
-    if change(service, INVITATION, addition).await? == NodeChanged::CatchingUp {
-        return Ok(NodeAdded { node, voter: false });
+    // A member keeps the role that it has by now.
+    let replica = service.cluster.status().nodes.get(&node).map_or(replica, |known| known.replica);
+    let added = add(service, INVITATION, NewNode { node, peer_addr, replica }, replaces).await?;
+    if !added.is_done() {
+        return Ok(added);
     }
     // This node may be the one that leaves; it answers all the same.
     if let Some(old) = replaces {
@@ -51,7 +53,7 @@ async fn admit(service: &Service, request: JoinRequest) -> Result<NodeAdded, Err
         }
     }
     with_keys(service, move |keys| Ok(keys.admitted(&secret)?)).await?;
-    Ok(NodeAdded { node, voter: true })
+    Ok(added)
 }
 
 async fn certify(
@@ -59,9 +61,20 @@ async fn certify(
     request: JoinRequest,
     host: String,
 ) -> Result<NodeCertificate, ErrorBody> {
-    let JoinRequest { secret, public_key, peer_addr, .. } = request;
+    let JoinRequest { secret, public_key, peer_addr, replica, .. } = request;
     service.refreshed(false).await?;
+    let known = secret.clone();
+    let replaces = with_keys(service, move |keys| keys.replaces(&known)).await?;
     let members = service.cluster.status().nodes;
+    let replica = match replaces.and_then(|old| members.get_key_value(&old)) {
+        Some((old, member)) if member.voter && replica => {
+            return Err(bad_request(format!(
+                "node {old} is a voter, and so is its replacement: join without --replica, or demote it first"
+            )));
+        }
+        old => replica || old.is_some_and(|(_, member)| member.replica),
+    };
+    service.cluster.check_join(replica, replaces).map_err(|why| bad_request(why.to_string()))?;
     let mut peers: BTreeMap<NodeId, String> =
         members.into_iter().map(|(id, node)| (id, node.peer_addr)).gather();
     if let Some((id, address)) =
@@ -81,7 +94,7 @@ async fn certify(
     let (claimed, trusted) = claimed.await?;
     peers.insert(claimed.node, peer_addr);
     let (node, certificate) = (claimed.node, claimed.certificate);
-    Ok(NodeCertificate { node, certificate, authorities: Some(trusted), peers })
+    Ok(NodeCertificate { node, certificate, authorities: Some(trusted), peers, replica })
 }
 
 /// Does something with this node's key directory, whose disk may be slow.

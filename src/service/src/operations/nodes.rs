@@ -2,9 +2,9 @@
 
 use roost_api::nodes::{
     LeaderMoved, NewLeader, NewNode, NodeAdded, NodeAddress, NodeMoved, NodeRemoval, NodeRemoved,
-    RemovedNodeKey,
+    RemovedNodeKey, RoleChanged,
 };
-use roost_cluster::{NodeChange, NodeChangeError, NodeChanged, NodeId};
+use roost_cluster::{MAX_NODES, NodeChange, NodeChangeError, NodeChanged, NodeId};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Rejection;
 use roost_storage::store::NEWEST_RULES;
@@ -13,11 +13,21 @@ use crate::errors::{bad_request, error, submit_error};
 use crate::{Admin, Service, signers};
 
 impl Service {
-    /// Adds a running node. It votes once it has caught up; until then the request is to be repeated.
+    /// Adds a running node. A voter gets its vote once it has caught up; until then the request is to be repeated.
     pub async fn add_node(&self, by: &Admin, new: NewNode) -> Result<NodeAdded, ErrorBody> {
-        let NewNode { node, peer_addr } = new;
-        let changed = change(self, by.user.as_str(), NodeChange::Add { node, peer_addr }).await?;
-        Ok(NodeAdded { node, voter: changed == NodeChanged::Done })
+        add(self, by.user.as_str(), new, None).await
+    }
+
+    /// Makes a replica a voter, once it has caught up; until then the request is to be repeated.
+    pub async fn promote_node(&self, by: &Admin, node: NodeId) -> Result<RoleChanged, ErrorBody> {
+        let changed = change(self, by.user.as_str(), NodeChange::Promote { node }).await?;
+        Ok(RoleChanged::new(node, changed == NodeChanged::Done))
+    }
+
+    /// Makes a voter a replica.
+    pub async fn demote_node(&self, by: &Admin, node: NodeId) -> Result<RoleChanged, ErrorBody> {
+        change(self, by.user.as_str(), NodeChange::Demote { node }).await?;
+        Ok(RoleChanged::new(node, false))
     }
 
     /// Changes the peer address of a node that moved with its data.
@@ -58,6 +68,23 @@ impl Service {
     }
 }
 
+/// Adds a node. The member that it `replaces` does not count for the cluster's size.
+pub(super) async fn add(
+    service: &Service,
+    by: &str,
+    NewNode { node, peer_addr, replica }: NewNode,
+    replaces: Option<NodeId>,
+) -> Result<NodeAdded, ErrorBody> {
+    let replaces = replaces.filter(|_| service.cluster.status().nodes.len() >= MAX_NODES);
+    // Older leaders know only the first form.
+    let addition = match (replica, replaces) {
+        (false, None) => NodeChange::Add { node, peer_addr },
+        _ => NodeChange::Join { node, peer_addr, replica, replaces },
+    };
+    let is_done = change(service, by, addition).await? == NodeChanged::Done;
+    Ok(NodeAdded { node, voter: is_done && !replica, replica })
+}
+
 /// Removes a node, and retires the token keys that only it holds if that is asked for. Returns those keys.
 pub(super) async fn remove(
     service: &Service,
@@ -96,11 +123,7 @@ pub(super) async fn remove(
 }
 
 /// Executes a change, and logs who requested it and the result.
-pub(super) async fn change(
-    service: &Service,
-    by: &str,
-    change: NodeChange,
-) -> Result<NodeChanged, ErrorBody> {
+async fn change(service: &Service, by: &str, change: NodeChange) -> Result<NodeChanged, ErrorBody> {
     let deadline = service.deadline();
     let request = match &change {
         NodeChange::Add { node, peer_addr } => format!("add node {node} at {peer_addr:?}"),

@@ -90,6 +90,7 @@ impl Service {
 
     /// Succeeds once this node knows a leader and has caught up with it.
     pub async fn readiness(&self) -> Result<Readiness, ErrorBody> {
+        self.check_fit()?;
         if self.is_stopping() || !self.cluster.is_ready() {
             return Err(error(ErrorCode::NotAvailable, "this node cannot serve requests now"));
         }
