@@ -77,6 +77,7 @@ pub(crate) struct WireMessage {
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(value_type = crate::schema::ContentType))]
     content_type: Option<CompactString>,
+    /// The sender's idempotency key.
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(value_type = crate::schema::ClientId, required))]
     client_id: Option<CompactString>,

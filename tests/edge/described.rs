@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 
-const OPENAPI: &str = include_str!("../../src/edge/src/http/openapi.json");
+const OPENAPI: &str = include_str!("../../docs/reference/openapi.json");
 
 /// Checks a call of a route that there is. What was asked counts only where it was granted: tests ask nonsense too.
 pub(crate) fn check(method: &str, path: &str, asked: Option<&Value>, status: u16, answer: &Value) {
@@ -122,4 +122,40 @@ fn lacks(api: &Value, schema: &Value, value: &Value) -> Option<String> {
         }
         _ => None,
     }
+}
+
+/// The schemas of types with serializers of their own are written out, so nothing else ties them to the bytes.
+#[test]
+fn the_schemas_describe_the_protocols_golden_vectors() {
+    let api: Value = serde_json::from_str(OPENAPI).unwrap();
+    let schemas = &api["components"]["schemas"];
+    let operation = |name: &str| {
+        let mut lists = ["UserRequest", "ConnectionRequest"].into_iter();
+        lists.find_map(|list| schemas[list]["properties"].get(name))
+    };
+    let mut requested = std::collections::BTreeSet::new();
+    for file in
+        std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/protocol/tests/golden")).unwrap()
+    {
+        let path = file.unwrap().path();
+        let name = path.file_stem().unwrap().to_str().unwrap();
+        let text = std::fs::read_to_string(&path).unwrap();
+        let json = text.lines().find_map(|line| line.strip_prefix("json ")).unwrap();
+        let mut envelope: Value = serde_json::from_str(json).unwrap();
+        envelope.as_object_mut().unwrap().remove("id");
+        let (key, fields) = envelope.as_object().unwrap().iter().next().unwrap();
+        let (schema, value) = match name.split_once('_').unwrap_or((name, "")) {
+            ("request", _) => {
+                requested.insert(key.clone());
+                (operation(key).unwrap(), fields)
+            }
+            ("reply", "connect_restored" | "trimmed") => (&schemas["Connected"], fields),
+            ("reply", name) => (&operation(name).unwrap()["x-answer"], fields),
+            ("push", _) => (&schemas["Push"], &envelope),
+            _ => (&schemas["Error"], &envelope),
+        };
+        assert_eq!(lacks(&api, schema, value), None, "{name}");
+    }
+    let all = roost_protocol::OperationKind::ALL.iter().map(|kind| kind.as_str().to_owned());
+    assert_eq!(requested, all.collect());
 }

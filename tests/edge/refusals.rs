@@ -296,7 +296,7 @@ async fn nothing_is_done_for_a_token_that_has_ended() {
         assert_eq!(code(&refused), due, "{kind:?}");
     }
     let api: Value =
-        serde_json::from_str(include_str!("../../src/edge/src/http/openapi.json")).unwrap();
+        serde_json::from_str(include_str!("../../docs/reference/openapi.json")).unwrap();
     for (path, operations) in api["paths"].as_object().unwrap() {
         let operations = operations.as_object().unwrap();
         let is_guarded = |one: &Value| one["security"].as_array().is_some_and(|by| !by.is_empty());

@@ -49,8 +49,12 @@ export const variants = (it) =>
   /** @type {Schema[]} */ (it.oneOf ?? it.anyOf ?? []).filter((one) => !isChoice(one))
 
 /** Fields of which one set must be there, such as `body` or else `body_base64`. @param {Schema} it */
-export const choices = (it) =>
-  /** @type {Schema[]} */ (it.oneOf ?? it.anyOf ?? []).filter(isChoice).map(({ required }) => required)
+export const choices = (it) => [
+  .../** @type {Schema[]} */ (it.oneOf ?? it.anyOf ?? []).filter(isChoice).map(({ required }) => required),
+  ...Object.entries(it.properties ?? {}).flatMap(([name, { 'x-instead-of': other }]) =>
+    other ? [[other], [name]] : [],
+  ),
+]
 
 /** @param {Schema} one */
 const isChoice = (one) => Object.keys(one).join() === 'required'
@@ -69,7 +73,8 @@ export function limits(it) {
     { text: range(it.minLength, it.maxLength), word: 'characters' },
     { text: range(it.minItems, it.maxItems), word: 'items' },
     { text: it.pattern ?? '' },
-    { text: it.format ?? it.contentEncoding ?? '' },
+    // The width of an integer matters only to generators.
+    { text: it.format?.replace(/^int\d+$/, '') ?? it.contentEncoding ?? '' },
   ]
   if (it.default !== undefined) known.push({ text: JSON.stringify(it.default), word: 'preset' })
   return known.filter(({ text }) => text)

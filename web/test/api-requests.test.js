@@ -10,7 +10,7 @@ const GOLDEN = new URL('../../protocol/tests/golden/', import.meta.url)
 const OF_DEVICES = ['connect', 'ack', 'ping', 'set_push', 'presence']
 
 const api = new Description(
-  JSON.parse(readFileSync(new URL('../../src/edge/src/http/openapi.json', import.meta.url), 'utf8')),
+  JSON.parse(readFileSync(new URL('../../docs/reference/openapi.json', import.meta.url), 'utf8')),
 )
 const operations = api.document.components.schemas.UserRequest.properties
 

@@ -66,7 +66,7 @@ struct WireEdit {
     body_base64: Option<Base64>,
 }
 
-fn one_of<'a>(words: impl IntoIterator<Item = &'a str>) -> ObjectBuilder {
+pub(crate) fn one_of<'a>(words: impl IntoIterator<Item = &'a str>) -> ObjectBuilder {
     ObjectBuilder::new().schema_type(Type::String).enum_values(Some(words))
 }
 

@@ -15,7 +15,7 @@ use utoipa::openapi::schema::{self, AnyOfBuilder, ObjectBuilder, Type};
 use utoipa::openapi::{Ref, RefOr};
 
 pub use self::custom::ItemMessage;
-pub(crate) use self::custom::{ItemKind, item_example};
+pub(crate) use self::custom::{ItemKind, item_example, one_of};
 pub use self::values::*;
 use crate::reply::{Closing, ItemsPush, PresencePush, TypingPush};
 use crate::{ErrorBody, OperationKind};
@@ -62,15 +62,14 @@ pub fn components() -> Found {
     let mut found = Found::new();
     values::add_all(&mut found);
     add::<ErrorBody>(&mut found);
-    let one_of = |what: &str| {
+    let exactly_one = |what: &str| {
         ObjectBuilder::new().description(Some(what)).min_properties(Some(1)).max_properties(Some(1))
     };
-    let mut of_user =
-        one_of("Exactly one operation. Each names the schema of its response, also in `x-answer`.")
-            .examples([
-                json!({ "react": { "conversation": "g-0-1", "seq": 7, "reaction": "+1" } }),
-            ]);
-    let mut of_connection = one_of(
+    let mut of_user = exactly_one(
+        "Exactly one operation. Each names the schema of its response, also in `x-answer`.",
+    )
+    .examples([json!({ "react": { "conversation": "g-0-1", "seq": 7, "reaction": "+1" } })]);
+    let mut of_connection = exactly_one(
         "Exactly one operation that only WebSocket and QUIC clients have, besides those of `UserRequest`.",
     );
     let mut responses = Vec::new();
@@ -86,6 +85,9 @@ pub fn components() -> Found {
             let text = "With `on: false`: still notify of messages that mention the user.";
             add_flag(&mut fields, "mentions", text);
         }
+        if kind == OperationKind::Connect {
+            add_flag(&mut fields, "count", "Whether the client supports items with a `count`.");
+        }
         if needs_connection(kind) {
             of_connection = of_connection.property(kind.as_str(), fields);
             continue;
@@ -98,7 +100,7 @@ pub fn components() -> Found {
     let responses = responses.into_iter().fold(AnyOfBuilder::new(), AnyOfBuilder::item);
     let responses = responses.description(Some("The response that the operation names.")).build();
     let mut pushes =
-        one_of("An envelope that a node sends without being asked, with exactly one field.");
+        exactly_one("An envelope that a node sends without being asked, with exactly one field.");
     for (key, name) in [
         ("items", add::<ItemsPush>(&mut found)),
         ("typing", add::<TypingPush>(&mut found)),
@@ -122,11 +124,16 @@ pub fn component(name: &str) -> Schema {
     components().into_iter().find(|(known, _)| known == name).expect("a component's name").1
 }
 
-/// Adds the response fields that are kept beside their types, in [`WholeAnswer`](crate::WholeAnswer).
+/// Adds the response fields that their types lack: those of [`WholeAnswer`](crate::WholeAnswer), and a reserved one.
 pub fn complete(schemas: &mut BTreeMap<String, Schema>) {
     if let Some(summary) = schemas.get_mut("ConversationSummary") {
         let text = "Present, and true, if notifications are off except for messages that mention the user.";
         add_flag(summary, "mentions_only", text);
+    }
+    if let Some(RefOr::T(schema::Schema::Object(item))) = schemas.get_mut("Item") {
+        let text = "How many sequences it covers, `seq` being the last. Reserved: nodes do not send it in this version.";
+        item.properties
+            .insert("count".to_owned(), values::positive().description(Some(text)).into());
     }
 }
 

@@ -105,7 +105,7 @@ for (const [way, source] of Object.entries(ways)) {
       '--types',
       'node',
     ]
-    run(join(SDK, 'node_modules/.bin/tsc'), [...flags, 'program.js'], project)
+    run(join(SDK, 'node_modules/typescript/bin/tsc'), [...flags, 'program.js'], project)
   })
 }
 
@@ -171,7 +171,7 @@ test('both packages of this repository are the same one', () => {
 
 test('the types in the repository are those of the source: `npm run types` writes them', () => {
   const fresh = join(folder, 'types')
-  run(join(SDK, 'node_modules/.bin/tsc'), ['-p', 'tsconfig.types.json', '--outDir', fresh], SDK)
+  run(join(SDK, 'node_modules/typescript/bin/tsc'), ['-p', 'tsconfig.types.json', '--outDir', fresh], SDK)
   const read = (/** @type {string} */ from) =>
     readdirSync(from).map((name) => [name, readFileSync(join(from, name), 'utf8')])
   assert.deepEqual(read(join(SDK, 'types')), read(fresh))

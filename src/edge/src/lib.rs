@@ -31,7 +31,6 @@ use bounds::admission::Gate;
 use bounds::unsent::Unsent;
 use listeners::quic;
 
-pub use http::openapi;
 pub use http::status as http_status;
 pub use listeners::local::LocalEdge;
 pub use roost_service::{Certificate, EdgeOptions, Hub, LocalReceiver, Supervisor};

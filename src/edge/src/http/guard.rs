@@ -10,7 +10,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
-use roost_config::auth::{Identity, Rights};
+use roost_config::auth::Rights;
 use roost_protocol::ErrorCode;
 use roost_service::Authenticated;
 use roost_service::events::MAX_WAIT;
@@ -42,7 +42,6 @@ pub(super) async fn require(
                 (request.method().clone(), request.uri().path().to_owned(), by.user.clone())
             });
             let rights = by.rights;
-            request.extensions_mut().insert(Identity::clone(&by));
             request.extensions_mut().insert(by);
             let response = super::trace::answer(&context, rights, request, next).await;
             if let Some((method, path, by)) = change {

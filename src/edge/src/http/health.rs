@@ -38,8 +38,6 @@ pub(super) fn routes() -> Vec<Route> {
     group("node", routes)
 }
 
-/// The API's description.
-pub(super) const OPENAPI: &str = include_str!("openapi.json");
 /// The newer format of `/metrics`.
 const OPENMETRICS: &str = "application/openmetrics-text";
 
@@ -63,5 +61,5 @@ async fn metrics(State(context): State<Arc<Context>>, headers: HeaderMap) -> Res
 }
 
 async fn openapi() -> Response {
-    ([(CONTENT_TYPE, "application/json")], OPENAPI).into_response()
+    ([(CONTENT_TYPE, "application/json")], super::openapi()).into_response()
 }

@@ -89,7 +89,7 @@ fn routes() -> Vec<Route> {
 }
 
 /// The OpenAPI description, as JSON.
-pub fn openapi() -> &'static str {
+fn openapi() -> &'static str {
     static DESCRIPTION: LazyLock<String> = LazyLock::new(|| description::generate(&routes()));
     &DESCRIPTION
 }

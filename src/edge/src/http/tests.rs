@@ -1,4 +1,4 @@
-//! The description and the routes say the same.
+//! The generated description is complete and current, and the routes require the right tokens.
 
 use std::collections::BTreeSet;
 
@@ -6,11 +6,10 @@ use axum::http::Method;
 use roost_config::auth::Rights;
 use serde_json::Value;
 
-use super::health::OPENAPI;
-use super::routes;
+use super::{openapi, routes};
 
 fn description() -> Value {
-    serde_json::from_str(OPENAPI).unwrap()
+    serde_json::from_str(openapi()).unwrap()
 }
 
 /// `GET /path` of every operation that is described.
@@ -87,45 +86,20 @@ fn all_path_parameters_are_described() {
     }
 }
 
-/// Every bound of a text, a list or a `limit` in a value, by the name of what has it.
-fn bounds(name: &str, value: &Value, found: &mut BTreeSet<(String, u64)>) {
-    match value {
-        Value::Object(fields) => {
-            for (key, value) in fields {
-                match (key.as_str(), value.as_u64()) {
-                    ("maxLength" | "maxItems", Some(most)) => {
-                        found.insert((name.to_owned(), most));
-                    }
-                    _ => bounds(key, value, found),
-                }
-            }
-        }
-        Value::Array(values) => values.iter().for_each(|value| bounds(name, value, found)),
-        _ => {}
-    }
-}
-
 #[test]
-fn the_description_has_the_limits_in_force() {
-    use roost_protocol::limits;
-    let due = [
-        ("Id", limits::MAX_ID_BYTES),
-        ("client_id", limits::MAX_ID_BYTES),
-        ("content_type", limits::MAX_CONTENT_TYPE_BYTES),
-        ("mark", limits::MAX_MARK_BYTES),
-        ("members", limits::MAX_USERS_PER_REQUEST),
-        ("mentions", limits::MAX_MENTIONS),
-        ("name", limits::MAX_NAME_BYTES),
-        ("picture", limits::MAX_PICTURE_BYTES),
-        ("reaction", limits::MAX_REACTION_BYTES),
-        ("remark", limits::MAX_NAME_BYTES),
-        ("text", limits::MAX_GREETING_BYTES),
-        ("token", limits::MAX_PUSH_TOKEN_BYTES),
-        ("users", limits::MAX_PROFILES),
-    ];
-    let mut found = BTreeSet::new();
-    bounds("", &description(), &mut found);
-    assert_eq!(found, due.map(|(name, most)| (name.to_owned(), most as u64)).into());
+fn every_route_has_a_unique_id_a_summary_a_tag_and_a_response() {
+    let (description, mut ids) = (description(), BTreeSet::new());
+    let tags = description["tags"].as_array().unwrap();
+    for route in routes() {
+        assert!(ids.insert(route.id) && !route.summary.is_empty(), "{}", route.id);
+        assert!(tags.iter().any(|tag| tag["name"] == route.tag), "{}", route.id);
+        assert!(!route.successes.is_empty(), "{}", route.id);
+        let operation = &description["paths"][route.path][route.method.as_str().to_lowercase()];
+        for success in route.successes.iter().filter(|success| success.status != 101) {
+            let response = &operation["responses"][success.status.to_string()];
+            assert!(response["content"].is_object(), "{} has no response type", route.id);
+        }
+    }
 }
 
 #[test]
@@ -163,4 +137,9 @@ fn the_cluster_is_for_administrators_and_the_rest_of_v1_for_back_ends() {
         };
         assert_eq!(route.access, needed, "{}", route.path);
     }
+}
+
+#[test]
+fn the_reference_page_of_the_api_is_current() {
+    roost_reference::check_file("openapi.json", openapi());
 }

@@ -54,7 +54,7 @@ impl Service {
     }
 
     /// Commits a command that deletes something.
-    pub async fn commit_deletion(&self, command: Command) -> Result<Deleted, ErrorBody> {
+    async fn commit_deletion(&self, command: Command) -> Result<Deleted, ErrorBody> {
         match self.commit(command).await? {
             Committed { reply: Reply::Deleted, index } => {
                 Ok(Deleted { deleted: true, applied: index })

@@ -1,0 +1,178 @@
+// The SDK's wire types and the fields of its requests, checked against the OpenAPI description with TypeScript's
+// type checker. A field that only one side has fails the test, unless it is listed here.
+
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import ts from '@typescript/typescript6'
+
+/** @typedef {Record<string, any>} Schema */
+
+/** The SDK's types, with the schema of each. */
+const TYPES = {
+  Conversation: 'ConversationSummary',
+  Item: 'Item',
+  Member: 'Member',
+  Message: 'Message',
+  Profile: 'Profile',
+  Reaction: 'Reaction',
+  Relation: 'Relation',
+  Retention: 'Retention',
+  Terms: 'Terms',
+}
+
+/** Fields that the SDK adds to what a node sends. @type {Record<string, string[]>} */
+const LOCAL = {
+  ConversationSummary: [
+    ...['title', 'seen', 'typing', 'active_ms', 'reads', 'from', 'recalled', 'mentioned', 'review'],
+    ...['rank_ms', 'ends', 'ends_known', 'unsent', 'kept_to'],
+  ],
+  Message: ['conversation', 'error', 'error_message', 'place'],
+}
+
+/** Request fields that the SDK has no use for. */
+const UNUSED = ['*.applied', 'edit.body_base64']
+
+const source = (/** @type {string} */ name) => fileURLToPath(new URL(`../src/${name}`, import.meta.url))
+const program = ts.createProgram([source('index.js')], {
+  allowJs: true,
+  strict: true,
+  module: ts.ModuleKind.NodeNext,
+  target: ts.ScriptTarget.ES2022,
+  types: [],
+})
+const checker = program.getTypeChecker()
+
+/** @returns {Record<string, Schema>} */
+const schemas = () =>
+  JSON.parse(readFileSync(new URL('../../../docs/reference/openapi.json', import.meta.url), 'utf8'))
+    .components.schemas
+
+/** The alternatives of a type, without `null` and `undefined`. @param {ts.Type} type */
+function alternatives(type) {
+  const present = checker.getNonNullableType(type)
+  return present.isUnion() ? present.types : [present]
+}
+
+/** A type's name in JSON Schema. @param {ts.Type} type */
+function kindOf(type) {
+  if (type.flags & ts.TypeFlags.StringLike) return 'string'
+  if (type.flags & ts.TypeFlags.NumberLike) return 'integer'
+  if (type.flags & ts.TypeFlags.BooleanLike) return 'boolean'
+  return checker.isArrayType(type) ? 'array' : 'object'
+}
+
+/** Collects what differs between types and schemas. */
+class Comparison {
+  /** @type {Set<string>} */
+  found = new Set()
+
+  /** @param {Record<string, Schema>} named */
+  constructor(named) {
+    this.named = named
+  }
+
+  /** @param {Schema} schema @param {ts.Type[]} types all that a value may be @param {string} name */
+  compare(schema, types, name) {
+    if (schema.$ref) {
+      const target = schema.$ref.split('/').pop()
+      this.compare(this.named[target], types, target)
+    } else if (schema.anyOf) this.compare(schema.anyOf[0], types, name)
+    else if (schema.oneOf) for (const one of schema.oneOf) this.compare(one, types, name)
+    else if (schema.type !== 'null') this.#plain(schema, types, name)
+  }
+
+  /** @param {Schema} schema @param {ts.Type[]} all @param {string} name */
+  #plain(schema, all, name) {
+    if (all.some((type) => type.flags & ts.TypeFlags.Any)) return
+    const [kind] = [schema.type].flat()
+    const types = all.flatMap(alternatives).filter((type) => kindOf(type) === kind)
+    if (!types.length) this.found.add(`${name} is not of type ${kind}`)
+    else if (schema.items) {
+      const items = types.flatMap((type) => type.getNumberIndexType() ?? [])
+      this.compare(schema.items, items, name)
+    } else if (schema.properties) this.#fields(schema.properties, types, name)
+    else if (schema.enum && types.every((type) => type.isStringLiteral())) {
+      const values = types.map(({ value }) => value)
+      for (const value of values)
+        if (!schema.enum.includes(value)) this.found.add(`${name} is never ${value}`)
+      // Requests may use only some.
+      if (this.responses)
+        for (const value of schema.enum) if (!values.includes(value)) this.found.add(`${name} lacks ${value}`)
+    }
+  }
+
+  responses = true
+
+  /** @param {Record<string, Schema>} described @param {ts.Type[]} types @param {string} name */
+  #fields(described, types, name) {
+    const own = types.flatMap((type) => type.getProperties())
+    for (const { name: field } of own)
+      if (!(field in described) && !LOCAL[name]?.includes(field))
+        this.found.add(`${name}.${field} is not described`)
+    for (const [field, schema] of Object.entries(described)) {
+      const uses = own.filter((one) => one.name === field).map((one) => checker.getTypeOfSymbol(one))
+      if (uses.length) this.compare(schema, uses, `${name}.${field}`)
+      else if (!UNUSED.includes(`${name}.${field}`) && !UNUSED.includes(`*.${field}`))
+        this.found.add(`${name}.${field} is not used`)
+    }
+  }
+}
+
+/** The types of the fields in each `request('operation', fields)` of the SDK, by operation. */
+function requests() {
+  /** @type {Map<string, ts.Type[]>} */
+  const found = new Map()
+  /** @param {ts.Node} node */
+  const visit = (node) => {
+    if (ts.isCallExpression(node) && node.expression.getText().endsWith('.request')) {
+      const [name, fields] = node.arguments
+      if (fields && ts.isStringLiteral(name))
+        found.set(name.text, [...(found.get(name.text) ?? []), checker.getTypeAtLocation(fields)])
+    }
+    node.forEachChild(visit)
+  }
+  for (const file of program.getSourceFiles()) if (!file.isDeclarationFile) visit(file)
+  return found
+}
+
+/** @param {Record<string, Schema>} named */
+function differences(named) {
+  const comparison = new Comparison(named)
+  const module = checker.getSymbolAtLocation(
+    /** @type {ts.Node} */ (program.getSourceFile(source('types.js'))),
+  )
+  for (const [type, name] of Object.entries(TYPES)) {
+    const symbol = module && checker.tryGetMemberInModuleExports(type, module)
+    assert.ok(symbol, `types.js has no ${type}`)
+    comparison.compare(named[name], [checker.getDeclaredTypeOfSymbol(symbol)], name)
+  }
+  comparison.responses = false
+  const operations = { ...named.UserRequest.properties, ...named.ConnectionRequest.properties }
+  for (const [name, types] of requests()) {
+    assert.ok(name in operations, `${name} is not described`)
+    comparison.compare(operations[name], types, name)
+  }
+  return [...comparison.found].sort()
+}
+
+test('the SDK and the description have the same fields', () => {
+  assert.deepEqual(differences(schemas()), [])
+})
+
+test('a field that is renamed, added or of another type is noticed', () => {
+  const named = schemas()
+  const { reply_to, ...others } = named.Message.properties
+  named.Message.properties = { ...others, answers: reply_to }
+  named.Member.properties.read = { type: 'string' }
+  named.Role.enum.push('guest')
+  named.UserRequest.properties.send.properties.priority = { type: 'integer' }
+  assert.deepEqual(differences(named), [
+    'Member.read is not of type string',
+    'Message.answers is not used',
+    'Message.reply_to is not described',
+    'Role lacks guest',
+    'send.priority is not used',
+  ])
+})

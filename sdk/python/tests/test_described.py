@@ -1,0 +1,209 @@
+"""The fields that this package sends and reads, checked against the OpenAPI description.
+
+Every call is made with all its arguments, and gets a response with all described fields. A field
+that only one side has fails the test, unless `UNUSED` lists it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import json
+import re
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, cast, get_args
+
+import pytest
+
+from roost_im import Backend, answers, items, model
+from roost_im.operations import Operations
+
+DESCRIPTION = Path(__file__).parents[3] / "docs/reference/openapi.json"
+# More than any schema has alternatives, so that each is taken once.
+ROUNDS = 10
+# Described fields that the package has no use for.
+UNUSED = {
+    "*": {"applied", "local"},
+    # `Backend.members` pages through all members.
+    "Conversation": {"more"},
+    "Created": {"duplicate"},
+    "Device": {"push"},
+    "Suspension": {"user", "suspended"},
+    "Webhook": {"created_at_ms"},
+    "WebhookSecret": {"id"},
+    "WebhookSet": {"id", "url"},
+}
+ARGUMENTS: dict[str, Any] = {
+    "bool": True,
+    "int": 1,
+    "Retention": 1,
+    "Iterable[str]": ["a"],
+    "Mapping[str, str]": {"a": "b"},
+    "Terms": model.Terms("admins", "admins", "admins", "all"),
+    "Policies": answers.Policies(user_rate=1, connection_rate=1),
+}
+# These take any fields, or call no operation.
+GENERIC = {"request", "act", "close", "export_user"}
+
+
+class Recorded(dict[str, Any]):
+    """A response object that records which fields are read."""
+
+    def __init__(self, fields: dict[str, Any], record: Callable[[str], None]) -> None:
+        super().__init__(fields)
+        self._record = record
+
+    def __getitem__(self, name: str) -> Any:
+        self._record(name)
+        return super().__getitem__(name)
+
+    def get(self, name: str, default: Any = None) -> Any:
+        self._record(name)
+        return super().get(name, default)
+
+
+class Node:
+    """Responds as the description says, and records the fields that the package uses."""
+
+    def __init__(self, api: model.Json) -> None:
+        self.api = api
+        self.schemas = api["components"]["schemas"]
+        self.round = 0
+        self.described: dict[str, set[str]] = {}
+        self.used: dict[str, set[str]] = {}
+
+    def resolve(self, schema: model.Json, name: str) -> tuple[model.Json, str]:
+        if "$ref" in schema:
+            name = schema["$ref"].rpartition("/")[2]
+            return self.resolve(self.schemas[name], name)
+        if "anyOf" in schema:
+            return self.resolve(schema["anyOf"][0], name)
+        if "oneOf" in schema:
+            options = [one for one in schema["oneOf"] if one.get("type") != "null"]
+            return self.resolve(options[self.round % len(options)], name)
+        return schema, name
+
+    def use(self, name: str, schema: model.Json, field: str) -> None:
+        self.described[name] = set(schema["properties"])
+        self.used.setdefault(name, set()).add(field)
+
+    def sent(self, schema: model.Json, value: Any, name: str) -> None:
+        schema, name = self.resolve(schema, name)
+        if isinstance(value, dict) and "properties" in schema:
+            for field, inner in value.items():
+                self.use(name, schema, field)
+                self.sent(schema["properties"].get(field, {}), inner, f"{name}.{field}")
+
+    def sample(self, schema: model.Json, name: str) -> Any:
+        schema, name = self.resolve(schema, name)
+        kind = schema["type"] if isinstance(schema["type"], str) else schema["type"][0]
+        if "enum" in schema:
+            return schema["enum"][self.round % len(schema["enum"])]
+        if kind == "array":
+            return [self.sample(schema["items"], name)]
+        if "properties" in schema:
+            fields = {
+                field: self.sample(inner, f"{name}.{field}")
+                for field, inner in schema["properties"].items()
+                if self.round % 2 or "x-instead-of" not in inner
+            }
+            return Recorded(fields, lambda field: self.use(name, schema, field))
+        if kind == "object":
+            others = schema.get("additionalProperties")
+            return {"a": self.sample(others, name)} if others else {}
+        return {"string": "AAAA", "integer": 1, "boolean": True}[kind]
+
+    async def call(self, operation: str, fields: model.Json, **_: object) -> Any:
+        """Stands for `Link.call`."""
+        lists = (self.schemas[name]["properties"] for name in ("UserRequest", "ConnectionRequest"))
+        schema = next(known[operation] for known in lists if operation in known)
+        self.sent(schema, fields, operation)
+        return self.sample(schema["x-answer"], operation)
+
+    def request(
+        self, method: str, path: str, body: Any = None, query: Any = None, **_: object
+    ) -> Any:
+        """Stands for `Http.request`."""
+        operation = next(
+            operations[method.lower()]
+            for template, operations in self.api["paths"].items()
+            if re.fullmatch(re.sub(r"{\w+}", "[^/]+", template), path)
+        )
+        name = operation["operationId"]
+        parameters = [one for one in operation.get("parameters", ()) if one["in"] == "query"]
+        self.sent({"properties": {one["name"]: {} for one in parameters}}, query, name)
+        if body is not None:
+            self.sent(operation["requestBody"]["content"]["application/json"]["schema"], body, name)
+        response = next(iter(operation["responses"].values()))
+        return self.sample(response["content"]["application/json"]["schema"], name)
+
+    def call_all(self, caller: object) -> None:
+        """Calls each public method with all its arguments."""
+        for name, method in inspect.getmembers(caller, inspect.ismethod):
+            if name.startswith("_") or name in GENERIC:
+                continue
+            arguments = {
+                one.name: ARGUMENTS.get(one.annotation.removesuffix(" | None"), "a")
+                for one in inspect.signature(method).parameters.values()
+                if one.name != "to"
+            }
+            if "body" in arguments and self.round % 2:
+                arguments["body"] = b"\xff"
+            if inspect.iscoroutine(result := method(**arguments)):
+                asyncio.run(result)
+
+
+def differences(api: model.Json) -> list[str]:
+    """The fields that only the package or only the description has."""
+    node, operations = Node(api), Operations()
+    operations._link = cast("Any", node)
+    backend = Backend("127.0.0.1:1", token="unused")
+    backend.close()
+    backend._http = cast("Any", node)
+    for number in range(ROUNDS):
+        node.round = number
+        node.call_all(operations)
+        node.call_all(backend)
+        for push in ("typing", "presence"):
+            items.parse_notice({push: node.sample(node.schemas["Push"]["properties"][push], push)})
+    # One class stands for both schemas.
+    node.described["Member"] = node.described["Membership"] = (
+        node.described["Member"] | node.described["Membership"]
+    )
+    # An event keeps all its fields.
+    node.used["Event"] |= node.described["Event"]
+    found = []
+    for name, used in node.used.items():
+        unused = UNUSED["*"] | UNUSED.get(name, set())
+        found += [f"{name}.{field} is not described" for field in used - node.described[name]]
+        found += [f"{name}.{field} is not used" for field in node.described[name] - used - unused]
+    return sorted(found)
+
+
+@pytest.fixture
+def api() -> Any:
+    return json.loads(DESCRIPTION.read_text())
+
+
+def test_the_package_and_the_description_have_the_same_fields(api: Any) -> None:
+    assert differences(api) == []
+
+
+@pytest.mark.parametrize(
+    ("schema", "field"), [("Message", "reply_to"), ("NewMessage", "silent"), ("Terms", "add")]
+)
+def test_a_renamed_field_is_noticed(api: Any, schema: str, field: str) -> None:
+    fields = api["components"]["schemas"][schema]["properties"]
+    fields["renamed"] = fields.pop(field)
+    expected = {f"{schema}.{field} is not described", f"{schema}.renamed is not used"}
+    assert set(differences(api)) == expected
+
+
+def test_enumerations_have_the_described_values(api: Any) -> None:
+    schemas = api["components"]["schemas"]
+    for name in ("ConversationKind", "Role", "DeviceKind", "Who"):
+        assert set(get_args(getattr(model, name))) == set(schemas[name]["enum"]), name
+    assert set(items._PARSERS) == set(schemas["ItemKind"]["enum"])
+    # `Backend.queue` reads the queue.
+    assert {*get_args(model.Operation), "pull"} == set(schemas["UserRequest"]["properties"])
