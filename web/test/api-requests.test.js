@@ -46,7 +46,7 @@ test('every operation that a back end may ask for is described with all its fiel
 
 test('every operation names the schema of its answer, and the route lists that', () => {
   const { responses } = api.document.paths['/v1/users/{user}/requests'].post
-  const answers = responses[200].content['application/json'].schema.anyOf
+  const answers = api.follow(responses[200].content['application/json'].schema).anyOf
   const named = new Set(Object.values(operations).map((operation) => operation['x-answer'].$ref))
   assert.deepEqual(new Set(answers.map((/** @type {{ $ref: string }} */ { $ref }) => $ref)), named)
   for (const { name, envelope } of golden('reply_'))
