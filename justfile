@@ -83,6 +83,10 @@ alerts:
 full-disk:
     cargo test --workspace --locked --test cli -- --ignored others_fill
 
+# A snapshot, a join and a backup of 100 MiB each over a 100 ms, 20 Mbit/s link, while messages flow.
+narrow-link:
+    cargo test --workspace --locked --test processes -- --ignored --nocapture slow_links::
+
 # The Python clients, written from the protocol alone, against a cluster whose nodes are killed.
 # They need the packages of `.ci/requirements.txt`.
 clients:

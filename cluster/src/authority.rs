@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use roost_raft::{NodeId, host};
-use tokio::time::Instant;
 
 use crate::forward::Route;
 use crate::presence::others;
@@ -34,7 +33,7 @@ impl Cluster {
             let (route, call) = (&self.inner.route, Call::AuthorityKey { fingerprint });
             let members: Vec<_> = others(route).collect();
             for (id, member) in members {
-                let deadline = Instant::now() + ANSWER_TIMEOUT;
+                let deadline = route.deadline(ANSWER_TIMEOUT);
                 let answer = route.transport.call_new(id, &member, &call, deadline).await;
                 if let Some(Answer::AuthorityKey(Some(key))) = answer {
                     return Some(key);

@@ -84,14 +84,20 @@ async fn run(route: Arc<Route>, mut queue: mpsc::Receiver<Waiting>) {
 }
 
 async fn round(route: &Route) -> Result<ReadPoint, ()> {
-    let deadline = Instant::now() + ROUND_TIMEOUT;
+    let deadline = route.deadline(ROUND_TIMEOUT);
     let leader = route.replica.wait_leader(|_| true, deadline).await.ok_or(())?;
     if leader == route.node_id {
         return route.read_point(deadline).await.map_err(drop);
     }
     let node = route.replica.members().get(&leader).cloned();
-    let call = Call::ReadIndex { shard: route.shard, ttl_ms: millis(ROUND_TIMEOUT) };
-    match route.transport.call(leader, node.as_ref(), &call, deadline).await {
+    let call =
+        Call::ReadIndex { shard: route.shard, ttl_ms: millis(route.timing().scale(ROUND_TIMEOUT)) };
+    let answer = tokio::select! {
+        answer = route.transport.call(leader, node.as_ref(), &call, deadline) => answer,
+        // A leader that has lost its power does not answer, and another one is known by now.
+        Some(_) = route.replica.wait_leader(|newest| newest != leader, deadline) => return Err(()),
+    };
+    match answer {
         Ok(Answer::ReadIndex(Ok(point))) => Ok(point),
         _ => Err(()),
     }

@@ -12,7 +12,6 @@ use parking_lot::Mutex;
 use roost_raft::{NodeId, host};
 use roost_storage::model::{DeviceId, UserId};
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 
 use crate::ClaimTime;
 use crate::forward::Route;
@@ -76,7 +75,7 @@ pub(crate) fn tell(route: &Arc<Route>, claim: &Claim) {
 async fn send(route: Arc<Route>, peer: NodeId) {
     while let Some(claims) = route.claims.next(peer) {
         let Some(member) = route.replica.members().remove(&peer) else { continue };
-        let deadline = Instant::now() + CLAIM_TIMEOUT;
+        let deadline = route.deadline(CLAIM_TIMEOUT);
         let calls = match route.transport.version(peer, &member, deadline).await {
             // A peer that cannot be reached serves no device that anybody could use.
             None => continue,

@@ -204,7 +204,7 @@ async fn plan(route: &Route, gauge: Gauge, eviction: Eviction) -> io::Result<For
 /// Whether the step was taken. If not, the next look decides again.
 async fn submit(cluster: &Cluster, eviction: Eviction, step: EvictStep) -> bool {
     let command = Command::Evict { version: eviction.version, step };
-    cluster.submit(command, Instant::now() + TIMEOUT).await.is_ok()
+    cluster.submit(command, cluster.inner.route.deadline(TIMEOUT)).await.is_ok()
 }
 
 impl Cluster {

@@ -76,7 +76,7 @@ pub(crate) async fn watch(node: Weak<Inner>, observer: Arc<dyn Observer>) {
             match route.replica.status().role {
                 Role::Stopped => return,
                 // It was elected while its demotion was half done. If this fails, the next check tries again.
-                Role::Leader => drop(hand_over(&route, Instant::now() + ANSWER_TIMEOUT).await),
+                Role::Leader => drop(hand_over(&route, route.deadline(ANSWER_TIMEOUT)).await),
                 _ => {}
             }
             check(&route, before, &mut heard).await
@@ -104,10 +104,14 @@ async fn check(route: &Route, before: Option<Unfit>, heard: &mut Instant) -> Opt
         return Some(Unfit::DiskFull);
     }
     let Some(newest) = applied_by_voters(route).await else {
-        return if heard.elapsed() >= MAX_LAG { Some(Unfit::CutOff) } else { before };
+        return if heard.elapsed() >= route.timing().scale(MAX_LAG) {
+            Some(Unfit::CutOff)
+        } else {
+            before
+        };
     };
     let patience = if before.is_some() { CAUGHT_UP } else { MAX_LAG };
-    let caught_up = route.replica.wait_applied(newest, Instant::now() + patience).await;
+    let caught_up = route.replica.wait_applied(newest, route.deadline(patience)).await;
     *heard = Instant::now();
     (!caught_up).then_some(Unfit::Behind)
 }
@@ -115,7 +119,7 @@ async fn check(route: &Route, before: Option<Unfit>, heard: &mut Instant) -> Opt
 /// The newest entry that a voter has applied; `None` if none answers.
 async fn applied_by_voters(route: &Route) -> Option<u64> {
     let status = route.replica.status();
-    let (call, deadline) = (Call::Standing { shard: route.shard }, Instant::now() + ANSWER_TIMEOUT);
+    let (call, deadline) = (Call::Standing { shard: route.shard }, route.deadline(ANSWER_TIMEOUT));
     let voters = status.voters.iter();
     let asked = voters.map(|id| route.transport.call(*id, status.members.get(id), &call, deadline));
     let applied = join_all(asked).await.into_iter().filter_map(|answer| match answer {

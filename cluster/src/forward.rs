@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use roost_raft::{NodeId, ProposeError, Replica, host};
+use roost_raft::{NodeId, ProposeError, Replica, Timing, host};
 use roost_storage::command::{Command, Outcome};
 use roost_storage::model::ShardId;
 use roost_storage::planted::{self, Bug};
@@ -75,6 +75,15 @@ pub(crate) struct Route {
 }
 
 impl Route {
+    pub(crate) fn timing(&self) -> Timing {
+        self.replica.timing()
+    }
+
+    /// The deadline of something that begins now, and may take `local` on a local network.
+    pub(crate) fn deadline(&self, local: Duration) -> Instant {
+        Instant::now() + self.timing().scale(local)
+    }
+
     /// Confirms a read barrier, if this node leads.
     pub(crate) async fn read_point(&self, deadline: Instant) -> Result<ReadPoint, ProposeError> {
         let read = self.replica.read_index(deadline).await?;
@@ -129,7 +138,7 @@ async fn run(
     while let Some((batch, size)) = batches.next(route.replica.has_peers(), size_of).await {
         waiting_bytes.fetch_sub(size.bytes, Ordering::Relaxed);
         number += 1;
-        bring(&route, number, batch).await;
+        bring(&route, number, batch, size.bytes).await;
     }
 }
 
@@ -144,7 +153,7 @@ enum Attempted {
 }
 
 /// Brings one batch to its outcome, or its commands to their deadlines.
-async fn bring(route: &Route, number: u64, mut batch: Vec<Waiting>) {
+async fn bring(route: &Route, number: u64, mut batch: Vec<Waiting>, bytes: usize) {
     let mut origin = Origin { incarnation: route.incarnation, batch: number, attempt: 0 };
     let mut unknown = false;
     let mut hint = None;
@@ -156,7 +165,7 @@ async fn bring(route: &Route, number: u64, mut batch: Vec<Waiting>) {
         let Some(latest) = batch.iter().map(|waiting| waiting.deadline).max() else { return };
         let known = route.replica.leader();
         let Some(leader) = hint.take().or(known) else {
-            let deadline = latest.min(Instant::now() + ATTEMPT_TIMEOUT);
+            let deadline = latest.min(route.deadline(ATTEMPT_TIMEOUT));
             if route.replica.wait_leader(|_| true, deadline).await.is_none()
                 && route.replica.status().role == roost_raft::Role::Stopped
             {
@@ -165,7 +174,8 @@ async fn bring(route: &Route, number: u64, mut batch: Vec<Waiting>) {
             continue;
         };
         let commands = batch.iter().map(|waiting| waiting.command.clone()).collect();
-        let deadline = latest.min(Instant::now() + ATTEMPT_TIMEOUT);
+        // The batch crosses a link to the leader, and one from there.
+        let deadline = latest.min(route.deadline(ATTEMPT_TIMEOUT) + 2 * Timing::transfer(bytes));
         origin.attempt += 1;
         match attempt(route, Target { leader, known }, origin, commands, deadline).await {
             Attempted::Done(index, outcomes) if outcomes.len() == batch.len() => {

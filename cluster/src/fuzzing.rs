@@ -1,10 +1,13 @@
 //! What peers say, for those who test the decoders with any bytes: the types stay this crate's own.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::model::{ConversationId, DeviceId, DeviceKind, ShardId, UserId};
 use roost_storage::{Fault, codec};
 
+use crate::latency::Report;
 use crate::mending::StatePart;
 use crate::runs::{Greeting, Run};
 use crate::succession::{Granted, Wish};
@@ -68,6 +71,13 @@ pub fn samples() -> Vec<Vec<u8>> {
         Answer::Forward(Err(Declined::NotLeader(Some(2)))),
         Answer::ReadIndex(Ok(ReadPoint { index: 300, time })),
         Answer::Claimed,
+        Answer::Latency(Report {
+            expected: Duration::from_millis(70),
+            sync: Some(Duration::from_millis(2)),
+            measured: None,
+            avoids_leading: false,
+            can_lead: true,
+        }),
         Answer::Greeting(greeting),
         Answer::Refused("no".to_owned()),
         Answer::Online(online),

@@ -217,7 +217,7 @@ async fn step<S: Send + 'static>(
                 return None;
             }
         }
-        cluster.submit(command, began + TIMEOUT).await.ok()?;
+        cluster.submit(command, began + cluster.timing().scale(TIMEOUT)).await.ok()?;
         // Sends come between them.
         sleep((REST * began.elapsed()).min(LONGEST_PAUSE)).await;
     }

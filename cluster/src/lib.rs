@@ -19,6 +19,7 @@
 //! | [`shortage`], [`eviction`] | whether deleting the oldest messages is the answer to a full disk, and how many |
 //! | [`nodes`], [`removal`] | who belongs to the cluster and leads it; who does no more |
 //! | [`roles`], [`fitness`] | members that never vote (replicas); when one of them turns its clients away |
+//! | [`latency`], [`handover`] | whether the timers fit the links and disks; who should lead next |
 //! | [`news`] | what of all that the log says |
 //! | [`traces`] | what each node did for a request |
 //! | [`start`] | bringing a node up, and all that it does by itself |
@@ -40,6 +41,8 @@ mod shortage;
 mod eviction;
 mod fitness;
 mod forward;
+mod handover;
+mod latency;
 mod linger;
 mod member;
 mod mending;
@@ -62,6 +65,7 @@ mod upkeep;
 pub use agreement::ClockTrust;
 pub use eviction::Forecast;
 pub use fitness::Unfit;
+pub use latency::{LatencyAdvice, LatencyStatus, PeerLatency};
 pub use letting_go::EXPIRE_EVERY;
 pub use mending::{fetch_state, state_part};
 pub use nodes::{NodeChange, NodeChangeError, NodeChanged};
@@ -71,8 +75,8 @@ pub use room::{MeasureRoom, Room};
 pub use roost_raft::log_store::entry_payload;
 pub use roost_raft::timeline::Step;
 pub use roost_raft::{
-    LOG_KEEP_ENTRIES, MemberNode, ReplicaOptions, TransportError, checkpoints, host, recovery,
-    replay,
+    LOG_KEEP_ENTRIES, MemberNode, ReplicaOptions, Timing, TransportError, checkpoints, host,
+    recovery, replay,
 };
 pub use shortage::{DiskUsage, EvictionBlocked};
 pub use start::{ClusterOptions, Founding, NodeOptions, StartError};
@@ -85,9 +89,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
-use futures_util::future::BoxFuture;
 use roost_storage::command::{Command, Effect, Rejection, Reply};
 use roost_storage::model::{ConversationId, DeviceId, LogPosition, Members, UserId};
 use roost_storage::planted::{self, Bug};
@@ -470,29 +472,5 @@ impl Cluster {
             && replica.leader().is_some()
             && !replica.store().is_being_replaced()
             && !self.inner.route.upkeep.is_forming(replica.store())
-    }
-
-    /// Hands over leadership where possible, stops the replica, writes a last checkpoint, closes
-    /// the peer connections. Takes about `grace` at most before the last checkpoint.
-    pub fn shutdown(&self, grace: Duration) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let route = &self.inner.route;
-            let status = route.replica.status();
-            let newest = status
-                .matched
-                .iter()
-                .filter(|(id, _)| **id != route.node_id && status.voters.contains(id))
-                .max_by_key(|(_, matched)| **matched);
-            if let (roost_raft::Role::Leader, Some((successor, _))) = (status.role, newest) {
-                route.replica.transfer_leader(*successor).await;
-                let other = |leader| leader != route.node_id;
-                route.replica.wait_leader(other, Instant::now() + grace).await;
-            }
-            route.replica.shutdown().await;
-            route.transport.close().await;
-            let runs = self.inner.runs.clone();
-            // Fails only if the runtime ends, and then nothing writes either.
-            let _ = host::apart(move || runs.close()).await;
-        })
     }
 }

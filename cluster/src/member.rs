@@ -18,7 +18,7 @@ use crate::runs::{Greeting, Refusal, Runs};
 use crate::succession::{self, Authority};
 use crate::transport::{Answers, Own, check_store};
 use crate::wire::{Answer, Call, Declined, Hello};
-use crate::{NodeChange, Observer, Unfit, authority, fitness, nodes, removal, traces};
+use crate::{NodeChange, Observer, Unfit, authority, fitness, latency, nodes, removal, traces};
 
 /// Longest deadline that a peer may ask for.
 const MAX_TTL: Duration = Duration::from_secs(60);
@@ -68,6 +68,7 @@ impl Answers for Member {
                 self.runs.told(from, &reason);
                 Answer::Heard
             }
+            Call::Latency => Answer::Latency(latency::report(&self.route)),
             Call::Members => Answer::Members(self.route.replica.members()),
             Call::AuthorityKey { fingerprint } => Answer::AuthorityKey(
                 authority::give_key(&self.route, self.authority.clone(), from, fingerprint).await,
@@ -156,7 +157,8 @@ impl Answers for Member {
             }
             Call::Typing { applied, conversation, user, .. } => {
                 // The conversation may be newer than what this node has applied.
-                if self.route.replica.wait_applied(applied, Instant::now() + TELL_TIMEOUT).await {
+                if self.route.replica.wait_applied(applied, self.route.deadline(TELL_TIMEOUT)).await
+                {
                     self.typing(conversation, &user).await;
                 }
                 Answer::Heard

@@ -145,7 +145,9 @@ pub(crate) fn caller(
     options: &ClusterOptions,
     neighbours: &BTreeMap<NodeId, String>,
 ) -> Result<Transport, String> {
-    let link = Arc::new(transport::calling(&options.tls).map_err(|error| error.to_string())?);
+    let link = Arc::new(
+        transport::calling(&options.tls, options.timing).map_err(|error| error.to_string())?,
+    );
     let hello = Hello {
         node_id: options.node_id,
         store_id: options.store_id,
@@ -153,7 +155,7 @@ pub(crate) fn caller(
         client_addr: options.client_addr.clone(),
         initialized: true,
     };
-    let own = Own { hello: Arc::new(move || hello.clone()), runs: None };
+    let own = Own { hello: Arc::new(move || hello.clone()), runs: None, timing: options.timing };
     Ok(Transport::new(link, own, neighbours.clone()))
 }
 

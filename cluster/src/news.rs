@@ -74,7 +74,7 @@ impl Peers {
                         tracing::info!("node {peer} is reachable again");
                     }
                 }
-                Err(why) if now - *heard >= LOST_AFTER => {
+                Err(why) if now - *heard >= route.timing().scale(LOST_AFTER) => {
                     if self.lost.insert(peer) {
                         tracing::warn!("node {peer} is unreachable: {why}");
                     }

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use crate::forward::Route;
 use crate::newcomer::was_joining;
 use crate::wire::{Answer, Call, millis};
-use crate::{Cluster, roles};
+use crate::{Cluster, handover, roles};
 
 /// The rules by which the log keeps the numbers of nodes that left.
 const RETIRING_RULES: u32 = 2;
@@ -180,9 +180,7 @@ pub(crate) async fn ask_leader(
 pub(crate) async fn hand_over(route: &Route, deadline: Instant) -> Result<NodeId, NodeChangeError> {
     leaves_majority(route, route.node_id).await?;
     let status = route.replica.status();
-    let others = status.voters.iter().filter(|id| **id != route.node_id);
-    let matched = |id: &&NodeId| status.matched.get(*id).copied().flatten();
-    let Some(&successor) = others.max_by_key(matched) else {
+    let Some(successor) = handover::successor(route, &status, status.voters.clone()) else {
         let why =
             format!("node {} is the only voting node: add or promote another first", route.node_id);
         return Err(NodeChangeError::Refused(why));
@@ -226,6 +224,9 @@ pub(crate) async fn carry_out(
             Err(NodeChangeError::Refused(format!("node {node} is a replica, and cannot lead")))
         }
         NodeChange::Lead { node } => {
+            if let Some(why) = handover::refusal(route, node) {
+                return Err(NodeChangeError::Refused(why));
+            }
             if node != route.node_id {
                 route.replica.transfer_leader(node).await;
             }
@@ -272,7 +273,7 @@ pub(crate) async fn announce(route: &Route, others: impl IntoIterator<Item = Nod
         return;
     }
     let change = NodeChange::Move { node: route.node_id, peer_addr: peer_addr.clone() };
-    let deadline = Instant::now() + ANNOUNCING;
+    let deadline = route.deadline(ANNOUNCING);
     let told = match route.replica.leader() == Some(route.node_id) {
         true => vec![carry_out(route, change, deadline).await],
         false => {
@@ -301,7 +302,7 @@ pub(crate) async fn leaves_majority(route: &Route, node: NodeId) -> Result<(), N
         return Ok(());
     }
     voters.retain(|id| *id != node);
-    let until = Instant::now() + GREETING;
+    let until = route.deadline(GREETING);
     let others = voters.iter().filter(|id| **id != route.node_id);
     let greeted = others.map(|id| route.transport.greet(*id, members.get(id), until));
     let silent = join_all(greeted).await.iter().filter(|answer| answer.is_err()).count();

@@ -83,7 +83,7 @@ impl Cluster {
     /// # Errors
     /// [`Silent`] if it is not known to have heard.
     pub async fn tell_online(&self, peer: NodeId, users: Vec<OnlineUser>) -> Result<(), Silent> {
-        let deadline = Instant::now() + TELL_TIMEOUT;
+        let deadline = self.inner.route.deadline(TELL_TIMEOUT);
         match self.tell(peer, &Call::Online { users }, deadline).await? {
             Answer::Heard => Ok(()),
             _ => Err(Silent),
@@ -102,7 +102,7 @@ impl Cluster {
     ) -> Result<(), Silent> {
         let (shard, applied) = (self.inner.route.shard, self.applied());
         let call = Call::Typing { shard, applied, conversation, user };
-        self.tell(peer, &call, Instant::now() + TELL_TIMEOUT).await.map(drop)
+        self.tell(peer, &call, self.inner.route.deadline(TELL_TIMEOUT)).await.map(drop)
     }
 
     async fn tell(&self, peer: NodeId, call: &Call, deadline: Instant) -> Result<Answer, Silent> {

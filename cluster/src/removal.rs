@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use roost_raft::{NodeId, host};
 use roost_storage::planted::{self, Bug};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use crate::forward::Route;
 use crate::presence::others;
@@ -106,7 +106,7 @@ async fn ask(route: &Route) {
     let mut peers: BTreeMap<_, _> = route.transport.configured().map(|peer| (peer, None)).collect();
     peers.extend(others(route).map(|(peer, member)| (peer, Some(member))));
     peers.remove(&route.node_id);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = route.deadline(PATIENCE);
     // Who does not answer is asked again.
     join_all(
         peers.iter().map(|(peer, member)| route.transport.greet(*peer, member.as_ref(), deadline)),
@@ -143,7 +143,7 @@ async fn call_lost(node: Weak<Inner>, lost: BTreeMap<NodeId, String>) {
             let route = &inner.route;
             // Only the log says who left.
             if route.replica.has_left(*id) {
-                let deadline = Instant::now() + PATIENCE;
+                let deadline = route.deadline(PATIENCE);
                 if route.transport.meet(*id, address, deadline).await.is_ok() {
                     let call = Call::Removed { reason: reason(*id) };
                     // If it did not hear, it is told again.

@@ -113,7 +113,7 @@ pub(crate) async fn promote(
     let member = staying(route, node, deadline).await?;
     if node != route.node_id && !route.replica.has_vote(node) {
         let call = Call::Standing { shard: route.shard };
-        let until = deadline.min(Instant::now() + ANSWER_TIMEOUT);
+        let until = deadline.min(route.deadline(ANSWER_TIMEOUT));
         let why = match route.transport.call(node, Some(&member), &call, until).await {
             Ok(Answer::Standing(it)) if it.rules < route.replica.store().rules() => {
                 Some("it runs an older build; upgrade it first")

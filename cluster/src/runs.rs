@@ -364,7 +364,7 @@ pub(crate) async fn keep(node: Weak<Inner>, runs: Arc<Runs>) {
 
 async fn tell(route: Arc<Route>, runs: Arc<Runs>) {
     let call = Call::Greeting(runs.greeting(route.transport.own_hello()));
-    let deadline = Instant::now() + TELL_TIMEOUT;
+    let deadline = route.deadline(TELL_TIMEOUT);
     let (transport, call) = (&route.transport, &call);
     // A peer that is not reached hears it with the next connection.
     let told = others(&route)

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use roost_raft::state_machine::ApplyObserver;
 use roost_raft::{
-    MemberNode, NodeId, PeerTransport, Replica, ReplicaOptions, Role, TransportError, host,
+    MemberNode, NodeId, PeerTransport, Replica, ReplicaOptions, Role, Timing, TransportError, host,
 };
 use roost_storage::command::Effect;
 use roost_storage::fs::Disk;
@@ -40,7 +40,7 @@ use crate::traces::Traces;
 use crate::transport::{self, Link, Own, PeerServer, PeerTls, TlsError, Transport};
 use crate::upkeep::{self, Upkeep};
 use crate::wire::{self, Answer, Hello};
-use crate::{Cluster, Inner, Observer, news, removal, scrub};
+use crate::{Cluster, Inner, Observer, handover, latency, news, removal, scrub};
 
 /// How often the forming node looks for the others.
 const FORM_EVERY: Duration = Duration::from_millis(200);
@@ -92,6 +92,10 @@ pub struct ClusterOptions {
     pub measure_room: Option<MeasureRoom>,
     /// Certifies the successors of nodes that lost their log.
     pub authority: Option<Arc<dyn Authority>>,
+    /// Its timers.
+    pub timing: Timing,
+    /// Whether it leads only when no other node can.
+    pub avoid_leading: bool,
     /// What this node proves itself with.
     pub tls: PeerTls,
 }
@@ -139,6 +143,8 @@ impl From<&ClusterOptions> for NodeOptions {
             incarnation: options.incarnation,
             replica: ReplicaOptions {
                 log_keep_entries: options.log_keep_entries,
+                timing: options.timing,
+                avoid_leading: options.avoid_leading,
                 ..ReplicaOptions::new(options.node_id)
             },
             expire_every: options.expire_every,
@@ -217,7 +223,7 @@ impl Cluster {
         observer: Arc<dyn Observer>,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async move {
-            let link = transport::bind(options.peer_listen, &options.tls)?;
+            let link = transport::bind(options.peer_listen, &options.tls, options.timing)?;
             Self::start_on(Arc::new(link), (&options).into(), log, store, disk, observer).await
         })
     }
@@ -308,6 +314,10 @@ impl Cluster {
             host::spawn(scrub::run(node()));
             host::spawn(removal::watch(node()));
             host::spawn(news::leaders(node()));
+            host::spawn(latency::run(node()));
+            if replica.avoids_leading() {
+                host::spawn(handover::hand_back(node()));
+            }
             host::spawn(form(options, replica, transport, own, is_called));
             Ok(Self { inner })
         })
@@ -334,7 +344,7 @@ fn own(options: &NodeOptions, log: &Arc<Log>, runs: Arc<Runs>) -> Own {
         initialized: false,
     };
     let hello = Arc::new(move || Hello { initialized: has_state(), ..hello.clone() });
-    Own { hello, runs: Some(runs) }
+    Own { hello, runs: Some(runs), timing: options.replica.timing }
 }
 
 async fn watch_stop(replica: Replica, observer: Arc<dyn Observer>, fault: Arc<OnceLock<String>>) {
@@ -362,7 +372,7 @@ async fn form(
         }
     };
     if options.founding == Founding::IfNobodyCalls && !replica.is_initialized().await {
-        tokio::time::sleep(LISTEN_FIRST).await;
+        tokio::time::sleep(transport.scale(LISTEN_FIRST)).await;
     }
     while !replica.is_initialized().await {
         if replica.status().role == Role::Stopped {
@@ -405,7 +415,7 @@ async fn form(
 async fn greet_all(options: &NodeOptions, transport: &Transport) {
     for id in options.peers.keys().filter(|id| **id != options.node_id) {
         // Whoever is not there yet is greeted again.
-        let _ = transport.hello(*id, Instant::now() + FORM_TIMEOUT).await;
+        let _ = transport.hello(*id, Instant::now() + transport.scale(FORM_TIMEOUT)).await;
     }
 }
 
@@ -425,7 +435,7 @@ async fn members(
     let mut members = BTreeMap::from([(options.node_id, node)]);
     for (id, address) in options.peers.iter().filter(|(id, _)| **id != options.node_id) {
         let hello = transport
-            .hello(*id, Instant::now() + FORM_TIMEOUT)
+            .hello(*id, Instant::now() + transport.scale(FORM_TIMEOUT))
             .await
             .map_err(|error| format!("node {id} at {address}: {error}"))?;
         if hello.initialized {

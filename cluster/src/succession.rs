@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use roost_raft::{MemberNode, NodeId, host};
+use roost_raft::{MemberNode, NodeId, Timing, host};
 use roost_storage::model::ShardId;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
@@ -92,9 +92,11 @@ pub fn successor_store(store_id: u64) -> u64 {
 pub fn members_at<'a>(
     tls: &'a PeerTls,
     address: &'a str,
+    timing: Timing,
 ) -> BoxFuture<'a, Result<BTreeMap<NodeId, MemberNode>, String>> {
     Box::pin(async move {
-        let asked = timeout(GREETING * 2, transport::members_at(tls, address)).await;
+        let asked =
+            timeout(timing.scale(GREETING * 2), transport::members_at(tls, address, timing)).await;
         asked.unwrap_or_else(|_| Err(format!("{address} does not respond")))
     })
 }
@@ -153,7 +155,7 @@ impl Asking<'_> {
         let call = Call::Succeed { shard: self.shard, wish };
         let mut refusals = Vec::new();
         for &neighbour in self.neighbours.keys() {
-            let deadline = Instant::now() + ANSWER_TIMEOUT;
+            let deadline = Instant::now() + self.transport.scale(ANSWER_TIMEOUT);
             let why = match self.transport.call(neighbour, None, &call, deadline).await {
                 Ok(Answer::Granted(granted)) => return Ok(granted),
                 Ok(Answer::Refused(why)) => why,
@@ -208,7 +210,7 @@ fn successor_of(route: &Route, node: NodeId) -> Option<NodeId> {
 
 /// Makes a member's successor a learner, if this node leads.
 async fn reserve(route: &Route, old: NodeId, peer_addr: String) -> Result<NodeId, NodeChangeError> {
-    let deadline = Instant::now() + CHANGE_TIMEOUT;
+    let deadline = route.deadline(CHANGE_TIMEOUT);
     let next = newest_number(route, deadline).await? + 1;
     let stays = !route.replica.store().retired_nodes().contains(&old);
     let known = route.replica.members().remove(&old).filter(|_| stays);
@@ -239,7 +241,7 @@ async fn reserve(route: &Route, old: NodeId, peer_addr: String) -> Result<NodeId
 
 /// Whether a member answers, on the data folder that it joined with.
 async fn is_running(route: &Route, node: NodeId, member: &MemberNode) -> bool {
-    let greeted = route.transport.greet(node, Some(member), Instant::now() + GREETING);
+    let greeted = route.transport.greet(node, Some(member), route.deadline(GREETING));
     node == route.node_id
         || matches!(greeted.await, Ok(Answer::Hello(hello)) if hello.store_id == member.store_id)
 }
@@ -261,7 +263,7 @@ impl Cluster {
     }
 
     async fn take_place(&self, formerly: &[NodeId]) -> Result<NodeChanged, NodeChangeError> {
-        let deadline = || Instant::now() + CHANGE_TIMEOUT;
+        let deadline = || self.inner.route.deadline(CHANGE_TIMEOUT);
         self.read_barrier(deadline()).await.map_err(|_| NodeChangeError::NotAvailable)?;
         let mut members = self.inner.route.replica.members();
         for &node in formerly.iter().filter(|node| members.contains_key(node)) {

@@ -89,7 +89,7 @@ async fn tell(route: Weak<Route>) {
         }
         for (peer, member) in others(&route) {
             let call = Call::Traced { shard: route.shard, requests: requests.clone() };
-            let (transport, deadline) = (route.transport.clone(), Instant::now() + TELL_TIMEOUT);
+            let (transport, deadline) = (route.transport.clone(), route.deadline(TELL_TIMEOUT));
             host::spawn(async move {
                 drop(transport.call(peer, Some(&member), &call, deadline).await);
             });
@@ -105,7 +105,7 @@ pub(crate) fn told(route: &Arc<Route>, requests: &[Traced]) {
     }
     let steps = |of: &Traced| [(*of, Step::Write), (*of, Step::Apply)];
     let mut awaited: Vec<_> = requests.iter().take(MAX_TRACED).flat_map(steps).collect();
-    let (route, until) = (Arc::downgrade(route), Instant::now() + PATIENCE);
+    let (route, until) = (Arc::downgrade(route), route.deadline(PATIENCE));
     host::spawn(async move {
         while !awaited.is_empty() && Instant::now() < until {
             match route.upgrade() {

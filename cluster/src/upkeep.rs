@@ -30,12 +30,13 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::agreement::{self, ClockTrust, Clocks, Histories, Point, Standing};
 use crate::forward::Route;
+use crate::latency::Latencies;
 use crate::news::Peers;
 use crate::presence::others;
 use crate::room::{MeasureRoom, Room, Rooms};
 use crate::shortage::Gauge;
 use crate::wire::{Answer, Call, millis};
-use crate::{Inner, PeerStatus, nodes, roles};
+use crate::{Inner, PeerStatus, handover, nodes, roles};
 
 /// What the fault of a node says whose state a majority contradicts.
 pub const DIVERGED: &str = "a majority of the nodes has another state than this one";
@@ -73,6 +74,8 @@ pub(crate) struct Upkeep {
     formed: AtomicBool,
     /// Whether disks have room.
     pub(crate) rooms: Rooms,
+    /// How long round trips and syncs take.
+    pub(crate) latencies: Latencies,
     measure: Option<MeasureRoom>,
 }
 
@@ -232,7 +235,8 @@ pub(crate) async fn run(node: Weak<Inner>) {
             pause = pause.min(LOOK_SOON);
             if route.replica.leader().is_some() {
                 pause = LOOK_FIRST;
-                let is_over = led_since.get_or_insert_with(Instant::now).elapsed() >= FORMING;
+                let is_over = led_since.get_or_insert_with(Instant::now).elapsed()
+                    >= route.timing().scale(FORMING);
                 route.upkeep.formed.fetch_or(is_over, Ordering::Relaxed);
             }
         }
@@ -300,10 +304,9 @@ async fn agree(
         return if contradicted { LOOK_SOON } else { LOOK_EVERY };
     }
     if contradicted && route.upkeep.seen.lock().may_hand_over(status.term) {
-        let matched = |id: &&NodeId| status.matched.get(id).copied().flatten();
-        if let Some(successor) = clocks.majority.iter().max_by_key(matched) {
+        if let Some(successor) = handover::successor(route, status, clocks.majority) {
             tracing::warn!(successor, "this node's clock is wrong: transferring leadership");
-            route.replica.transfer_leader(*successor).await;
+            route.replica.transfer_leader(successor).await;
         }
         return LOOK_SOON;
     }
@@ -336,7 +339,8 @@ async fn ask_all(route: &Route) -> (Answers, BTreeMap<NodeId, i64>) {
     let asked = others(route).map(|(id, member)| async move {
         let call = Call::Standing { shard: route.shard };
         let began = Instant::now();
-        let answer = route.transport.call(id, Some(&member), &call, began + ANSWER_TIMEOUT).await;
+        let answer =
+            route.transport.call(id, Some(&member), &call, route.deadline(ANSWER_TIMEOUT)).await;
         let standing = match answer {
             Ok(Answer::Standing(standing)) => standing,
             Ok(_) => return (id, Err("it does not respond".to_owned()), None),
@@ -360,7 +364,7 @@ async fn greet_old(route: &Route) -> BTreeSet<NodeId> {
     if route.replica.store().rules() > FIRST_RULES {
         return BTreeSet::new();
     }
-    let deadline = Instant::now() + ANSWER_TIMEOUT;
+    let deadline = route.deadline(ANSWER_TIMEOUT);
     let greeted = others(route).map(|(id, member)| async move {
         let answer = route.transport.greet(id, Some(&member), deadline).await;
         matches!(answer, Ok(Answer::Hello(_))).then_some(id)
@@ -455,7 +459,7 @@ pub(crate) async fn tell_clock(route: &Route) -> bool {
 
 /// Has this node's own entry written, as the leader: another one's clock must not stamp it.
 async fn propose(route: &Route, commands: Vec<Command>) -> bool {
-    let deadline = Instant::now() + PROPOSE_TIMEOUT;
+    let deadline = route.deadline(PROPOSE_TIMEOUT);
     let proposed = route.replica.propose(commands, deadline).await;
     proposed.is_ok_and(|proposed| proposed.outcomes.iter().all(Result::is_ok))
 }

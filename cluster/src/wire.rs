@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::agreement::Standing;
 use crate::claims::Claim;
+use crate::latency::Report;
 use crate::mending::StatePart;
 use crate::newcomer::Past;
 use crate::runs::Greeting;
@@ -92,6 +93,8 @@ pub(crate) enum Call {
     AuthorityKey { fingerprint: String },
     /// Any number of [`Call::Claim`] in one.
     Claims(Vec<Claim>),
+    /// Which latency do you expect and measure, and can you lead?
+    Latency,
 }
 
 /// Why a leader's work was not done.
@@ -146,6 +149,8 @@ pub(crate) enum Answer {
     Members(BTreeMap<NodeId, MemberNode>),
     /// To [`Call::AuthorityKey`]: the key in PEM, if the called node has it.
     AuthorityKey(Option<String>),
+    /// To [`Call::Latency`].
+    Latency(Report),
 }
 
 /// Which kind of call [`Call::Raft`] is, as `serde` counts them.
@@ -316,6 +321,21 @@ mod tests {
             (hex(&join), "01040403623a31010103"),
             (hex(&NodeChange::Promote { node: 4 }), "010504"),
             (hex(&NodeChange::Demote { node: 4 }), "010604"),
+        ]);
+    }
+
+    #[test]
+    fn a_latency_report_keeps_its_bytes() {
+        let report = Report {
+            expected: Duration::from_secs(2),
+            sync: Some(Duration::from_nanos(7)),
+            measured: None,
+            avoids_leading: true,
+            can_lead: false,
+        };
+        pinned([
+            (hex(&Call::Latency), "0114"),
+            (hex(&Answer::Latency(report)), "01120200010007000100"),
         ]);
     }
 

@@ -14,7 +14,8 @@
 //! Modules, in reading order: [`types`] (what openraft is told about us), [`history`] (what must never
 //! be cut off), [`log_store`] and [`state_machine`] (its storage traits), `applier` (the thread for large entries),
 //! [`host`] (the clock, and where to wait for the disk), [`wire`]
-//! (peer messages as bytes), `patience` (when to wait for more), [`network`] (sending them), [`snapshot`] (moving a whole state),
+//! (peer messages as bytes), [`timing`] (timers for the expected latency), `patience` (when to wait for more), `pacing` (how
+//! much to send at a time), `precedence` (who goes first in an election), [`network`] (sending them), [`snapshot`] (moving a whole state),
 //! [`checkpoints`] (when the store writes itself down and the log is purged), `stopper` (faults that
 //! openraft does not meet), [`replica`] (the handle), [`recovery`] (going on with the one node that is left),
 //! `replay` (what came after a backup), [`timeline`] (when entries were written and applied).
@@ -29,10 +30,13 @@ pub mod log_store;
 pub mod state_machine;
 pub mod host;
 pub mod timeline;
+pub mod timing;
 
 pub mod wire;
 
+mod pacing;
 mod patience;
+mod precedence;
 mod purge;
 
 pub mod network;
@@ -53,4 +57,5 @@ pub use replay::replay;
 pub use replica::{
     LOG_KEEP_ENTRIES, ProposeError, Proposed, Replica, ReplicaOptions, ReplicaStatus, Role,
 };
+pub use timing::Timing;
 pub use types::{MemberNode, NodeId};

@@ -7,6 +7,8 @@
 //! A follower hears that an entry is committed with the next entry, or, where none comes soon, by a
 //! message of its own. Under load that is half of the messages saved.
 
+mod appends;
+
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -21,18 +23,22 @@ use openraft::error::{
     NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable,
 };
 use openraft::network::v2::RaftNetworkV2;
-use openraft::network::{Backoff, RPCOption, RPCTypes, stream_append_sequential};
+use openraft::network::{Backoff, RPCOption, RPCTypes};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
     TransferLeaderRequest, VoteRequest, VoteResponse,
 };
-use openraft::{OptionalSend, RaftNetworkFactory};
+use openraft::{EntryPayload, OptionalSend, RaftNetworkFactory};
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
+use crate::pacing::Pacing;
 use crate::patience::Patience;
+use crate::precedence::Precedence;
 use crate::purge::LogStart;
 use crate::snapshot::SnapshotData;
-use crate::types::{MemberNode, NodeId, TypeConfig, Vote};
+use crate::timing::Timing;
+use crate::types::{Entry, MemberNode, NodeId, TypeConfig, Vote};
 use crate::wire::{self, Reply, Request};
 
 /// How long a peer may take to make entries durable before they are sent again.
@@ -76,13 +82,15 @@ pub struct Network {
     pub(crate) own_id: NodeId,
     pub(crate) transport: Arc<dyn PeerTransport>,
     pub(crate) log_start: LogStart,
+    pub(crate) timing: Timing,
+    pub(crate) precedence: Arc<Mutex<Precedence>>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Peer;
 
     async fn new_client(&mut self, target: NodeId, node: &MemberNode) -> Peer {
-        Peer { target, node: node.clone(), network: self.clone() }
+        Peer { target, node: node.clone(), network: self.clone(), pacing: Pacing::new(self.timing) }
     }
 }
 
@@ -91,12 +99,50 @@ pub struct Peer {
     target: NodeId,
     node: MemberNode,
     network: Network,
+    pacing: Pacing,
 }
 
 impl Peer {
     /// Its number.
     pub(crate) fn target(&self) -> NodeId {
         self.target
+    }
+
+    pub(crate) fn timing(&self) -> Timing {
+        self.network.timing
+    }
+
+    /// Sends the entries of one append in as many calls as the link needs; a single entry is never split.
+    async fn append_paced(
+        &mut self,
+        mut rest: AppendEntriesRequest<TypeConfig>,
+    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+        let first_prev = rest.prev_log_id;
+        loop {
+            let (count, bytes) = fitting(&rest.entries, self.pacing.bytes());
+            let later = rest.entries.split_off(count);
+            let entries = std::mem::replace(&mut rest.entries, later);
+            let last = entries.last().map(|entry| entry.log_id);
+            let request = Request::Append(AppendEntriesRequest { entries, ..rest });
+            let ttl = self.timing().scale(APPEND_TIMEOUT) + Timing::transfer(bytes);
+            let began = Instant::now();
+            match self.rpc(RPCTypes::AppendEntries, &request, ttl).await? {
+                Reply::Append(AppendEntriesResponse::Success) => {}
+                // openraft would take it for a conflict at the beginning.
+                Reply::Append(AppendEntriesResponse::Conflict)
+                    if rest.prev_log_id != first_prev =>
+                {
+                    return Err(unreachable_error("its log changed during an append".to_owned()));
+                }
+                Reply::Append(reply) => return Ok(reply),
+                other => return Err(unexpected(&other)),
+            }
+            self.pacing.took(bytes, began.elapsed());
+            if rest.entries.is_empty() {
+                return Ok(AppendEntriesResponse::Success);
+            }
+            rest.prev_log_id = last;
+        }
     }
 
     pub(crate) async fn call(
@@ -139,6 +185,24 @@ impl Peer {
             TransportError::Lost(_) => RPCError::Network(NetworkError::new(&error)),
         }
     }
+}
+
+/// How many of these entries fit into `limit` bytes, at least one, and their bytes.
+fn fitting(entries: &[Entry], limit: usize) -> (usize, usize) {
+    let mut bytes = 0;
+    for (count, entry) in entries.iter().enumerate() {
+        let size = if let EntryPayload::Normal(batch) = &entry.payload { batch.0.len() } else { 0 };
+        if count > 0 && bytes + size > limit {
+            return (count, bytes);
+        }
+        bytes += size;
+    }
+    (entries.len(), bytes)
+}
+
+/// The deadline of a call that openraft cancels itself. It comes just before, so that the transport sees the failure.
+fn nearly_all(option: &RPCOption) -> Duration {
+    option.hard_ttl() * 19 / 20
 }
 
 fn unreachable_error(reason: String) -> RPCError<TypeConfig> {
@@ -209,8 +273,10 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             return Err(RPCError::Network(NetworkError::new(&TransportError::Lost(reason))));
         }
         // A heartbeat must fail fast; entries may wait for a slow disk rather than be sent again.
-        let ttl = if rpc.entries.is_empty() { option.soft_ttl() } else { APPEND_TIMEOUT };
-        match self.rpc(RPCTypes::AppendEntries, &Request::Append(rpc), ttl).await? {
+        if !rpc.entries.is_empty() {
+            return self.append_paced(rpc).await;
+        }
+        match self.rpc(RPCTypes::AppendEntries, &Request::Append(rpc), nearly_all(&option)).await? {
             Reply::Append(reply) => Ok(reply),
             other => Err(unexpected(&other)),
         }
@@ -220,7 +286,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        stream_append_sequential(self, merge_commits(input), option)
+        Box::pin(std::future::ready(Ok(appends::replies(self, merge_commits(input), option))))
     }
 
     async fn vote(
@@ -228,7 +294,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.rpc(RPCTypes::Vote, &Request::Vote(rpc), option.soft_ttl()).await? {
+        match self.rpc(RPCTypes::Vote, &Request::Vote(rpc), nearly_all(&option)).await? {
             Reply::Vote(reply) => Ok(reply),
             other => Err(unexpected(&other)),
         }
@@ -239,8 +305,13 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.rpc(RPCTypes::Vote, &Request::PreVote(rpc), option.soft_ttl()).await? {
-            Reply::Vote(reply) => Ok(reply),
+        let asked = Instant::now();
+        match self.rpc(RPCTypes::Vote, &Request::PreVote(rpc), nearly_all(&option)).await? {
+            Reply::Vote(mut reply) => {
+                reply.vote_granted = reply.vote_granted
+                    && self.network.precedence.lock().counts(self.target, asked, Instant::now());
+                Ok(reply)
+            }
             other => Err(unexpected(&other)),
         }
     }
@@ -272,7 +343,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         option: RPCOption,
     ) -> Result<openraft::raft::TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
         match self
-            .rpc(RPCTypes::TransferLeader, &Request::TransferLeader(request), option.soft_ttl())
+            .rpc(RPCTypes::TransferLeader, &Request::TransferLeader(request), nearly_all(&option))
             .await?
         {
             Reply::TransferLeader(reply) => Ok(reply),
@@ -289,12 +360,11 @@ impl RaftNetworkV2<TypeConfig> for Peer {
 #[cfg(test)]
 mod tests {
     use futures_util::stream::{self, BoxStream};
-    use openraft::EntryPayload;
     use openraft::entry::RaftEntry as _;
     use roost_storage::model::LogPosition;
 
     use super::*;
-    use crate::types::{Entry, log_id};
+    use crate::types::log_id;
 
     type Request = AppendEntriesRequest<TypeConfig>;
 

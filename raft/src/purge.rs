@@ -30,6 +30,7 @@ use roost_storage::store::Store;
 
 use crate::replica::ReplicaOptions;
 use crate::snapshot::SnapshotSource;
+use crate::timing::Timing;
 use crate::types::{NodeId, TypeConfig, is_replica};
 
 /// A follower that was not heard for longer is not waited for: it may be away for days.
@@ -122,7 +123,7 @@ impl Purge {
 
     /// The first entry that a follower needs which is there to take it, and within its allowance.
     fn first_needed(&mut self, metrics: &RaftMetrics<TypeConfig>) -> u64 {
-        let transfers = self.source.transfers(HEARD_WITHIN);
+        let transfers = self.source.transfers(self.options.timing.scale(HEARD_WITHIN));
         let before = std::mem::take(&mut self.allowances);
         let mut needed = u64::MAX;
         let is_scarce = self.is_scarce.load(Ordering::Relaxed);
@@ -132,7 +133,7 @@ impl Purge {
             }
             let after_log = matched.as_ref().map_or(0, |matched| matched.index + 1);
             let after_snapshot = transfers.get(node).copied();
-            if after_snapshot.is_none() && !heard(metrics, *node) {
+            if after_snapshot.is_none() && !heard(metrics, *node, self.options.timing) {
                 continue;
             }
             let hold_bytes = self.options.log_hold_bytes;
@@ -173,7 +174,7 @@ fn purged(metrics: &RaftMetrics<TypeConfig>) -> Option<u64> {
     metrics.purged.as_ref().map(|purged| purged.index)
 }
 
-fn heard(metrics: &RaftMetrics<TypeConfig>, node: NodeId) -> bool {
+fn heard(metrics: &RaftMetrics<TypeConfig>, node: NodeId, timing: Timing) -> bool {
     let last = metrics.heartbeat.as_ref().and_then(|heard| heard.get(&node)?.as_ref());
-    last.is_some_and(|last| last.elapsed() < HEARD_WITHIN)
+    last.is_some_and(|last| last.elapsed() < timing.scale(HEARD_WITHIN))
 }

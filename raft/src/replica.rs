@@ -2,6 +2,7 @@
 //! [`nodes`] change who belongs to the cluster; in `saving` what backups take of the log.
 
 mod answer;
+mod config;
 mod election;
 mod nodes;
 mod options;
@@ -16,7 +17,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::error::{ClientWriteError, Fatal, LinearizableReadError, RaftError};
-use openraft::{Config, Raft, ReadPolicy, ServerState, SnapshotPolicy};
+use openraft::{Raft, ReadPolicy, ServerState};
 use parking_lot::Mutex;
 use roost_storage::codec;
 use roost_storage::command::{Batch, Command, Outcome};
@@ -34,32 +35,16 @@ use crate::history::{self, Elected};
 use crate::host;
 use crate::log_store::LogStore;
 use crate::network::{Network, PeerTransport};
+use crate::precedence::Precedence;
 use crate::purge::{LogStart, Purge, Unsaved};
 use crate::snapshot::{SnapshotReceiver, SnapshotSource};
 use crate::state_machine::{ApplyObserver, StateMachine};
 use crate::stopper::Stopper;
 use crate::timeline::Timeline;
 use crate::types::{MemberNode, NodeId, Proposal, TypeConfig, position};
-use crate::wire::MAX_APPEND_ENTRIES;
 
 pub use nodes::MembershipError;
 pub use options::{LOG_KEEP_ENTRIES, ReplicaOptions};
-
-/// Time between two heartbeats, in milliseconds.
-const HEARTBEAT_MS: u64 = 80;
-/// Silence after which a follower asks for an election, in milliseconds, drawn between the two.
-const ELECTION_MIN_MS: u64 = 250;
-const ELECTION_MAX_MS: u64 = 400;
-/// A leader that no majority answers any more is silent for so long, in milliseconds, then sends
-/// heartbeats for as long, and so on. Whoever still hears it would else never vote for another one,
-/// though a majority may be connected without it. Their lease ends within the longest election
-/// time-out, and an election begins within another; the rest is room for one that fails.
-const QUORUM_LOSS_PROBE_MS: u64 = 4 * ELECTION_MAX_MS;
-/// Entries in one append message at most; its bytes are bounded by the log reader.
-const APPEND_ENTRIES: u64 = 256;
-
-const _: () = assert!(APPEND_ENTRIES <= MAX_APPEND_ENTRIES);
-const _: () = assert!(HEARTBEAT_MS * 3 <= ELECTION_MIN_MS);
 
 /// An applied proposal.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -164,6 +149,7 @@ pub struct Replica {
     applied: watch::Receiver<Option<u64>>,
     stopper: Stopper,
     standing: Arc<Mutex<election::Standing>>,
+    precedence: Arc<Mutex<Precedence>>,
     unsaved: Unsaved,
     is_short: Arc<std::sync::atomic::AtomicBool>,
     is_scarce: Arc<std::sync::atomic::AtomicBool>,
@@ -186,15 +172,21 @@ impl Replica {
     ) -> BoxFuture<'static, Result<Self, String>> {
         Box::pin(async move {
             history::check_start(&log, &store)?;
-            let config = Arc::new(config().validate().map_err(|error| error.to_string())?);
+            let config = Arc::new(config::for_timing(options.timing)?);
             let (applied, applied_seen) = watch::channel(None);
             let source = SnapshotSource::new(store.clone(), disk.clone());
             let timeline = Timeline::default();
             let machine = StateMachine::new(source.clone(), observer, Arc::new(applied))
                 .timed(timeline.clone());
             let log_start = LogStart::default();
-            let network =
-                Network { own_id: options.node_id, transport, log_start: log_start.clone() };
+            let precedence = Arc::new(Mutex::new(Precedence::new(&options)));
+            let network = Network {
+                own_id: options.node_id,
+                transport,
+                log_start: log_start.clone(),
+                timing: options.timing,
+                precedence: precedence.clone(),
+            };
             let logs = LogStore::new(log.clone(), store.clone()).timed(timeline.clone());
             let raft = Raft::new(options.node_id, config, network, logs, machine)
                 .await
@@ -214,7 +206,7 @@ impl Replica {
             let receiver = Arc::new(SnapshotReceiver::new(store.clone(), disk));
             let stopper = Stopper::new(raft.clone(), store.clone(), log.clone());
             host::spawn(stopper.clone().watch());
-            let standing = Arc::default();
+            let standing = Arc::new(Mutex::new(election::Standing::new(options.timing)));
             Ok(Self {
                 raft,
                 log,
@@ -224,6 +216,7 @@ impl Replica {
                 applied: applied_seen,
                 stopper,
                 standing,
+                precedence,
                 unsaved,
                 is_short,
                 is_scarce,
@@ -446,25 +439,5 @@ impl Replica {
             }
             self.store.stop();
         })
-    }
-}
-
-fn config() -> Config {
-    Config {
-        cluster_name: "roost".to_owned(),
-        heartbeat_interval: HEARTBEAT_MS,
-        election_timeout_min: ELECTION_MIN_MS,
-        election_timeout_max: ELECTION_MAX_MS,
-        max_payload_entries: APPEND_ENTRIES,
-        // Checkpoints are the snapshots, and they say themselves when one is due.
-        snapshot_policy: SnapshotPolicy::Never,
-        // They purge the log too, with regard to more than entries.
-        max_in_snapshot_log_to_keep: u64::MAX,
-        enable_pre_vote: Some(true),
-        quorum_loss_probe_interval: Some(QUORUM_LOSS_PROBE_MS),
-        // A restarted leader stands for election like anybody else: what it had committed is
-        // known again only then.
-        enable_leader_restore: Some(false),
-        ..Config::default()
     }
 }

@@ -34,6 +34,8 @@ pub use self::receive::ReceivedFile;
 pub(crate) use self::receive::{ReceiveError, SnapshotReceiver};
 use crate::host;
 use crate::network::{Peer, TransportError};
+use crate::pacing::Pacing;
+use crate::timing::Timing;
 use crate::types::{NodeId, StoredMembership, TypeConfig, Vote, log_id};
 use crate::wire::{self, Reply, Request, SNAPSHOT_CHUNK_BYTES};
 
@@ -193,14 +195,19 @@ impl SnapshotSource {
         let count = self.count.fetch_add(1, Ordering::Relaxed) & u64::from(u32::MAX);
         let transfer = vote.leader_id.term << 32 | count;
         // Nothing is begun for a follower that is away, or has no room.
-        send_part(peer, transfer, 0, Bytes::new()).await?;
+        let mut pacing = Pacing::new(peer.timing());
+        send_part(peer, &mut pacing, transfer, 0, Bytes::new()).await?;
         let (mut snapshot, state) = self.open_to_send().await.map_err(local)?;
         let under_way = self.under_way(peer.target(), &state);
         let mut len = 0;
-        while let Some(part) = self.next_part(&mut snapshot).await.map_err(local)? {
-            let next = len + part.len() as u64;
-            send_part(peer, transfer, len, part).await?;
-            len = next;
+        while let Some(mut read) = self.next_part(&mut snapshot).await.map_err(local)? {
+            while !read.is_empty() {
+                // Equal parts, since a small remainder would cost a whole round trip.
+                let part = read.split_to(read.len() / read.len().div_ceil(pacing.bytes()));
+                let next = len + part.len() as u64;
+                send_part(peer, &mut pacing, transfer, len, part).await?;
+                len = next;
+            }
         }
         let request = Request::SnapshotInstall {
             transfer,
@@ -233,17 +240,19 @@ impl SnapshotSource {
 /// Has a follower take one part; the first one begins the transfer.
 async fn send_part(
     peer: &Peer,
+    pacing: &mut Pacing,
     transfer: u64,
     offset: u64,
     bytes: Bytes,
 ) -> Result<(), StreamingError<TypeConfig>> {
+    let (began, len) = (Instant::now(), bytes.len());
+    let deadline = began + peer.timing().scale(CHUNK_TIMEOUT) + Timing::transfer(len);
     let request = Request::SnapshotChunk { transfer, offset, bytes };
-    match peer
-        .call(&request, Instant::now() + CHUNK_TIMEOUT)
-        .await
-        .map_err(|error| not_sent(&error))?
-    {
-        Reply::SnapshotChunk => Ok(()),
+    match peer.call(&request, deadline).await.map_err(|error| not_sent(&error))? {
+        Reply::SnapshotChunk => {
+            pacing.took(len, began.elapsed());
+            Ok(())
+        }
         Reply::NoRoom => Err(refused_for_now(Reply::NoRoom).await),
         other => Err(refused(other)),
     }

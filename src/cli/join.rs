@@ -12,6 +12,7 @@ use bytes::Bytes;
 use clap::Args;
 use reqwest::Method;
 use roost_api::nodes::{JoinRequest, NodeAdded, NodeCertificate};
+use roost_cluster::Timing;
 use roost_config::joined::{Joined, Pending};
 use roost_config::keys::{ClusterKeys, Newcomer, from_pem, to_pem};
 use roost_config::{DEFAULT_DATA, DEFAULT_LISTEN, DEFAULT_PEER_LISTEN, NodeConfig, Settings};
@@ -27,6 +28,8 @@ use super::serve::Serve;
 
 /// Time for the node that invited to answer.
 const PATIENCE: Duration = Duration::from_secs(30);
+/// Time for one request for a place: as long as a node gives an HTTP request.
+const PLACING: Duration = Duration::from_secs(15);
 /// Between two requests for a place.
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -188,12 +191,15 @@ pub(super) async fn finish(
     data: &Path,
     peer_addr: &str,
     authorities: Vec<CertificateDer<'static>>,
+    timing: Timing,
     is_placed: impl Fn() -> bool,
 ) {
     let Ok(Some(joined)) = Joined::read(data) else { return };
     let Some(Pending { invitation, public_key, replica }) = &joined.pending else { return };
     let Ok(invitation) = invitation.parse::<Invitation>() else { return };
     let Ok(api) = api(&invitation, authorities) else { return };
+    // The answer comes when this node has caught up, or the request's time is over.
+    let api = api.waiting(timing.scale(PLACING));
     let wish = JoinRequest {
         secret: invitation.secret,
         public_key: public_key.clone(),
@@ -204,7 +210,7 @@ pub(super) async fn finish(
     let Ok(wish) = serde_json::to_vec(&wish).map(Bytes::from) else { return };
     let mut told = None;
     loop {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + timing.scale(PATIENCE);
         match api.ask(0, Method::POST, "/v1/join", Some(wish.clone()), deadline).await {
             Ok(added) if NodeAdded::is_done(added) => break,
             Ok(_) => {}

@@ -185,7 +185,14 @@ async fn run_node(
             let nodes = node.cluster().status().nodes;
             nodes.get(&config.node_id).is_some_and(|own| own.voter || own.replica)
         };
-        join::finish(&config.data, &config.peer_address(), authority, is_placed).await;
+        join::finish(
+            &config.data,
+            &config.peer_address(),
+            authority,
+            config.peer_latency,
+            is_placed,
+        )
+        .await;
         std::future::pending::<()>().await;
     };
     let failure = tokio::select! {
@@ -225,8 +232,8 @@ fn supervisor() -> Supervisor {
 
 /// Whether the node can serve: what its `/readyz` says.
 async fn is_ready(node: &Node) -> bool {
-    node.cluster().is_ready()
-        && node.cluster().read_barrier(Instant::now() + CATCH_UP).await.is_ok()
+    let deadline = Instant::now() + node.cluster().timing().scale(CATCH_UP);
+    node.cluster().is_ready() && node.cluster().read_barrier(deadline).await.is_ok()
 }
 
 /// Sends log lines to stderr; the settings have checked the filter.

@@ -107,6 +107,8 @@ impl TestNode {
             peers,
             found_cluster: true,
             rejoin: false,
+            peer_latency: roost_cluster::Timing::default(),
+            avoid_leading: false,
             keys: None,
             engine: Some(EngineKind::Sled),
             verify_store: None,

@@ -4,8 +4,10 @@
 //! fails, the end of every node's log is printed. Waiting is polling with a deadline; nothing here
 //! sleeps for a fixed time and hopes.
 
+mod layout;
+
 use std::fs::{self, File};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,6 +22,8 @@ use roost_client::{Calls as _, ClientError, ConnectOptions, Connection, Endpoint
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
+
+use self::layout::free_addresses;
 
 /// How long anything may take that is not a matter of taste: a slow machine must pass.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
@@ -48,6 +52,8 @@ pub(crate) struct Cluster {
 struct Node {
     client: SocketAddr,
     peer: SocketAddr,
+    /// Where its peers reach it, if that is a relay.
+    relay: Option<SocketAddr>,
     /// What it runs, if that is not the binary under test.
     program: Option<PathBuf>,
     process: Option<Child>,
@@ -149,7 +155,7 @@ impl Cluster {
             .nodes
             .iter()
             .enumerate()
-            .map(|(n, node)| format!("{}={}", n + 1, node.peer))
+            .map(|(n, node)| format!("{}={}", n + 1, node.relay.unwrap_or(node.peer)))
             .collect();
         let log = File::options().create(true).append(true).open(self.log(node)).unwrap();
         let (program, own_keys) =
@@ -462,26 +468,4 @@ fn command(program: &Path) -> Command {
     }
     command.stdin(Stdio::null());
     command
-}
-
-/// Addresses that are free now, and below the range from which the system takes its own.
-fn free_addresses(count: usize, taken: &[Node]) -> Vec<Node> {
-    let first = 10_000 + (std::process::id() % 10_000) as u16;
-    // Those of a node that is down are its own still.
-    let is_taken = |port| {
-        taken.iter().any(|node| [node.client, node.peer].map(|at| at.port()).contains(&port))
-    };
-    let mut ports = (first..32_000).filter(|&port| !is_taken(port) && is_free(port));
-    let mut address = || {
-        let port = ports.next().expect("a machine has free ports");
-        SocketAddr::from((Ipv4Addr::LOCALHOST, port))
-    };
-    (0..count)
-        .map(|_| Node { client: address(), peer: address(), program: None, process: None })
-        .collect()
-}
-
-fn is_free(port: u16) -> bool {
-    let address = (Ipv4Addr::LOCALHOST, port);
-    TcpListener::bind(address).is_ok() && UdpSocket::bind(address).is_ok()
 }

@@ -1,5 +1,7 @@
 //! The calling side: connections to peers, made when needed.
 
+mod probe;
+
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,11 +9,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use roost_raft::{MemberNode, NodeId, TransportError};
+use roost_raft::{MemberNode, NodeId, TransportError, host};
 use roost_storage::Gather as _;
 use roost_storage::codec;
 use roost_storage::command::Command;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use super::greeting::{greet, judge};
@@ -73,7 +75,7 @@ impl Peer {
 /// that: two nodes that connect to each other at the same time each wait for the other's answer.
 #[derive(Default)]
 struct Line {
-    making: tokio::sync::Mutex<()>,
+    making: Arc<tokio::sync::Mutex<()>>,
     live: Mutex<Option<Arc<Live>>>,
 }
 
@@ -97,6 +99,11 @@ impl Transport {
         let (members, peers) = (Mutex::default(), Mutex::default());
         let (removal, trouble) = (Removal::new(), Notify::new());
         Self { inner: Arc::new(Inner { link, own, configured, members, peers, removal, trouble }) }
+    }
+
+    /// A timeout that is `local` on a local network.
+    pub(crate) fn scale(&self, local: Duration) -> Duration {
+        self.inner.own.timing.scale(local)
     }
 
     /// Takes note of where the membership has the nodes.
@@ -246,7 +253,8 @@ impl Transport {
         };
         match &result {
             Ok(_) => *live.last_answer.lock() = Instant::now(),
-            Err(TransportError::Timeout) if live.last_answer.lock().elapsed() < SILENCE => {}
+            Err(TransportError::Timeout)
+                if live.last_answer.lock().elapsed() < self.scale(SILENCE) => {}
             Err(_) => {
                 self.inner.trouble.notify_one();
                 live.connection.close();
@@ -299,7 +307,7 @@ impl Transport {
     ) -> Result<Hello, String> {
         let peer = self.peer(target);
         let _making = peer.short.making.lock().await;
-        let deadline = deadline.min(Instant::now() + CONNECT_TIMEOUT);
+        let deadline = deadline.min(Instant::now() + self.scale(CONNECT_TIMEOUT));
         let live = timeout_at(deadline, self.connect(target, None, address, false))
             .await
             .map_err(|_| "it does not respond".to_owned())??;
@@ -331,14 +339,35 @@ impl Transport {
         if let Some(live) = line.live() {
             return Ok(live);
         }
-        let _making = line.making.lock().await;
+        let making = line.making.clone().lock_owned().await;
         if let Some(live) = line.live() {
             return Ok(live);
         }
+        // Connecting takes three round trips and a heartbeat waits for one, so the attempt outlasts its caller.
+        let is_long = std::ptr::eq(line, &raw const peer.long);
+        let (transport, node) = (self.clone(), node.cloned());
+        let (done, made) = oneshot::channel();
+        host::spawn(async move {
+            let made = transport.make(target, node.as_ref(), is_long).await;
+            drop(making);
+            let _ = done.send(made);
+        });
+        made.await.unwrap_or_else(|_| Err("this node is shutting down".to_owned()))
+    }
+
+    /// Makes one of a peer's connections.
+    async fn make(
+        &self,
+        target: NodeId,
+        node: Option<&MemberNode>,
+        is_long: bool,
+    ) -> Result<Arc<Live>, String> {
+        let peer = self.peer(target);
+        let line = if is_long { &peer.long } else { &peer.short };
         let turn = peer.missed.load(Ordering::Relaxed);
         let address = self.address(target, node).ok_or("its address is not known")?;
         let connecting = self.connect(target, node, &address, true);
-        let live = timeout_at(Instant::now() + CONNECT_TIMEOUT, connecting)
+        let live = timeout_at(Instant::now() + self.scale(CONNECT_TIMEOUT), connecting)
             .await
             .unwrap_or_else(|_| Err(format!("{address} does not respond")))
             .inspect_err(|_| {

@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
-use roost_raft::{MemberNode, NodeId};
+use roost_raft::{MemberNode, NodeId, Timing};
 use roost_storage::planted::{self, Bug};
 
 pub(crate) use client::Transport;
@@ -46,29 +46,31 @@ pub(crate) struct Own {
     pub(crate) hello: Arc<dyn Fn() -> Hello + Send + Sync>,
     /// None for a node whose replica does not run.
     pub(crate) runs: Option<Arc<Runs>>,
+    pub(crate) timing: Timing,
 }
 
 /// Binds the peer port.
-pub(crate) fn bind(listen: SocketAddr, tls: &PeerTls) -> Result<TcpLink, TlsError> {
+pub(crate) fn bind(listen: SocketAddr, tls: &PeerTls, timing: Timing) -> Result<TcpLink, TlsError> {
     let bound = TcpListener::bind(listen).and_then(|listener| {
         listener.set_nonblocking(true)?;
         Ok(listener)
     });
     let listener = bound.map_err(|error| TlsError::Bind(listen, error))?;
-    Ok(TcpLink::new(Some(listener), tls.server_config()?, tls.client_config()?))
+    Ok(TcpLink::new(Some(listener), tls.server_config()?, tls.client_config()?, timing))
 }
 
 /// For a node that calls peers, and does not answer any yet.
-pub(crate) fn calling(tls: &PeerTls) -> Result<TcpLink, TlsError> {
-    Ok(TcpLink::new(None, tls.server_config()?, tls.client_config()?))
+pub(crate) fn calling(tls: &PeerTls, timing: Timing) -> Result<TcpLink, TlsError> {
+    Ok(TcpLink::new(None, tls.server_config()?, tls.client_config()?, timing))
 }
 
 /// Asks whichever node is at a peer address for the members that it knows.
 pub(crate) async fn members_at(
     tls: &PeerTls,
     address: &str,
+    timing: Timing,
 ) -> Result<BTreeMap<NodeId, MemberNode>, String> {
-    let link = calling(tls).map_err(|error| error.to_string())?;
+    let link = calling(tls, timing).map_err(|error| error.to_string())?;
     let connection = link.connect(ANY_NODE, address).await?;
     if connection.version() < PEER_VERSION {
         return Err(format!("{address} runs an older version"));

@@ -13,7 +13,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use roost_raft::{NodeId, TransportError};
+use roost_raft::{NodeId, Timing, TransportError};
 use rustls::pki_types::ServerName;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{BufReader, ReadHalf, WriteHalf};
@@ -62,6 +62,7 @@ pub(crate) struct TcpLink {
     connector: Mutex<TlsConnector>,
     /// Any change of it, also to the same value, ends the present connections.
     closed: watch::Sender<bool>,
+    timing: Timing,
 }
 
 impl TcpLink {
@@ -69,12 +70,14 @@ impl TcpLink {
         listener: Option<TcpListener>,
         server: rustls::ServerConfig,
         client: rustls::ClientConfig,
+        timing: Timing,
     ) -> Self {
         Self {
             listener: Mutex::new(listener),
             acceptor: Mutex::new(Arc::new(server).into()),
             connector: Mutex::new(Arc::new(client).into()),
             closed: watch::Sender::new(false),
+            timing,
         }
     }
 
@@ -102,7 +105,7 @@ impl Link for TcpLink {
         address: &str,
     ) -> Result<Arc<dyn LinkConnection>, String> {
         let connecting = async {
-            let stream = prepared(TcpStream::connect(address).await?)?;
+            let stream = prepared(TcpStream::connect(address).await?, self.timing)?;
             let name = ServerName::try_from(node_name(target)).map_err(io::Error::other)?;
             let connector = self.connector.lock().clone();
             connector.connect(name, stream).await
@@ -161,15 +164,15 @@ impl TcpLink {
             refused = false;
             let (acceptor, server, places) =
                 (self.acceptor.lock().clone(), server.clone(), places.clone());
-            let displaced = arrivals.add();
+            let (displaced, timing) = (arrivals.add(), self.timing);
             self.spawn(async move {
                 let greeting = async {
                     tokio::select! {
-                        greeted = greeted(stream, acceptor, &server) => greeted,
+                        greeted = greeted(stream, acceptor, &server, timing) => greeted,
                         Ok(()) = displaced => Err("too many pending handshakes".to_owned()),
                     }
                 };
-                let greeted = tokio::time::timeout(GREETING_TIMEOUT, greeting).await;
+                let greeted = tokio::time::timeout(timing.scale(GREETING_TIMEOUT), greeting).await;
                 let ended = async {
                     let (from, stream) =
                         greeted.unwrap_or_else(|_| Err("the handshake timed out".to_owned()))?;
@@ -210,13 +213,14 @@ impl Arrivals {
 }
 
 /// A new connection's stream: without delay, and given up by the system when the other end is gone.
-fn prepared(stream: TcpStream) -> io::Result<BufReader<TcpStream>> {
+fn prepared(stream: TcpStream, timing: Timing) -> io::Result<BufReader<TcpStream>> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(&stream);
-    let keep_alive = TcpKeepalive::new().with_time(KEEP_ALIVE).with_interval(KEEP_ALIVE);
+    let every = timing.scale(KEEP_ALIVE);
+    let keep_alive = TcpKeepalive::new().with_time(every).with_interval(every);
     socket.set_tcp_keepalive(&keep_alive)?;
     #[cfg(target_os = "linux")]
-    socket.set_tcp_user_timeout(Some(IDLE_TIMEOUT))?;
+    socket.set_tcp_user_timeout(Some(timing.scale(IDLE_TIMEOUT)))?;
     Ok(BufReader::with_capacity(READ_BYTES, stream))
 }
 
@@ -363,9 +367,11 @@ async fn greeted(
     stream: TcpStream,
     acceptor: TlsAcceptor,
     server: &PeerServer,
+    timing: Timing,
 ) -> Result<(NodeId, Stream), String> {
     let text = |error: io::Error| error.to_string();
-    let mut stream = acceptor.accept(prepared(stream).map_err(text)?).await.map_err(text)?;
+    let mut stream =
+        acceptor.accept(prepared(stream, timing).map_err(text)?).await.map_err(text)?;
     let from =
         peer_of(stream.get_ref().1.peer_certificates()).ok_or("the certificate has no node ID")?;
     let head = read_head(&mut stream).await.map_err(text)?;

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use roost_cluster::{
     ClaimTime, Cluster, ClusterOptions, DiskUsage, Founding, Link, NodeId, Observer, OnlineUser,
-    PeerTls,
+    PeerTls, Timing,
 };
 use roost_storage::command::{Attempt, Command, Effect, Target};
 use roost_storage::engine::Engine as _;
@@ -144,6 +144,8 @@ impl Town {
                     DiskUsage { store: usage.store.max(store.tier_stats().cold_bytes), ..usage }
                 }
             })),
+            timing: Timing::default(),
+            avoid_leading: false,
             tls: self.tls(id),
         };
         let (log, store) = (Arc::new(log), Arc::new(store));

@@ -10,6 +10,7 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotRespon
 use roost_storage::codec;
 use roost_storage::model::LogPosition;
 use roost_storage::planted::{self, Bug};
+use tokio::time::Instant;
 
 use super::Replica;
 use crate::history;
@@ -40,12 +41,21 @@ impl Replica {
                 if let Err(error) = history::check_leader(&self.log, &rpc.vote) {
                     return failed(error);
                 }
-                self.raft.append_entries(rpc).await.map_or_else(failed, Reply::Append)
+                let reply = self.raft.append_entries(rpc).await;
+                if self.avoids_leading() && matches!(reply, Ok(AppendEntriesResponse::Success)) {
+                    self.precedence.lock().heard_leader();
+                }
+                reply.map_or_else(failed, Reply::Append)
             }
             Request::Vote(rpc) => self.raft.vote(rpc).await.map_or_else(failed, Reply::Vote),
             Request::PreVote(rpc) => {
                 self.asked_for_vote();
-                self.raft.pre_vote(rpc).await.map_or_else(failed, Reply::Vote)
+                let rival = rpc.vote.leader_id;
+                let reply = self.raft.pre_vote(rpc).await;
+                if reply.as_ref().is_ok_and(|reply| reply.vote_granted) {
+                    self.precedence.lock().granted_to(rival.voted_for, rival.term, Instant::now());
+                }
+                reply.map_or_else(failed, Reply::Vote)
             }
             Request::TransferLeader(rpc) => self
                 .raft

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::Replica;
 use crate::state_machine::StateMachine;
+use crate::timing::Timing;
 use crate::types::{NodeId, TypeConfig};
 
 /// For how long others may ask for votes in vain before a node that stands aside stands too; who has not
@@ -18,22 +19,29 @@ use crate::types::{NodeId, TypeConfig};
 const ASIDE_FOR: Duration = Duration::from_secs(3);
 
 /// What decides whether a node stands for election.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Standing {
+    /// [`ASIDE_FOR`], scaled.
+    aside_for: Duration,
     is_aside: bool,
     /// When others began to ask for votes, and when they did last.
     asked: Option<(Instant, Instant)>,
 }
 
 impl Standing {
+    pub(super) fn new(timing: Timing) -> Self {
+        Self { aside_for: timing.scale(ASIDE_FOR), is_aside: false, asked: None }
+    }
+
     fn asked(&mut self, now: Instant) {
-        let since = self.asked.filter(|(_, last)| now - *last < ASIDE_FOR);
+        let since = self.asked.filter(|(_, last)| now - *last < self.aside_for);
         self.asked = Some((since.map_or(now, |(first, _)| first), now));
     }
 
     fn stands(&self, now: Instant) -> bool {
-        let in_vain =
-            |(first, last): (Instant, Instant)| last - first >= ASIDE_FOR && now - last < ASIDE_FOR;
+        let in_vain = |(first, last): (Instant, Instant)| {
+            last - first >= self.aside_for && now - last < self.aside_for
+        };
         !self.is_aside || self.asked.is_some_and(in_vain)
     }
 
@@ -46,6 +54,26 @@ impl Replica {
     /// This node's number.
     pub fn node_id(&self) -> NodeId {
         self.options.node_id
+    }
+
+    /// This node's timers.
+    pub fn timing(&self) -> Timing {
+        self.options.timing
+    }
+
+    /// Whether this node stands for election only when no other can win.
+    pub fn avoids_leading(&self) -> bool {
+        self.options.avoid_leading
+    }
+
+    /// Notes whether a peer avoids leading: this node does not let such a one go first.
+    pub fn note_avoiding(&self, peer: NodeId, avoids_leading: bool) {
+        let avoiding = &mut self.precedence.lock().avoiding;
+        if avoids_leading {
+            avoiding.insert(peer);
+        } else {
+            avoiding.remove(&peer);
+        }
     }
 
     /// Whether this node leaves it to others to ask for votes, as long as one of them can win. It votes in any
@@ -72,7 +100,7 @@ mod tests {
     fn a_node_stands_aside_until_others_have_asked_in_vain() {
         let start = Instant::now();
         let at = |ms: u64| start + Duration::from_millis(ms);
-        let mut standing = Standing { is_aside: true, asked: None };
+        let mut standing = Standing { is_aside: true, ..Standing::new(Timing::default()) };
         for ms in [0, 1_100, 2_200] {
             standing.asked(at(ms));
             assert!(!standing.stands(at(ms)), "{ms}");

@@ -17,8 +17,8 @@ use super::{ProposeError, Replica};
 use crate::snapshot::membership_of;
 use crate::types::{MemberNode, NodeId, TypeConfig};
 
-/// Entries that a node may be behind when it gets its vote.
-const CLOSE_BEHIND: u64 = 1_000;
+/// How far a node may be behind when it gets its vote.
+const CLOSE_BEHIND: Duration = Duration::from_secs(1);
 /// How often that is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
@@ -128,21 +128,24 @@ impl Replica {
         Box::pin(async move { written(self.raft.change_membership(moved, true), deadline).await })
     }
 
-    /// Waits until a node is close behind this one; `false` if the deadline comes first.
+    /// Waits until a node is close behind this one; `false` if the deadline comes first. That is a matter of time, not
+    /// of entries: a few large ones may take a narrow link a minute (Ongaro's thesis, section 4.2.1).
     pub(super) async fn catches_up(&self, id: NodeId, deadline: Instant) -> bool {
-        while !self.is_close_behind(id) {
+        let mut round = (self.status().last_log, Instant::now());
+        loop {
+            let status = self.status();
+            let matched = status.matched.get(&id).copied().flatten();
+            if matched.is_some_and(|matched| Some(matched.index) >= round.0) {
+                return true;
+            }
+            if round.1.elapsed() >= self.timing().scale(CLOSE_BEHIND) {
+                round = (status.last_log, Instant::now());
+            }
             if Instant::now() + LOOK_EVERY >= deadline {
                 return false;
             }
             sleep(LOOK_EVERY).await;
         }
-        true
-    }
-
-    fn is_close_behind(&self, id: NodeId) -> bool {
-        let status = self.status();
-        let matched = status.matched.get(&id).copied().flatten();
-        matched.is_some_and(|matched| matched.index + CLOSE_BEHIND >= status.last_log.unwrap_or(0))
     }
 
     /// Ends a node's membership.

@@ -1,5 +1,6 @@
 //! How a replica is set up.
 
+use crate::timing::Timing;
 use crate::types::NodeId;
 use crate::{checkpoints, host};
 
@@ -24,6 +25,10 @@ pub struct ReplicaOptions {
     pub checkpoint_entries: u64,
     /// The wall clock that stamps proposals, in milliseconds since the Unix epoch.
     pub clock: fn() -> u64,
+    /// Its timers.
+    pub timing: Timing,
+    /// Whether it stands for election only when no other node can win.
+    pub avoid_leading: bool,
 }
 
 impl ReplicaOptions {
@@ -37,6 +42,8 @@ impl ReplicaOptions {
             log_limit_bytes: 16 * 1024 * 1024 * 1024,
             checkpoint_entries: checkpoints::due_entries(node_id),
             clock: host::unix_ms,
+            timing: Timing::default(),
+            avoid_leading: false,
         }
     }
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::Warning;
 use crate::authority::CaRotation;
 use crate::backups::BackupHealth;
 use crate::disk::EvictionBlocked;
+use crate::{Latency, Warning};
 
 /// A node's view of itself and of the cluster.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -91,6 +91,9 @@ pub struct NodeStatus {
     pub alarm: Option<String>,
     /// How scheduled backups are doing; `null` without a schedule.
     pub backups: Option<BackupHealth>,
+    /// Its measured round trips and sync time.
+    #[schema(required)]
+    pub latency: Option<Latency>,
     /// What the operator should know about this node's settings, certificate and identity providers.
     #[serde(default)]
     pub warnings: Vec<Warning>,

@@ -23,7 +23,9 @@ pub mod queues;
 pub mod policies;
 pub mod filter;
 pub mod webhooks;
+mod latency;
 mod warning;
 
 pub use common::{Deleted, ErrorResponse, Freshness, Removed};
+pub use latency::{Latency, PeerLatency};
 pub use warning::Warning;

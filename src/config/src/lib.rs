@@ -22,6 +22,7 @@ use crate::successor::Successor;
 
 pub mod duration;
 mod cpu;
+mod latency;
 mod log_filter;
 mod memory;
 mod node;
@@ -40,6 +41,7 @@ pub mod disk;
 pub mod open_files;
 
 pub use cpu::cpu_seconds;
+pub use latency::PeerLatency;
 pub use log_filter::{unknown_parts, with_crate_names};
 pub use memory::MemoryBudget;
 pub use node::NodeConfig;
@@ -146,6 +148,17 @@ pub struct Settings {
     /// [default: false]
     #[arg(long, env = "ROOST_REJOIN", value_name = "BOOL", value_parser = BoolishValueParser::new())]
     pub rejoin: Option<bool>,
+    /// The expected round trip between nodes plus the time of a disk sync, from 1ms to 2s; it scales all timers, and
+    /// should be the same on every node [default: 70ms]
+    #[arg(long, env = "ROOST_PEER_LATENCY", value_name = "TIME", allow_hyphen_values = true)]
+    pub peer_latency: Option<PeerLatency>,
+    /// Whether this node leads only when no other node can, as for a remote tie-breaker or a weak machine
+    /// [default: false]
+    #[arg(
+        long, env = "ROOST_AVOID_LEADING", value_name = "BOOL", value_parser = BoolishValueParser::new(),
+        num_args = 0..=1, default_missing_value = "true"
+    )]
+    pub avoid_leading: Option<bool>,
     /// The key directory, with the cluster's shared keys [default: DATA/keys]
     #[arg(long, env = "ROOST_KEYS", value_name = "DIR", value_parser = path_parser())]
     #[serde(deserialize_with = "paths::in_file")]
@@ -328,6 +341,8 @@ impl Settings {
             peers: self.peers.or(other.peers),
             found_cluster: self.found_cluster.or(other.found_cluster),
             rejoin: self.rejoin.or(other.rejoin),
+            peer_latency: self.peer_latency.or(other.peer_latency),
+            avoid_leading: self.avoid_leading.or(other.avoid_leading),
             keys: self.keys.or(other.keys),
             engine: self.engine.or(other.engine),
             verify_store: self.verify_store.or(other.verify_store),
@@ -390,6 +405,8 @@ impl Settings {
             peers: self.peers.unwrap_or_default().0,
             found_cluster: self.found_cluster.unwrap_or(true),
             rejoin: self.rejoin.unwrap_or(false),
+            peer_latency: self.peer_latency.map(|latency| latency.0).unwrap_or_default(),
+            avoid_leading: self.avoid_leading.unwrap_or(false),
             keys: self.keys,
             engine: self.engine.map(|engine| engine.0),
             verify_store: self.verify_store,

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use ipnet::IpNet;
+use roost_cluster::Timing;
 use roost_storage::engine::EngineKind;
 use url::Url;
 
@@ -47,6 +48,10 @@ pub struct NodeConfig {
     pub found_cluster: bool,
     /// Whether a node without data replaces the member at its peer address.
     pub rejoin: bool,
+    /// The timers for the expected latency of links and disks.
+    pub peer_latency: Timing,
+    /// Whether this node leads only when no other can.
+    pub avoid_leading: bool,
     /// The folder with the cluster's shared keys (certificate authority, token key); inside the data
     /// folder by default.
     pub keys: Option<PathBuf>,

@@ -20,7 +20,7 @@ fn file(text: &str) -> Result<Settings, String> {
 }
 
 /// Every setting: its name, a value as a flag and the same as TOML.
-const ALL: [(&str, &str, &str); 37] = [
+const ALL: [(&str, &str, &str); 39] = [
     ("data", "/d", "'/d'"),
     ("node_id", "2", "2"),
     ("listen", "0.0.0.0:1", "'0.0.0.0:1'"),
@@ -34,6 +34,8 @@ const ALL: [(&str, &str, &str); 37] = [
     ("peers", "1=a:1,2=b:2", "{ 1 = 'a:1', 2 = 'b:2' }"),
     ("found_cluster", "false", "false"),
     ("rejoin", "true", "true"),
+    ("peer_latency", "200ms", "'200ms'"),
+    ("avoid_leading", "true", "true"),
     ("keys", "/k", "'/k'"),
     ("engine", "fjall", "'fjall'"),
     ("verify_store", "true", "true"),

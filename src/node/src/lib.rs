@@ -250,6 +250,8 @@ fn cluster_options(
             folder: config.keys_folder(),
             data: config.data.clone(),
         })),
+        timing: config.peer_latency,
+        avoid_leading: config.avoid_leading,
         tls: peer_tls(keys)?,
     })
 }

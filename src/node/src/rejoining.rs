@@ -74,7 +74,7 @@ async fn attempt(
 ) -> anyhow::Result<Option<Renumbered>> {
     let keys = ClusterKeys::open(&config.keys_folder())?.of_node(&config.data)?;
     let tls = peer_tls(&keys.issue_node(config.node_id, &config.hosts())?)?;
-    let members = members_at(&tls, address).await.map_err(Error::msg)?;
+    let members = members_at(&tls, address, config.peer_latency).await.map_err(Error::msg)?;
     let own_store = read_identity(&config.data.join(IDENTITY_FILE))?.store_id()?;
     let Some(lost) = lost_member(config, own_store, &members).filter(|_| is_empty(cluster)) else {
         return Ok(None);

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roost_cluster::SubmitError;
+use roost_cluster::{SubmitError, Timing};
 use roost_storage::command::Command;
 use roost_storage::limits::MAX_FAN_OUT;
 use roost_storage::model::UserId;
@@ -39,6 +39,8 @@ const COMMAND_BYTES: usize = 256;
 pub(crate) struct Budget {
     max_commands: usize,
     max_bytes: usize,
+    /// [`TARGET`], scaled for the links and disks.
+    target: Duration,
     state: Mutex<State>,
 }
 
@@ -66,7 +68,7 @@ pub(crate) struct Ticket {
 
 impl Budget {
     /// Nothing under way.
-    pub(crate) fn new(options: &EdgeOptions) -> Arc<Self> {
+    pub(crate) fn new(options: &EdgeOptions, timing: Timing) -> Arc<Self> {
         let (max_commands, max_bytes) = (options.max_commands, options.max_command_bytes);
         let state = State {
             commands: 0,
@@ -76,7 +78,12 @@ impl Budget {
             limit: max_commands,
             lowered: None,
         };
-        Arc::new(Self { max_commands, max_bytes, state: Mutex::new(state) })
+        Arc::new(Self {
+            max_commands,
+            max_bytes,
+            target: timing.scale(TARGET),
+            state: Mutex::new(state),
+        })
     }
 
     /// A place for a user's command that appends about so many references to queues.
@@ -116,7 +123,7 @@ impl Budget {
     fn learn(&self, taken: Instant, now: Instant) {
         let age = now.saturating_duration_since(taken);
         let mut state = self.state.lock();
-        if age <= TARGET {
+        if age <= self.target {
             state.limit = self.max_commands.min(state.limit + 1);
             return;
         }
@@ -124,7 +131,7 @@ impl Budget {
         if state.lowered.is_none_or(|at| taken >= at) {
             let under_way = state.commands.min(state.limit);
             // So many would have been on time, if the rest of the cluster's work stays as it is.
-            let share = (TARGET.as_secs_f64() / age.as_secs_f64()).clamp(0.25, 0.75);
+            let share = (self.target.as_secs_f64() / age.as_secs_f64()).clamp(0.25, 0.75);
             let timely = (under_way as f64 * share) as usize;
             state.limit = MIN_COMMANDS.max(timely).min(self.max_commands);
             state.lowered = Some(now);
@@ -169,11 +176,14 @@ mod tests {
 
     fn new() -> Arc<Budget> {
         let listen = ([127, 0, 0, 1], 0).into();
-        Budget::new(&EdgeOptions {
-            max_commands: MAX_COMMANDS,
-            max_command_bytes: MAX_BYTES,
-            ..EdgeOptions::on(listen)
-        })
+        Budget::new(
+            &EdgeOptions {
+                max_commands: MAX_COMMANDS,
+                max_command_bytes: MAX_BYTES,
+                ..EdgeOptions::on(listen)
+            },
+            Timing::default(),
+        )
     }
 
     fn send(body: usize) -> Command {

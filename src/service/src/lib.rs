@@ -49,6 +49,7 @@ mod outbound;
 mod process;
 pub mod metrics;
 pub mod warnings;
+mod latency;
 pub mod traces;
 
 use std::sync::{Arc, OnceLock};
@@ -191,7 +192,7 @@ impl Service {
             reads: Reads::new(cluster.clone()),
             providers: providers::Providers::new(&options.token_jwks),
             certificates: OnceLock::new(),
-            budget: Budget::new(&options),
+            budget: Budget::new(&options, cluster.timing()),
             typists: Typists::default(),
             webhooks: Standings::default(),
             filter: Filter::default(),

@@ -4,8 +4,9 @@
 //! store when somebody looks.
 
 mod certificate;
+mod format;
+mod latency;
 
-use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -22,6 +23,8 @@ use roost_protocol::{ErrorCode, OperationKind};
 use roost_storage::model::WebhookId;
 
 use self::certificate::CertificateMetrics;
+pub use self::format::as_prometheus_text;
+use self::latency::LatencyMetrics;
 use super::events::webhooks::lag;
 use super::process::ProcessCosts;
 use super::timed::Timed;
@@ -111,6 +114,7 @@ pub struct Metrics {
     apply_lag: Gauge64,
     /// The HTTPS certificate's dates.
     pub certificate: CertificateMetrics,
+    latency: LatencyMetrics,
     acknowledged: Timed,
     synced: Timed,
     backed_up_ms: Gauge64,
@@ -155,6 +159,7 @@ impl Metrics {
             peer_lag: Family::default(),
             apply_lag: Gauge64::default(),
             certificate: CertificateMetrics::default(),
+            latency: LatencyMetrics::default(),
             acknowledged: Timed::default(),
             synced: Timed::default(),
             backed_up_ms: Gauge64::default(),
@@ -275,6 +280,7 @@ impl Metrics {
             self.apply_lag.clone(),
         );
         self.certificate.register(r);
+        self.latency.register(r);
         r.register(
             "acknowledge_seconds",
             "Time from submitting a write on this node until its outcome is known, in seconds",
@@ -360,6 +366,7 @@ impl Metrics {
 
     /// The exposition.
     pub fn exposition(&self, cluster: &Cluster, devices: usize) -> String {
+        self.latency.refresh(cluster.latency());
         self.refresh(cluster, devices);
         let mut out = String::new();
         text::encode_registry(&mut out, &self.registry)
@@ -431,37 +438,6 @@ impl Metrics {
     }
 }
 
-/// OpenMetrics in the older text format, which all tools read. There a counter's type and help stand under the name
-/// that its lines have; and what has no type in the other is one of our counters whose name does not end as it should.
-/// That format has no `info` type, so such a metric is a gauge.
-pub fn as_prometheus_text(openmetrics: &str) -> String {
-    let types =
-        openmetrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));
-    let types: HashMap<&str, &str> = types.collect();
-    let mut text = String::with_capacity(openmetrics.len() + types.len() * 16);
-    for line in openmetrics.lines() {
-        let about =
-            ["# HELP ", "# TYPE "].iter().find_map(|key| Some((key, line.strip_prefix(key)?)));
-        match about.and_then(|(key, rest)| Some((key, rest.split_once(' ')?))) {
-            Some((key, (name, rest))) => {
-                let end = match types.get(name).copied() {
-                    Some("counter") => "_total",
-                    Some("info") => "_info",
-                    _ => "",
-                };
-                let rest = match rest {
-                    "unknown" => "counter",
-                    "info" => "gauge",
-                    other => other,
-                };
-                text.extend([key, name, end, " ", rest, "\n"]);
-            }
-            None => text.extend([line, "\n"]),
-        }
-    }
-    text
-}
-
 fn done(requests: &Family<RequestLabels, Counter>, kind: OperationKind) -> Counter {
     let labels = RequestLabels { operation: kind.as_str(), code: "ok" };
     requests.get_or_create(&labels).clone()
@@ -479,21 +455,3 @@ impl Drop for OpenConnection {
 
 #[cfg(test)]
 mod reference;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn in_the_older_format_types_stand_under_the_names_of_their_lines() {
-        let text = as_prometheus_text(
-            "# HELP a Sends.\n# TYPE a counter\na_total{x=\"1\"} 5\n# HELP b Terms.\n# TYPE b gauge\nb 1\n\
-             # HELP c Bytes.\n# TYPE c unknown\nc 7\n# TYPE d info\nd_info 1\n# EOF\n",
-        );
-        assert_eq!(
-            text,
-            "# HELP a_total Sends.\n# TYPE a_total counter\na_total{x=\"1\"} 5\n# HELP b Terms.\n# TYPE b gauge\n\
-             b 1\n# HELP c Bytes.\n# TYPE c counter\nc 7\n# TYPE d_info gauge\nd_info 1\n# EOF\n"
-        );
-    }
-}

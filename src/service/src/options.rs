@@ -13,6 +13,8 @@ use url::Url;
 
 /// Connections of each kind that are possible however few files may be open.
 const FEW: usize = 8;
+/// Scaled for slow links, this gives a request the time for several elections. Clients wait for it, so it grows late.
+const LEAST_REQUEST: Duration = Duration::from_secs(5);
 
 /// Whoever runs the nodes, and kills those that it is told.
 pub type Supervisor = mpsc::UnboundedSender<NodeId>;
@@ -167,6 +169,8 @@ impl From<&NodeConfig> for EdgeOptions {
             max_quic_sessions: config.memory.quic_sessions(sessions),
             max_command_bytes: config.memory.buffer_bytes(defaults.max_command_bytes),
             max_unsent_bytes: config.memory.buffer_bytes(defaults.max_unsent_bytes),
+            barrier_timeout: config.peer_latency.scale(defaults.barrier_timeout),
+            request_timeout: defaults.request_timeout.max(config.peer_latency.scale(LEAST_REQUEST)),
             ..defaults
         }
     }

@@ -29,6 +29,9 @@ pub fn all(service: &Service) -> Vec<Warning> {
         let message = format!("{why}, so it redirects its clients");
         all.push(Warning::new("replica_not_serving", message, action, true));
     }
+    if let Some(advice) = service.cluster.latency().advice {
+        all.push(Warning::new("peer_latency", advice.reason, &advice.action, false));
+    }
     let failures = service.providers.failures();
     if !failures.is_empty() {
         let message = format!("token_jwks: {}", failures.join("; "));

@@ -114,6 +114,8 @@ pub struct Api {
     met: Arc<AtomicBool>,
     /// Sent with each call.
     headers: HeaderMap,
+    /// How long one node may take to answer.
+    patience: Duration,
 }
 
 impl Api {
@@ -133,12 +135,19 @@ impl Api {
             secured: !access.authorities.is_empty(),
             met: Arc::default(),
             headers: HeaderMap::new(),
+            patience: ATTEMPT,
         })
     }
 
     /// The same nodes, for a change that holds only if the setting still has this `ETag`. Older nodes give none.
     pub(crate) fn if_match(&self, tag: Option<HeaderValue>) -> Self {
         Self { headers: tag.map(|tag| (IF_MATCH, tag)).into_iter().collect(), ..self.clone() }
+    }
+
+    /// The same nodes, each of which may take this long to answer.
+    #[must_use]
+    pub fn waiting(self, patience: Duration) -> Self {
+        Self { patience, ..self }
     }
 
     /// The nodes' addresses.
@@ -259,7 +268,7 @@ impl Api {
         let mut reason = ApiError::NoAnswer("there is none".to_owned());
         for address in self.addresses.iter() {
             let request = self.send(address, |url| self.http.get(format!("{url}{path}")));
-            let mut answer = match timeout_at(Instant::now() + ATTEMPT, request).await {
+            let mut answer = match timeout_at(Instant::now() + self.patience, request).await {
                 Ok(Ok(answer)) if answer.status().is_success() => answer,
                 Ok(Ok(answer)) => {
                     let status = answer.status();
@@ -329,7 +338,7 @@ impl Api {
             let tag = response.headers().get(ETAG).cloned();
             Ok::<_, reqwest::Error>((response.status(), tag, response.bytes().await?))
         };
-        let until = deadline.min(Instant::now() + ATTEMPT);
+        let until = deadline.min(Instant::now() + self.patience);
         match timeout_at(until, exchange).await {
             Ok(Ok((status, tag, body))) if status.is_success() => Attempt::Answered(body, tag),
             Ok(Ok((StatusCode::PRECONDITION_FAILED, ..))) => Attempt::Refused(ApiError::Changed),

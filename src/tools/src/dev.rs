@@ -22,7 +22,9 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use roost_cluster::host;
 use roost_config::keys::ClusterKeys;
-use roost_config::{DEFAULT_DATA, DEFAULT_LISTEN, FILE_NAME, LOCK_FILE, Settings, path_parser};
+use roost_config::{
+    DEFAULT_DATA, DEFAULT_LISTEN, FILE_NAME, LOCK_FILE, PeerLatency, Settings, path_parser,
+};
 use tokio::process::Command;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, mpsc, watch};
@@ -72,6 +74,10 @@ pub struct Dev {
     /// The storage engine for new nodes, fjall or sled; existing nodes keep theirs [default: fjall]
     #[arg(long, env = "ROOST_ENGINE", value_name = "NAME", value_parser = ["fjall", "sled"])]
     engine: Option<String>,
+    /// The expected round trip between nodes plus the time of a disk sync, from 1ms to 2s [default: from the
+    /// configuration file, else 70ms]
+    #[arg(long, env = "ROOST_PEER_LATENCY", value_name = "TIME", allow_hyphen_values = true)]
+    peer_latency: Option<PeerLatency>,
     /// The nodes' log filter [default: from the configuration file, else warn,openraft=off]
     #[arg(long, env = "ROOST_LOG", value_name = "FILTER")]
     log: Option<String>,
@@ -84,6 +90,7 @@ struct Cluster {
     data: PathBuf,
     config: Option<PathBuf>,
     engine: Option<String>,
+    peer_latency: Option<PeerLatency>,
     log: String,
 }
 
@@ -122,6 +129,7 @@ impl Dev {
             data: self.data.or(file.data).unwrap_or_else(|| DEFAULT_DATA.into()),
             config: self.config.map(std::path::absolute).transpose()?,
             engine: self.engine,
+            peer_latency: self.peer_latency,
             log: log.unwrap_or_else(|| DEFAULT_LOG.to_owned()),
         })
     }
@@ -259,6 +267,7 @@ impl Cluster {
             .args(["--advertise", ""])
             .args(["--log", &self.log])
             .args(self.engine.iter().flat_map(|engine| ["--engine", engine]))
+            .args(self.peer_latency.map(|latency| format!("--peer-latency={latency}")))
             .arg("--keys")
             .arg(data.join("keys"))
             .arg("--data")
@@ -330,7 +339,15 @@ mod tests {
 
     fn dev(nodes: impl Into<Option<u16>>, port: impl Into<Option<u16>>, data: &Path) -> Cluster {
         let (nodes, port, data) = (nodes.into(), port.into(), data.into());
-        Cluster { nodes, port, data, config: None, engine: None, log: "warn".into() }
+        Cluster {
+            nodes,
+            port,
+            data,
+            config: None,
+            engine: None,
+            peer_latency: None,
+            log: "warn".into(),
+        }
     }
 
     #[test]

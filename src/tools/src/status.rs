@@ -1,5 +1,7 @@
 //! `roost status`: the nodes, where they stand, and whether all is well.
 
+mod latency;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -23,7 +25,7 @@ const HOLDINGS: [&str; 6] =
 
 /// Show the status of the cluster's nodes
 ///
-/// Shows roles, leader, term, log positions, stored data, and whether the nodes' states are equal. Exits with
+/// Shows roles, leader, term, log positions, stored data, latency, and whether the nodes' states are equal. Exits with
 /// status 0 if all nodes respond, can serve and agree; otherwise reports the problems and exits with status 7.
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -119,6 +121,7 @@ fn print_tables(answers: &[Answer]) {
         aligned(&holdings).iter().for_each(|line| say!("{line}"));
         say!("");
     }
+    latency::print(answers);
     for status in statuses(answers) {
         if let Some(digest) = &status.digest {
             say!("node {}: state {} at {}", status.node, digest.value, shown(digest.applied));

@@ -15,6 +15,9 @@ use tokio::time::Instant;
 
 use crate::listeners::wire::Wire;
 
+/// A long answer, such as a backup on a narrow link, gets its time anew for each part of this size.
+const PART_BYTES: usize = 1024 * 1024;
+
 /// What is going on between the two.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
@@ -60,11 +63,22 @@ impl Pace {
 pub(crate) struct Paced {
     stream: Wire,
     pace: Pace,
+    /// Bytes written since the time for an answer was last renewed.
+    written: usize,
 }
 
 impl Paced {
     pub(super) fn new(stream: Wire, pace: Pace) -> Self {
-        Self { stream, pace }
+        Self { stream, pace, written: 0 }
+    }
+
+    fn wrote(&mut self, bytes: usize) -> usize {
+        self.written += bytes;
+        if self.written >= PART_BYTES {
+            self.written = 0;
+            self.pace.step(Phase::Answering, Phase::Answering);
+        }
+        bytes
     }
 
     /// The stream, when HTTP is done with it.
@@ -93,7 +107,7 @@ impl AsyncWrite for Paced {
     ) -> Poll<io::Result<usize>> {
         // The rest of an answer whose beginning was taken over before there was more.
         self.pace.step(Phase::Idle, Phase::Answering);
-        Pin::new(&mut self.stream).poll_write(cx, bytes)
+        Pin::new(&mut self.stream).poll_write(cx, bytes).map_ok(|bytes| self.wrote(bytes))
     }
 
     fn poll_write_vectored(
@@ -102,7 +116,7 @@ impl AsyncWrite for Paced {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         self.pace.step(Phase::Idle, Phase::Answering);
-        Pin::new(&mut self.stream).poll_write_vectored(cx, slices)
+        Pin::new(&mut self.stream).poll_write_vectored(cx, slices).map_ok(|bytes| self.wrote(bytes))
     }
 
     fn is_write_vectored(&self) -> bool {

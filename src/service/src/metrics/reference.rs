@@ -42,6 +42,7 @@ fn exposition() -> String {
     metrics.reached.get_or_create(&peer).set(0);
     metrics.clock_ahead_ms.get_or_create(&peer).set(0);
     metrics.peer_lag.get_or_create(&peer).set(0);
+    metrics.latency.round_trip.get_or_create(&peer).set(0.0);
     metrics.certificate.add_samples();
     metrics.acknowledged.refresh(&Timings::default());
     metrics.synced.refresh(&Timings::default());

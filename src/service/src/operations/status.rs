@@ -73,6 +73,7 @@ impl Service {
             eviction_blocked: status.eviction_blocked.map(eviction_blocked),
             alarm: status.alarm,
             backups: backups::health::health(self),
+            latency: Some(crate::latency::shown(&self.cluster)),
             warnings: warnings::all(self),
         })
     }
@@ -94,7 +95,8 @@ impl Service {
         if self.is_stopping() || !self.cluster.is_ready() {
             return Err(error(ErrorCode::NotAvailable, "this node cannot serve requests now"));
         }
-        match self.cluster.read_barrier(Instant::now() + READY_TIMEOUT).await {
+        let deadline = Instant::now() + self.cluster.timing().scale(READY_TIMEOUT);
+        match self.cluster.read_barrier(deadline).await {
             Ok(point) => Ok(Readiness { status: "ready".to_owned(), applied: point.index }),
             Err(_) => Err(error(ErrorCode::NotAvailable, "this node has not caught up")),
         }

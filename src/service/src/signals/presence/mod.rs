@@ -340,7 +340,7 @@ async fn ask<'a>(service: &'a Service, users: &'a [UserId]) -> Result<Question<'
     let peers = service.cluster.peers();
     presence.keep_members(&peers);
     let peers = peers.into_iter().map(async |peer| {
-        let deadline = Instant::now() + presence.patience(peer);
+        let deadline = Instant::now() + service.cluster.timing().scale(presence.patience(peer));
         let online = service.cluster.ask_online(peer, users.to_vec(), deadline).await;
         presence.answered(question.number, peer, users, online.ok());
     });

@@ -1,0 +1,48 @@
+//! Measuring the round trip to a peer, also where it is too long for any other call.
+
+use std::time::Duration;
+
+use roost_raft::{MemberNode, NodeId};
+use tokio::time::{Instant, timeout};
+
+use super::{Live, PEER_VERSION, Transport};
+use crate::latency::Report;
+use crate::transport::greeting::ask;
+use crate::wire::{Answer, Call};
+
+/// How long a probe waits for a connection, which takes three round trips, and then for its answer.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+impl Transport {
+    /// The round trip to a peer, and its report unless it runs an earlier release; `None` if it does not answer.
+    ///
+    /// If the timers are too short, the usual connection is never made or soon dropped. The probe then makes its own.
+    pub(crate) async fn probe(
+        &self,
+        target: NodeId,
+        node: Option<&MemberNode>,
+    ) -> Option<(Duration, Option<Report>)> {
+        if let Some(live) = self.peer(target).short.live()
+            && let Some(answered) = self.timed(&live).await
+        {
+            return Some(answered);
+        }
+        let address = self.address(target, node)?;
+        let live =
+            timeout(PATIENCE, self.connect(target, node, &address, true)).await.ok()?.ok()?;
+        let answered = self.timed(&live).await;
+        live.connection.close();
+        answered
+    }
+
+    async fn timed(&self, live: &Live) -> Option<(Duration, Option<Report>)> {
+        let is_current = live.connection.version() >= PEER_VERSION;
+        let call = if is_current { Call::Latency } else { Call::Hello(self.own_hello()) };
+        let began = Instant::now();
+        match timeout(PATIENCE, ask(&*live.connection, &call)).await.ok()?.ok()? {
+            Answer::Latency(report) => Some((began.elapsed(), Some(report))),
+            Answer::Hello(_) => Some((began.elapsed(), None)),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! Who goes first when several nodes could win an election.
+//!
+//! Both rules only make a node disregard pre-votes that it was granted, so they cannot affect safety, and peers need
+//! not know them.
+//!
+//! - Two nodes whose pre-vote requests cross would both become candidates and split the vote. On a slow link that is
+//!   the usual case. The one with the higher ID lets its round pass.
+//! - A node that avoids leading counts a peer's pre-vote only after that peer has granted them for several election
+//!   timeouts. The peer had no leader for all that time, so no other node can win.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::replica::ReplicaOptions;
+use crate::types::NodeId;
+
+/// Longest election timeouts for which the other nodes go first. A node may pause for three between two rounds.
+const PATIENCE_TIMEOUTS: u32 = 4;
+
+/// What a node remembers of pre-votes.
+#[derive(Debug)]
+pub(crate) struct Precedence {
+    own_id: NodeId,
+    avoids_leading: bool,
+    patience: Duration,
+    /// Peers that avoid leading. They ask long before they mean to stand.
+    pub(crate) avoiding: BTreeSet<NodeId>,
+    /// For which term this node granted a pre-vote to one that goes first, and when.
+    rival: Option<(u64, Instant)>,
+    /// When each peer began to grant this node's pre-votes, and when it did last.
+    grants: BTreeMap<NodeId, (Instant, Instant)>,
+}
+
+impl Precedence {
+    pub(crate) fn new(options: &ReplicaOptions) -> Self {
+        Self {
+            own_id: options.node_id,
+            avoids_leading: options.avoid_leading,
+            patience: options.timing.election().end * PATIENCE_TIMEOUTS,
+            avoiding: BTreeSet::new(),
+            rival: None,
+            grants: BTreeMap::new(),
+        }
+    }
+
+    /// Notes that this node granted a pre-vote. A rival that asks again and again cannot win, and is not waited for.
+    pub(crate) fn granted_to(&mut self, rival: NodeId, term: u64, now: Instant) {
+        let is_repeated =
+            self.rival.is_some_and(|(known, at)| known == term && now - at < self.patience);
+        if rival < self.own_id && !self.avoiding.contains(&rival) && !is_repeated {
+            self.rival = Some((term, now));
+        }
+    }
+
+    /// Notes that this node follows a leader.
+    pub(crate) fn heard_leader(&mut self) {
+        self.grants.clear();
+    }
+
+    /// Whether a pre-vote counts that this node asked `peer` for at `asked`, and has just been granted.
+    pub(crate) fn counts(&mut self, peer: NodeId, asked: Instant, now: Instant) -> bool {
+        if self.avoids_leading {
+            let (first, last) = self.grants.entry(peer).or_insert((now, now));
+            if now - *last > self.patience {
+                *first = now;
+            }
+            *last = now;
+            if now - *first < self.patience {
+                return false;
+            }
+        }
+        // The rival's request for the vote itself follows one round trip after its pre-vote request.
+        self.rival.is_none_or(|(_, at)| now - at > (now - asked) * 2)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node_2(avoid_leading: bool) -> (Precedence, impl Fn(u64) -> Instant) {
+        let (options, start) = (ReplicaOptions::new(2), Instant::now());
+        let at = move |ms| start + Duration::from_millis(ms);
+        (Precedence::new(&ReplicaOptions { avoid_leading, ..options }), at)
+    }
+
+    #[test]
+    fn of_two_crossing_requests_the_lower_id_goes_first_once() {
+        let (mut node, at) = node_2(false);
+        node.granted_to(3, 7, at(30));
+        assert!(node.counts(3, at(0), at(60)));
+        node.granted_to(1, 7, at(330));
+        assert!(!node.counts(1, at(300), at(360)));
+        node.granted_to(1, 7, at(630));
+        assert!(node.counts(1, at(600), at(660)));
+    }
+
+    #[test]
+    fn a_rival_that_avoids_leading_is_not_waited_for() {
+        let (mut node, at) = node_2(false);
+        node.avoiding.insert(1);
+        node.granted_to(1, 7, at(30));
+        assert!(node.counts(1, at(0), at(60)));
+    }
+
+    #[test]
+    fn a_node_that_avoids_leading_waits_while_its_peer_has_no_leader() {
+        let (mut node, at) = node_2(true);
+        let counts = |node: &mut Precedence, ms| node.counts(1, at(ms), at(ms));
+        assert_eq!(
+            [0, 800, 1_500, 1_700].map(|ms| counts(&mut node, ms)),
+            [false, false, false, true]
+        );
+        node.heard_leader();
+        assert!(!counts(&mut node, 2_000));
+        // The peer was unreachable meanwhile, so it has had no chance yet.
+        assert!(!counts(&mut node, 9_000));
+    }
+}

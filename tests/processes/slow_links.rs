@@ -1,0 +1,183 @@
+//! Nodes at several sites: all that they say to each other crosses one [`NarrowLink`].
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rand::distr::{Alphanumeric, SampleString as _};
+use serde_json::Value;
+
+use crate::harness::{Cluster, Ends, Sender, eventually, roost, said};
+use crate::narrow_link::NarrowLink;
+
+const BODY_BYTES: usize = 60 * 1024;
+/// How long a transfer may take.
+const TRANSFER: Duration = Duration::from_secs(600);
+
+/// Three nodes that do not run yet.
+fn sites(link: &NarrowLink, settings: &[&str]) -> Cluster {
+    let mut cluster = Cluster::stopped(3, settings);
+    (0..3).for_each(|node| put_behind(&mut cluster, node, link));
+    cluster
+}
+
+fn put_behind(cluster: &mut Cluster, node: usize, link: &NarrowLink) {
+    let relay = cluster.run(link.to(cluster.peer_address(node)));
+    cluster.reach_at(node, relay);
+}
+
+/// What a command that must succeed prints.
+fn run(command: &mut std::process::Command) -> String {
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{}", said(&output));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// Waits for the end of a transfer, and checks that messages were stored meanwhile.
+fn transfer(cluster: &Cluster, what: &str, mut is_done: impl FnMut() -> bool) {
+    let messages = || cluster.status(0).unwrap()["counts"]["messages"].as_u64().unwrap();
+    let (before, began) = (messages(), Instant::now());
+    while !is_done() {
+        assert!(began.elapsed() < TRANSFER, "{what} does not complete");
+        thread::sleep(Duration::from_millis(100));
+    }
+    let stored = messages() - before;
+    eprintln!("{what}: {:.1?}, with {stored} messages meanwhile", began.elapsed());
+    assert!(stored >= 3, "only {stored} messages during {what}");
+}
+
+/// With a store of at least so many MiB.
+fn catch_up_join_and_back_up(mebibytes: usize) {
+    let link = NarrowLink::new();
+    let settings = ["--peer-latency=100ms", "--log-keep-entries=5", "--dirty-bytes=16MiB"];
+    let mut cluster = sites(&link, &settings).launch(None);
+    let leader = cluster.leader();
+    let away = if leader == 2 { 1 } else { 2 };
+    let of = |cluster: &Cluster, node, name: &str| cluster.status(node)?[name].as_u64();
+    let held = of(&cluster, away, "last_log");
+    cluster.kill(away);
+    let (mut alice, mut bytes) = (Sender::new(&cluster, "alice"), 0);
+    while bytes < mebibytes << 20 || of(&cluster, leader, "purged") <= held {
+        alice.send(&cluster, "bob", &Alphanumeric.sample_string(&mut rand::rng(), BODY_BYTES));
+        bytes += BODY_BYTES;
+    }
+    eprintln!("{} MiB of messages", bytes >> 20);
+    let (term, stored) = (of(&cluster, leader, "term"), of(&cluster, leader, "applied"));
+    let narrow = |link: &NarrowLink| link.set(Duration::from_millis(100), 20);
+    narrow(&link);
+
+    let (goes_on, runtime) = (AtomicBool::new(true), tokio::runtime::Runtime::new().unwrap());
+    let mut carol = Sender::new(&cluster, "carol");
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            while goes_on.load(Ordering::Relaxed) {
+                runtime.block_on(carol.send_now("bob", "meanwhile"));
+            }
+        });
+        let _ends = Ends(&goes_on);
+        cluster.restart(away);
+        transfer(&cluster, "the snapshot", || of(&cluster, away, "applied") >= stored);
+
+        // Commands come from a site of their own.
+        let office = NarrowLink::new();
+        narrow(&office);
+        let remote = cluster.run(office.to(cluster.address(leader))).to_string();
+        let new = join(&mut cluster, &link, leader, &remote);
+        transfer(&cluster, "the join", || {
+            cluster.status(new).is_some_and(|status| status["nodes"]["4"]["voter"] == true)
+        });
+
+        let folder = cluster.folder().join("backups");
+        let mut backup = roost();
+        backup.arg("backup").arg(&folder).args(["--addr", &remote, "--keys"]).arg(cluster.keys());
+        let backup = scope.spawn(move || run(&mut backup));
+        transfer(&cluster, "the backup", || backup.is_finished());
+        backup.join().unwrap();
+        assert!(run(cluster.command("backup verify").arg(&folder)).contains("is intact"));
+    });
+    assert_eq!(cluster.await_equal_states()["term"].as_u64(), term, "there was an election");
+}
+
+/// Starts a fourth node behind the link, which asks the leader at `remote` for its place.
+fn join(cluster: &mut Cluster, link: &NarrowLink, leader: usize, remote: &str) -> usize {
+    let printed = run(roost()
+        .args(["node", "invite", "--data"])
+        .arg(cluster.data(leader))
+        .arg("--keys")
+        .arg(cluster.keys()));
+    let (_, secrets) = printed.trim().split_once('/').unwrap();
+    let new = cluster.add_stopped();
+    put_behind(cluster, new, link);
+    let invitation = format!("{remote}/{secrets}");
+    run(roost().args(["join", &invitation, "--no-start", "--data"]).arg(cluster.data(new)));
+    cluster.restart(new);
+    new
+}
+
+#[test]
+fn a_snapshot_a_join_and_a_backup_cross_a_narrow_link_while_messages_flow() {
+    catch_up_join_and_back_up(4);
+}
+
+#[test]
+#[ignore = "takes minutes: each transfer outlasts every timeout"]
+fn long_transfers_cross_a_narrow_link() {
+    catch_up_join_and_back_up(100);
+}
+
+#[test]
+fn a_cluster_that_cannot_elect_a_leader_names_the_latency_with_which_it_can() {
+    let link = NarrowLink::new();
+    link.set(Duration::from_millis(400), 20);
+    let mut cluster = sites(&link, &[]);
+    (0..3).for_each(|node| cluster.restart(node));
+    let named = |text: &str| -> Option<u64> {
+        text.split_once("with --peer-latency ")?.1.split_once("ms")?.0.parse().ok()
+    };
+    for node in 0..3 {
+        assert!(eventually("a warning in the log", || named(&cluster.printed(node))) > 400);
+    }
+    let status = said(&cluster.command("status").output().unwrap());
+    assert!(status.contains("knows no leader") && status.contains("round trip to"), "{status}");
+    let value = named(&status).unwrap_or_else(|| panic!("{status}"));
+
+    (0..3).for_each(|node| cluster.kill(node));
+    cluster.set(&format!("--peer-latency={value}ms"));
+    let cluster = cluster.launch(None);
+    let latency = eventually("a measured round trip", || {
+        Some(cluster.status(0)?["latency"].clone()).filter(|it| it["measured_ms"].is_number())
+    });
+    assert!(latency["peers"]["2"]["round_trip_ms"].as_f64() >= Some(400.0), "{latency}");
+    assert!(latency["sync_ms"].is_number(), "{latency}");
+    assert_eq!(
+        (&latency["expected_ms"], &latency["recommended_ms"]),
+        (&value.into(), &Value::Null)
+    );
+}
+
+#[test]
+fn nodes_that_disagree_say_so_and_a_founder_that_avoids_leading_hands_over() {
+    let mut cluster = Cluster::stopped(3, &[]);
+    (1..3).for_each(|node| cluster.restart(node));
+    cluster.set("--peer-latency=300ms");
+    cluster.set("--avoid-leading=true");
+    cluster.restart(0);
+    let status = eventually("a warning from each node, and another leader", || {
+        let output = cluster.command("status --json").output().unwrap();
+        let nodes: Vec<Value> = serde_json::from_slice(&output.stdout).ok()?;
+        let is_told = |node: &Value| node["latency"]["recommended_ms"] == 300;
+        let is_led = |node: &Value| node["leader"].as_u64() > Some(1);
+        nodes.iter().all(|node| is_told(node) && is_led(node)).then(|| said(&output))
+    });
+    assert!(status.contains("nodes disagree") && status.contains("300ms on node 1"), "{status}");
+    let url = format!("http://{}/metrics", cluster.address(1));
+    let metrics = cluster.run(async { reqwest::get(url).await?.text().await }).unwrap();
+    for sample in [
+        "roost_peer_round_trip_seconds{peer=\"1\"} 0.",
+        "roost_sync_time_seconds 0.",
+        "roost_peer_latency_expected_seconds 0.07",
+        "roost_peer_latency_recommended_seconds 0.3",
+    ] {
+        assert!(metrics.contains(sample), "{sample} is not in {metrics}");
+    }
+}
