@@ -93,15 +93,10 @@ impl Cluster {
         folder: PathBuf,
         links: Arc<Links>,
     ) -> anyhow::Result<Self> {
-        let settings = vec![
-            format!("--engine={}", options.engine),
-            format!("--dirty-bytes={}", options.dirty_bytes),
-            format!("--log-keep-entries={}", options.log_keep_entries),
-        ];
         let mut cluster = Self {
             binary: options.binary()?,
             before: options.before.as_deref().map(Path::canonicalize).transpose()?,
-            settings,
+            settings: options.settings(),
             clocks: options.kinds().contains(&Kind::Clock),
             // The machine runs on when power is cut here, so a node on sled would not know.
             verifying: AtomicBool::new(options.engine == "sled"),
@@ -121,11 +116,12 @@ impl Cluster {
         let init = format!("{roost} keys init --out {} --nodes {peers}", keys.display());
         sh(&init).await?;
         cluster.admin = cluster.token("--admin").await?;
-        if options.kinds().iter().any(|kind| kind.needs_disks()) {
+        if options.needs_disks() {
             for node in cluster.numbers() {
                 fs::create_dir_all(cluster.data(node))?;
                 let disk = LossyDisk::mount(&cluster.data(node));
                 cluster.disks.push(disk.context("cannot mount a disk (FUSE)")?);
+                cluster.disk(node).set_lasting_sync(options.lasting.sync_time.unwrap_or_default());
             }
         }
         cluster.launch_all().await?;

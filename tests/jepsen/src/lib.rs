@@ -8,7 +8,7 @@
 //!
 //! The server's own `roost prove` runs the same with whatever the machine allows ([`prove`]).
 //!
-//! Reading order: `sandbox`, `network`, `links`, `disk`, `clocks`, `cluster`, `recorder`, `tried`, `clients`,
+//! Reading order: `sandbox`, `network`, `links`, `disk`, `lasting`, `clocks`, `cluster`, `recorder`, `tried`, `clients`,
 //! `nemesis`, `finish`, `page`, `run`; and `lives`, disks that lose their power under `engines` and `stores`
 //! alone.
 
@@ -19,6 +19,7 @@ mod cluster;
 mod disk;
 mod engines;
 mod finish;
+mod lasting;
 mod links;
 mod lives;
 mod nemesis;

@@ -43,6 +43,8 @@ pub(crate) struct Weather {
 /// The detour's far end.
 pub(crate) struct Links {
     weather: Arc<Mutex<Weather>>,
+    /// The delay that all packets between nodes have without a fault.
+    lasting: Duration,
 }
 
 /// Packets by the time when they are due; the number keeps equal ones in order.
@@ -57,11 +59,11 @@ struct Queue {
 impl Links {
     /// No detour, for runs without slow links.
     pub(crate) fn none() -> Self {
-        Self { weather: Arc::default() }
+        Self { weather: Arc::default(), lasting: Duration::ZERO }
     }
 
     /// Makes the detour; no node takes it yet.
-    pub(crate) async fn make() -> anyhow::Result<Self> {
+    pub(crate) async fn make(lasting: Weather) -> anyhow::Result<Self> {
         let device = Arc::new(device::create(DEVICE).context("cannot make a TUN device")?);
         sh(&format!("ip link set {DEVICE} up")).await?;
         fs::write("/proc/sys/net/ipv4/ip_forward", "1")?;
@@ -73,7 +75,7 @@ impl Links {
         sh("ip rule add iif br0 lookup 100").await?;
         sh(&format!("ip route add {} dev {DEVICE} table 100", network::SUBNET)).await?;
 
-        let weather = Arc::new(Mutex::new(Weather::default()));
+        let weather = Arc::new(Mutex::new(lasting));
         let queue = Arc::new(Queue::default());
         // They end with the process: both wait in the kernel or for each other.
         let (taker, sender) = (device.clone(), queue.clone());
@@ -84,12 +86,17 @@ impl Links {
         std::thread::Builder::new()
             .name("links-out".into())
             .spawn(move || give(&device, &queue))?;
-        Ok(Self { weather })
+        Ok(Self { weather, lasting: lasting.delay })
     }
 
-    /// What happens to packets from now on.
+    /// Whether all nodes take the detour for good.
+    pub(crate) fn are_lasting(&self) -> bool {
+        !self.lasting.is_zero()
+    }
+
+    /// What happens to packets from now on, besides the lasting delay.
     pub(crate) fn set(&self, weather: Weather) {
-        *self.weather.lock() = weather;
+        *self.weather.lock() = Weather { delay: self.lasting + weather.delay, ..weather };
     }
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use clap::{Args, Parser, Subcommand, ValueEnum as _};
 
+use crate::lasting::Lasting;
 use crate::lives;
 use crate::nemesis::Kind;
 
@@ -95,6 +96,8 @@ pub(crate) struct Options {
     /// Mean pause of each client between two calls, in milliseconds
     #[arg(long, default_value_t = 60)]
     pub(crate) think_ms: u64,
+    #[command(flatten)]
+    pub(crate) lasting: Lasting,
 }
 
 impl Options {
@@ -104,6 +107,21 @@ impl Options {
         let possible =
             kinds.iter().copied().filter(|kind| *kind != Kind::Roles || self.replicas > 0);
         possible.filter(|kind| !self.except.contains(kind)).collect()
+    }
+
+    /// Whether the nodes need disks that can fail or be slow.
+    pub(crate) fn needs_disks(&self) -> bool {
+        self.lasting.sync_time.is_some() || self.kinds().iter().any(|kind| kind.needs_disks())
+    }
+
+    /// The flags that all nodes get.
+    pub(crate) fn settings(&self) -> Vec<String> {
+        let always = [
+            format!("--engine={}", self.engine),
+            format!("--dirty-bytes={}", self.dirty_bytes),
+            format!("--log-keep-entries={}", self.log_keep_entries),
+        ];
+        always.into_iter().chain(self.lasting.setting()).collect()
     }
 
     /// The server's path; builds it where none was named.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 
 use crate::disk::LossyDisk;
+use crate::lasting::Lasting;
 use crate::nemesis::Kind;
 use crate::options::Options;
 use crate::run::say;
@@ -101,6 +102,7 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
         out,
         users: 9,
         think_ms: 60,
+        lasting: Lasting::default(),
     };
     block_on(run::run_in(options, scratch))
 }

@@ -47,8 +47,10 @@ async fn rounds(options: &Options, scratch: &Path) -> anyhow::Result<bool> {
     anyhow::ensure!(options.replicas < options.nodes, "--replicas must be less than --nodes");
     fs::create_dir_all(&options.out)?;
     network::make(options.nodes).await?;
-    let slow = options.kinds().contains(&Kind::Slow);
-    let links = Arc::new(if slow { Links::make().await? } else { Links::none() });
+    let slow = options.kinds().contains(&Kind::Slow) || options.lasting.round_trip.is_some();
+    let links =
+        Arc::new(if slow { Links::make(options.lasting.weather()).await? } else { Links::none() });
+    options.lasting.route(&Vec::from_iter(1..=options.nodes)).await?;
     let first = options.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
     let mut sound = true;
     for round in 0..options.rounds {
@@ -97,12 +99,15 @@ async fn live(
     let moves_clocks = options.kinds().contains(&Kind::Clock);
     let ahead_ms = if moves_clocks { clocks::MOST_OFFSET_MS.unsigned_abs() } else { 0 };
     let recorder = Arc::new(Recorder::new(&out.join("history.jsonl"), ahead_ms)?);
+    let idle = options.lasting.hold_leader(cluster, "while idle").await;
     let clients = Clients::start(options, seed, cluster.clone(), recorder.clone()).await?;
     let mut rng = StdRng::seed_from_u64(seed);
+    let busy = options.lasting.hold_leader(cluster, "under load").await;
     let figures = nemesis::run(options, &clients, &mut rng).await;
     let (shared, everybody) = (clients.shared.clone(), clients.everybody());
     clients.stop().await?;
     let mut wrong = cluster.take_ends();
+    wrong.extend(idle.into_iter().chain(busy));
     let figures = figures?;
     wrong.extend(figures.too_slow.iter().map(|what| format!("slow recovery: {what}")));
     if let Err(error) = finish::read_everything(&shared, &everybody).await {

@@ -44,6 +44,7 @@ const READERS: u64 = 2_000;
 /// Lets faults end, and checks what must then hold. Broken rules are in the trace.
 pub(crate) fn finish(world: &mut World, seed: u64) {
     world.heal();
+    world.hold_leader();
     world.stop_clients();
     let random = Random::new(seed).fork("finale");
     wait(world, ROSTER_MS, "nodes did not join or leave", |world| world.roster.is_done());
@@ -54,6 +55,7 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
     if world.trace.violation().is_none() {
         wait(world, STOP_MS, "clients did not stop", World::clients_stopped);
     }
+    world.hold_leader();
     if world.trace.violation().is_none() {
         live_with_cut_links(world, &random);
     }
@@ -90,6 +92,7 @@ fn catch_up_webhooks(world: &mut World) {
 
 /// Turns until it is so; a violation if that takes too long.
 fn wait(world: &mut World, limit_ms: u64, what: &str, mut done: impl FnMut(&World) -> bool) {
+    let limit_ms = world.plan.slowness.scale(limit_ms);
     let until = world.now_ms + limit_ms;
     while !done(world) && world.trace.violation().is_none() {
         if world.now_ms >= until {

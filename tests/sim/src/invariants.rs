@@ -45,6 +45,11 @@ impl Invariants {
         self.nodes.remove(&node);
     }
 
+    /// The newest term that had a leader, and that leader.
+    pub(crate) fn newest_leader(&self) -> Option<(u64, Place)> {
+        self.leaders.last_key_value().map(|(term, leader)| (*term, *leader))
+    }
+
     /// Looks at a node after its turn. `dirty_bytes` is the bound on dirty memory, plus the entry that may pass it.
     pub(crate) fn look(&mut self, node: &Node, dirty_bytes: usize, trace: &Trace) {
         let Some(running) = &node.running else { return };

@@ -21,6 +21,7 @@ mod random;
 mod trace;
 
 mod plan;
+mod slowness;
 mod workload;
 
 mod net;

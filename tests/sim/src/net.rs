@@ -86,6 +86,8 @@ struct State {
     random: Random,
     weather: Weather,
     calm: bool,
+    /// Added to every round trip between nodes, in milliseconds.
+    round_trip_ms: u64,
     under_way: BTreeMap<(u64, u64), Envelope>,
     held: Vec<Envelope>,
     cut: BTreeSet<(Place, Place)>,
@@ -121,6 +123,7 @@ impl Net {
             random,
             weather,
             calm: true,
+            round_trip_ms: 0,
             under_way: BTreeMap::new(),
             held: Vec::new(),
             cut: BTreeSet::new(),
@@ -141,6 +144,18 @@ impl Net {
     /// Whether the weather plays no part.
     pub(crate) fn set_calm(&self, calm: bool) {
         self.state.lock().calm = calm;
+    }
+
+    /// Makes every round trip between nodes longer by so many milliseconds.
+    pub(crate) fn set_round_trip(&self, round_trip_ms: u64) {
+        self.state.lock().round_trip_ms = round_trip_ms;
+    }
+
+    /// Whether messages may be lost or far later than usual just now.
+    pub(crate) fn is_unreliable(&self) -> bool {
+        let state = self.state.lock();
+        let has_weather = state.weather.late_permille + state.weather.lost_permille > 0;
+        !state.cut.is_empty() || !state.calm && has_weather
     }
 
     /// Messages delivered so far.
@@ -349,7 +364,7 @@ impl State {
             None if !self.calm && self.random.next() % 1_000 < self.weather.lost_permille => {
                 return self.lose(&envelope);
             }
-            None => {}
+            None => at += self.round_trip_ms / 2,
         }
         let doubled = matches!(envelope.what, What::Request { .. })
             && !self.calm

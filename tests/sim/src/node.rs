@@ -260,7 +260,7 @@ impl Node {
         tokio::spawn(sync_log(
             driver,
             woken,
-            self.sync_ms.clone(),
+            (plan.slowness.sync_ms, self.sync_ms.clone()),
             self.random.fork(&format!("sync {}", self.incarnation)),
         ));
         let hub = Hub::new();
@@ -309,6 +309,8 @@ impl Node {
             replica: ReplicaOptions {
                 log_keep_entries: plan.log_keep_entries,
                 checkpoint_entries: plan.checkpoint_entries,
+                timing: plan.slowness.timing,
+                avoid_leading: plan.slowness.avoids_leading == Some(self.id),
                 ..ReplicaOptions::new(self.id)
             },
             expire_every: EXPIRE_EVERY,
@@ -382,9 +384,9 @@ impl Node {
     }
 
     /// Whether it takes longer to stop than it may.
-    pub(crate) fn is_slow_to_stop(&self) -> bool {
+    pub(crate) fn is_slow_to_stop(&self, plan: &Plan) -> bool {
         let stopping = self.running.as_ref().and_then(|running| running.stopping.as_ref());
-        stopping.is_some_and(|stopping| stopping.took_ms > STOP_MS)
+        stopping.is_some_and(|stopping| stopping.took_ms > plan.slowness.scale(STOP_MS))
     }
 
     /// How it stopped, if it was told to and has.
@@ -466,14 +468,14 @@ fn engine(plan: &Plan) -> Arc<MemoryEngine> {
 async fn sync_log(
     mut driver: LogDriver,
     wake: Arc<Notify>,
-    sync_ms: Arc<AtomicU64>,
+    (lasting_ms, sync_ms): (u64, Arc<AtomicU64>),
     mut random: Random,
 ) {
     loop {
         wake.notified().await;
         let most = sync_ms.load(Ordering::Relaxed);
-        if most > 0 {
-            sleep(Duration::from_millis(random.within(0, most))).await;
+        if lasting_ms + most > 0 {
+            sleep(Duration::from_millis(lasting_ms + random.within(0, most))).await;
         }
         driver.write_waiting();
     }

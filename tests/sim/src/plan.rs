@@ -13,6 +13,7 @@ use roost_storage::fs::sim::Trouble;
 use crate::net::{CLIENTS, Place};
 use crate::random::Random;
 use crate::replicas::{REPLICAS, VOTERS};
+use crate::slowness::Slowness;
 use crate::workload::Workload;
 
 /// How wrong a clock may get at once.
@@ -146,6 +147,8 @@ pub(crate) struct Plan {
     pub(crate) weather: Weather,
     /// How long a sync takes at most.
     pub(crate) sync_ms: u64,
+    /// What is slow for the whole run.
+    pub(crate) slowness: Slowness,
     /// Entries after which a checkpoint is due.
     pub(crate) checkpoint_entries: u64,
     /// Entries kept in the log behind a checkpoint.
@@ -202,6 +205,7 @@ impl Plan {
             pause_ms: *random.pick(&[20, 60, 150, 400]),
             weather,
             sync_ms: random.within(0, 8),
+            slowness: Slowness::draw(seed, nodes),
             checkpoint_entries: *random.pick(&[5, 20, 80, 400]),
             log_keep_entries: *random.pick(&[0, 5, 30, 200, 5_000]),
             segment_bytes: *random.pick(&[8 * 1024, 32 * 1024, 256 * 1024]),

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use crate::net::{Net, What};
 use crate::plan::{Fault, Kind, Plan, Step, Weather};
 use crate::random::Random;
+use crate::slowness::Slowness;
 use crate::trace::Trace;
 use crate::world::World;
 
@@ -39,6 +40,7 @@ fn a_removed_node_whose_last_checkpoint_fails_is_restarted_like_any_other() {
         clients: 0,
         tick_ms: 10,
         weather: FAIR,
+        slowness: Slowness::default(),
         checkpoint_entries: u64::MAX,
         faults: faults.map(|(at_ms, kind)| Fault { at_ms, for_ms: 100, kind }).into(),
         faults_end_ms: 10_000,

@@ -17,7 +17,7 @@ use crate::{bounded, delivery};
 const UNRECORDED: u64 = 900;
 
 /// What a seed decides about it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Workload {
     /// In how many of 100 calls clients do something else than plain chat.
     pub(crate) variety: u64,

@@ -24,6 +24,7 @@ use crate::random::Random;
 use crate::record::Record;
 use crate::reference::Reference;
 use crate::roster::Roster;
+use crate::slowness::Elections;
 use crate::space::Disks;
 use crate::tokens::{token_keys, tokens};
 use crate::trace::Trace;
@@ -69,6 +70,7 @@ pub(crate) struct World {
     /// The operator's list.
     pub(crate) roster: Roster,
     pub(crate) random: Random,
+    pub(crate) elections: Elections,
     invariants: Invariants,
     /// Faults that have begun, with their end.
     active: Vec<(u64, Fault)>,
@@ -90,6 +92,7 @@ impl World {
         let keys = token_keys(random.fork("token"))?;
         let record = Record::new(trace.clone());
         let net = Net::new(random.fork("net"), plan.weather.clone(), trace.clone());
+        net.set_round_trip(plan.slowness.round_trip_ms);
         let clients = Clients {
             net: net.clone(),
             record: record.clone(),
@@ -115,6 +118,7 @@ impl World {
             random: random.fork("world"),
             roster: Roster::default(),
             invariants: Invariants::default(),
+            elections: Elections::default(),
             active: Vec::new(),
             next_fault: 0,
             again: Vec::new(),
@@ -267,6 +271,7 @@ impl World {
         }
         self.deliver_commands();
         self.see_to_roster();
+        self.watch_elections(!self.active.is_empty(), self.invariants.newest_leader());
         let tick = Duration::from_millis(self.plan.tick_ms);
         self.client_runtime.block_on(async { sleep(tick).await });
         self.now_ms += self.plan.tick_ms;
@@ -352,7 +357,7 @@ impl World {
     fn see_to_stop(&mut self, at: usize) {
         let node = &mut self.nodes[at];
         let id = node.id;
-        if node.is_slow_to_stop() {
+        if node.is_slow_to_stop(&self.plan) {
             self.trace.violate("shutdown", format!("node {id} was told to stop, and did not"));
         }
         let Some(how) = node.has_stopped() else { return };

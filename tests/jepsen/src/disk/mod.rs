@@ -29,7 +29,9 @@ struct State {
     tree: Tree,
     /// Bytes that may be held; no bound if `None`.
     capacity: Option<u64>,
-    /// How long each sync takes.
+    /// How long each sync takes without a fault.
+    lasting_sync: Duration,
+    /// How much longer it takes now.
     sync_takes: Duration,
     /// Syncs fail, and what they should have written is never written.
     sync_fails: bool,
@@ -72,7 +74,12 @@ impl LossyDisk {
         state.sync_fails = false;
     }
 
-    /// From now on each sync takes this long.
+    /// Each sync takes this long for good.
+    pub(crate) fn set_lasting_sync(&self, each: Duration) {
+        self.state.lock().lasting_sync = each;
+    }
+
+    /// From now on each sync takes this much longer.
     pub(crate) fn slow_syncs(&self, each: Duration) {
         self.state.lock().sync_takes = each;
     }

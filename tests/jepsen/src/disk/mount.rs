@@ -104,7 +104,10 @@ impl Mounted {
         number: u64,
         sync: fn(&mut Tree, u64) -> Result<(), Refused>,
     ) {
-        let takes = self.0.lock().sync_takes;
+        let takes = {
+            let state = self.0.lock();
+            state.lasting_sync + state.sync_takes
+        };
         std::thread::sleep(takes);
         let mut state = self.0.lock();
         if state.sync_fails {

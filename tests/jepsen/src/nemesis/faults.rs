@@ -228,7 +228,7 @@ impl Fault {
             End::Direct => {
                 cluster.links.set(Weather::default());
                 for node in self.nodes {
-                    links::detour(node, &cluster.numbers(), false).await?;
+                    links::detour(node, &cluster.numbers(), cluster.links.are_lasting()).await?;
                 }
             }
             End::Clock => {
