@@ -2,6 +2,18 @@
 rule_files: [alerts.yml]
 evaluation_interval: 30s
 tests:
+  - name: timers that are too short for the links
+    interval: 30s
+    input_series:
+      - {series: 'roost_peer_latency_recommended_seconds{instance="a"}', values: '0.25x40'}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: RoostPeerLatencyWrong
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "peer_latency is too low for the links and disks, or differs between nodes"
+              to_do: "roost status shows the value to set on every node"
   - interval: 30s
     input_series:
       - {series: 'up{job="roost", instance="a"}', values: '0x40'}
@@ -237,6 +249,7 @@ tests:
       - {series: 'roost_acknowledge_seconds_bucket{instance="a", le="0.002"}', values: '0+60x40'}
       - {series: 'roost_acknowledge_seconds_bucket{instance="a", le="+Inf"}', values: '0+60x40'}
       - {series: 'roost_clock_wrong{instance="a"}', values: '0x40'}
+      - {series: 'roost_peer_latency_recommended_seconds{instance="a"}', values: '0x40'}
       - {series: 'roost_states_differ{instance="a"}', values: '0x40'}
       - {series: 'process_open_fds{job="roost", instance="a"}', values: '100x40'}
       - {series: 'process_max_fds{job="roost", instance="a"}', values: '1000x40'}
@@ -251,6 +264,7 @@ tests:
       - {eval_time: 15m, alertname: RoostSlowDisk, exp_alerts: []}
       - {eval_time: 15m, alertname: RoostSlowSends, exp_alerts: []}
       - {eval_time: 15m, alertname: RoostClockWrong, exp_alerts: []}
+      - {eval_time: 15m, alertname: RoostPeerLatencyWrong, exp_alerts: []}
       - {eval_time: 15m, alertname: RoostStatesDiffer, exp_alerts: []}
       - {eval_time: 15m, alertname: RoostFewFilesLeft, exp_alerts: []}
       - {eval_time: 15m, alertname: RoostWebhookBehind, exp_alerts: []}

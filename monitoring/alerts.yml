@@ -53,6 +53,13 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to fsync (p99)"
           to_do: "Check what else writes to that disk"
+      - alert: RoostPeerLatencyWrong
+        expr: max(roost_peer_latency_recommended_seconds) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "peer_latency is too low for the links and disks, or differs between nodes"
+          to_do: "roost status shows the value to set on every node"
       - alert: RoostSlowSends
         expr: histogram_quantile(0.99, sum by (le) (rate(roost_acknowledge_seconds_bucket[5m]))) > 1
         for: 5m

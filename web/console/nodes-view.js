@@ -1,6 +1,7 @@
 // The nodes: one row each, with more of it on demand.
 
 import { el, icon } from '../shared/dom.js'
+import { latencyFacts } from './latency.js'
 import { rate } from './metrics.js'
 import { ask, facts, fill, write } from './parts.js'
 import { count, duration, pace, say, size } from './words.js'
@@ -179,6 +180,7 @@ function describe({ view, peer, address, readings, voter, replica }) {
     [say('log'), say('log_value', { last: count(view.last_log ?? 0), applied: count(view.applied ?? 0) })],
     [say('checkpoint'), view.checkpoint == null ? say('none_yet') : count(view.checkpoint)],
     [say('clock'), clocks.get(clock) ?? say('clock_unknown')],
+    ...latencyFacts(view),
     [say('in_memory'), size(view.tiers.dirty_bytes)],
     [say('writes'), say('per_second', { n: size(rate(readings, 'written_total')) })],
   ]

@@ -17,6 +17,9 @@ import { grown, parse, reading } from './metrics.js'
  *   purged: number | null, removed?: string | null, alarm?: string | null, room?: { used: number, most: number } | null, connected_devices: number,
  *   backups?: { state: string, reason: string | null } | null,
  *   warnings?: { code: string, message: string, action: string, unhealthy: boolean }[],
+ *   latency?: {
+ *     expected_ms: number, sync_ms: number | null, avoids_leading: boolean, peers: Record<string, { round_trip_ms: number }>,
+ *   },
  *   time?: { clock: string, ahead_ms: number },
  *   counts: { users: number, conversations: number, messages: number, references: number },
  *   tiers: { dirty_bytes: number, warm_bytes: number, cold_bytes: number },

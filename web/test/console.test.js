@@ -36,6 +36,19 @@ test('an operator finds a user and a conversation, takes a message back and remo
   await page.close()
 })
 
+test('the details of a node have its round trips and its sync time', async () => {
+  const page = await visit(browser, await nodes.link('console'))
+  await page.locator('[aria-controls="node-1"]').click()
+  const value = (/** @type {string} */ name) => page.locator(`#node-1 dt:text-is("${name}") + dd`)
+  for (const name of ['Round trip to node 2', 'Round trip to node 3', 'Sync time'])
+    await value(name)
+      .getByText(/\d ms$/)
+      .waitFor()
+  assert.equal(await value('Expected latency').textContent(), '70 ms')
+  assert.deepEqual(complaints(page), [])
+  await page.close()
+})
+
 test('an operator renames a group, gives roles, mutes and bans, and lifts both', async () => {
   const id = await nodes.run('group', 'create', '--as', 'alice', '--name', 'Lunch', 'bob', 'carol')
   await nodes.run('send', '--as', 'alice', '--conversation', id, 'Noon, at the usual place')
