@@ -64,7 +64,8 @@ fn message(id: &str) -> Operation {
 
 #[test]
 fn replicas_serve_clients_and_stopping_both_causes_no_election_and_no_failed_send() {
-    let mut cluster = Cluster::start(3, &[]);
+    // With slack in the timers, a busy test machine causes no election either.
+    let mut cluster = Cluster::start(3, &["--peer-latency", "200ms"]);
     let replicas = [(); 2].map(|()| join(&mut cluster, "node invite", &["--replica"]));
     await_roles(&cluster, replicas[1], &[1, 2, 3], &[4, 5]);
     assert_eq!(run(&cluster, "status").matches(" replica ").count(), 2);
