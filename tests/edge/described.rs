@@ -154,7 +154,10 @@ fn the_schemas_describe_the_protocols_golden_vectors() {
             ("push", _) => (&schemas["Push"], &envelope),
             _ => (&schemas["Error"], &envelope),
         };
-        assert_eq!(lacks(&api, schema, value), None, "{name}");
+        // A node ignores other fields of a request, but a golden vector has none.
+        let mut schema = schema.clone();
+        schema.as_object_mut().unwrap().remove("additionalProperties");
+        assert_eq!(lacks(&api, &schema, value), None, "{name}");
     }
     let all = roost_protocol::OperationKind::ALL.iter().map(|kind| kind.as_str().to_owned());
     assert_eq!(requested, all.collect());

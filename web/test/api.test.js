@@ -33,7 +33,7 @@ test("an operation is found by a field's name, and carried out with the console'
   const page = await visit(browser, await nodes.link('console'))
   await page.getByRole('link', { name: 'API' }).click()
   await page.getByRole('searchbox').fill('retention owner')
-  await page.getByRole('link', { name: 'Make a conversation' }).click()
+  await page.getByRole('link', { name: 'Create a conversation' }).click()
   await page.getByRole('button', { name: 'Send', exact: true }).click()
   await page.getByText('201 Created').waitFor()
   const [, id] = /"conversation": "(.+)"/.exec(await page.locator('.result').innerText()) ?? []

@@ -79,6 +79,9 @@ pub fn components() -> Found {
         if let RefOr::T(schema::Schema::Object(fields)) = &mut fields {
             let text = fields.description.take().unwrap_or_default();
             fields.description = Some(format!("{text} Response: `{response}`."));
+            // The protocol ignores fields that it does not know.
+            fields.additional_properties =
+                Some(Box::new(schema::AdditionalProperties::FreeForm(true)));
             fields.extensions = Some(Extensions::from_iter([("x-answer", json!(response_ref))]));
         }
         if kind == OperationKind::SetNotifications {
