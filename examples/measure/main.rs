@@ -8,12 +8,11 @@
 //! target/release/examples/measure plot costs.jsonl target/costs
 //! target/release/examples/measure upkeep mend
 //! target/release/examples/measure connections
-//! target/release/examples/measure flame stacks.folded send.svg
 //! ```
 //!
 //! Every measurement but [`connections`] is a `roost bench` against a cluster of its own on this machine (or a peer's
 //! driver, which prints the same keys), and one line of JSON in a file. [`compare`] and [`sweep`] run
-//! them, [`report`] and [`svg`] show what the files hold; [`flame`] shows what a profiler saw. Figures of two machines, or of one on two
+//! them, [`report`] and [`svg`] show what the files hold. Figures of two machines, or of one on two
 //! days, do not compare; ratios from one sitting do.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "it prints figures")]
 
@@ -24,7 +23,6 @@ use clap::{Parser, Subcommand};
 mod cluster;
 mod compare;
 mod connections;
-mod flame;
 mod lines;
 mod report;
 mod svg;
@@ -59,13 +57,6 @@ enum Command {
         /// The folder for the drawings
         folder: PathBuf,
     },
-    /// Draw a profile as a flame graph
-    Flame {
-        /// Collapsed stacks, a line each
-        file: PathBuf,
-        /// The drawing
-        out: PathBuf,
-    },
 }
 
 fn main() -> anyhow::Result<()> {
@@ -76,6 +67,5 @@ fn main() -> anyhow::Result<()> {
         Command::Upkeep(upkeep) => upkeep.run(),
         Command::Connections(connections) => connections.run(),
         Command::Plot { file, folder } => svg::plot(&file, &folder),
-        Command::Flame { file, out } => flame::draw(&file, &out),
     }
 }

@@ -1,21 +1,17 @@
 //! Drawings of what a sweep found: one file a series, a panel for each figure, x logarithmic.
 
-use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
 use anyhow::Context as _;
+use plotters::coord::Shift;
+use plotters::prelude::*;
 use serde_json::Value;
 
 use super::lines::{figure, median, read};
 
-const WIDTH: f64 = 340.0;
-const HEIGHT: f64 = 200.0;
-/// Room for the axes' words, left and below.
-const LEFT: f64 = 58.0;
-const BELOW: f64 = 34.0;
-const ABOVE: f64 = 26.0;
-const RIGHT: f64 = 12.0;
+/// A panel's width and height, in pixels.
+const PANEL: (u32, u32) = (340, 200);
 
 /// One panel: its title, where its figure stands in a line, and by what it is divided.
 struct Panel(&'static str, &'static str, f64);
@@ -59,27 +55,21 @@ pub(crate) fn plot(file: &Path, folder: &Path) -> anyhow::Result<()> {
             continue;
         }
         let path = folder.join(format!("{series}.svg"));
-        fs::write(&path, draw(x_name, panels, &of_series))
+        draw(&path, x_name, panels, &of_series)
             .with_context(|| format!("cannot write {}", path.display()))?;
         println!("{}", path.display());
     }
     Ok(())
 }
 
-fn draw(x_name: &str, panels: &[Panel], lines: &[&Value]) -> String {
-    let width = WIDTH * panels.len() as f64;
-    let mut out = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {HEIGHT}\" width=\"{width}\" \
-         height=\"{HEIGHT}\" font-family=\"sans-serif\" font-size=\"11\">\n\
-         <rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n"
-    );
-    for (index, panel) in panels.iter().enumerate() {
-        let _ = writeln!(out, "<g transform=\"translate({} 0)\">", WIDTH * index as f64);
-        out.push_str(&panel.draw(x_name, lines));
-        out.push_str("</g>\n");
+fn draw(path: &Path, x_name: &str, panels: &[Panel], lines: &[&Value]) -> anyhow::Result<()> {
+    let size = (PANEL.0 * u32::try_from(panels.len())?, PANEL.1);
+    let page = SVGBackend::new(path, size).into_drawing_area();
+    page.fill(&WHITE)?;
+    for (panel, area) in panels.iter().zip(page.split_evenly((1, panels.len()))) {
+        panel.draw(&area, x_name, lines)?;
     }
-    out.push_str("</svg>\n");
-    out
+    Ok(page.present()?)
 }
 
 impl Panel {
@@ -97,61 +87,29 @@ impl Panel {
         found.into_iter().filter_map(|(x, values)| Some((x, median(values)?))).collect()
     }
 
-    fn draw(&self, x_name: &str, lines: &[&Value]) -> String {
-        let points = self.points(lines);
-        let mut out = String::new();
-        let mut text = |x: f64, y: f64, anchor: &str, words: &str| {
-            let _ = writeln!(
-                out,
-                "<text x=\"{x:.1}\" y=\"{y:.1}\" text-anchor=\"{anchor}\">{words}</text>"
-            );
-        };
-        text(LEFT, 16.0, "start", self.0);
-        let (Some(first), Some(last)) = (points.first(), points.last()) else { return out };
-        let top = nice(points.iter().map(|point| point.1).fold(0.0, f64::max));
-        let (low, high) = (first.0.max(1.0).ln(), last.0.max(2.0).ln());
-        let span = if high > low { high - low } else { 1.0 };
-        let (inner, tall) = (WIDTH - LEFT - RIGHT, HEIGHT - ABOVE - BELOW);
-        let at_x = |x: f64| LEFT + (x.max(1.0).ln() - low) / span * inner;
-        let at_y = |y: f64| ABOVE + tall - y / top * tall;
-        for part in 0..=2 {
-            let y = top * f64::from(part) / 2.0;
-            text(LEFT - 6.0, at_y(y) + 4.0, "end", &short(y));
-        }
-        text(LEFT, HEIGHT - 18.0, "middle", &short(first.0));
-        text(WIDTH - RIGHT, HEIGHT - 18.0, "end", &short(last.0));
-        text(LEFT + inner / 2.0, HEIGHT - 4.0, "middle", x_name);
-        for part in 0..=2 {
-            let y = at_y(top * f64::from(part) / 2.0);
-            let _ =
-                writeln!(out, "<path d=\"M{LEFT} {y:.1}h{inner}\" stroke=\"#ddd\" fill=\"none\"/>");
-        }
-        let path: Vec<String> =
-            points.iter().map(|(x, y)| format!("{:.1} {:.1}", at_x(*x), at_y(*y))).collect();
-        let _ = writeln!(
-            out,
-            "<path d=\"M{}\" stroke=\"#1f5fa8\" stroke-width=\"2\" fill=\"none\"/>",
-            path.join(" L")
-        );
-        for (x, y) in &points {
-            let _ = writeln!(
-                out,
-                "<circle cx=\"{:.1}\" cy=\"{:.1}\" r=\"3\" fill=\"#1f5fa8\"><title>{}: {}</title></circle>",
-                at_x(*x),
-                at_y(*y),
-                short(*x),
-                short(*y)
-            );
-        }
-        out
+    fn draw(
+        &self,
+        area: &DrawingArea<SVGBackend<'_>, Shift>,
+        x_name: &str,
+        lines: &[&Value],
+    ) -> anyhow::Result<()> {
+        // A logarithmic axis has no 0.
+        let points: Vec<_> = self.points(lines).iter().map(|(x, y)| (x.max(1.0), *y)).collect();
+        let (Some(first), Some(last)) = (points.first(), points.last()) else { return Ok(()) };
+        let top = 1.1 * points.iter().map(|point| point.1).fold(1.0, f64::max);
+        let mut chart = ChartBuilder::on(area)
+            .caption(self.0, ("sans-serif", 14))
+            .margin(10)
+            .x_label_area_size(32)
+            .y_label_area_size(44)
+            .build_cartesian_2d((first.0..last.0.max(2.0 * first.0)).log_scale(), 0.0..top)?;
+        let label = |value: &f64| short(*value);
+        let mut mesh = chart.configure_mesh();
+        mesh.x_desc(x_name).x_labels(5).y_labels(4).max_light_lines(0);
+        mesh.x_label_formatter(&label).y_label_formatter(&label).draw()?;
+        chart.draw_series(LineSeries::new(points, BLUE.filled().stroke_width(2)).point_size(3))?;
+        Ok(())
     }
-}
-
-/// The next number above that a person would end an axis at.
-fn nice(value: f64) -> f64 {
-    let step = 10_f64.powf(value.max(f64::MIN_POSITIVE).log10().floor());
-    let found = [1.0, 2.0, 2.5, 5.0, 10.0].into_iter().find(|part| part * step >= value);
-    found.unwrap_or(10.0) * step
 }
 
 /// A number in a few characters.
