@@ -4,6 +4,7 @@
 
 mod support;
 mod described;
+mod public_paths;
 mod cluster;
 mod websocket;
 mod changes;
