@@ -81,7 +81,7 @@ impl PushToken {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Style {
     preview: bool,
-    service: bool,
+    context: bool,
     blocks: Blocks,
     tokens: PushTokens,
     /// Whether [badges](super::badges) are recorded. Before all nodes can, each read withdraws notifications.
@@ -90,9 +90,9 @@ pub(super) struct Style {
 
 impl Style {
     pub(super) fn new(kinds: &[String], policies: &Policies, has_badges: bool) -> Self {
-        let [_, preview, service] = KINDS.map(|wanted| kinds.iter().any(|kind| kind == wanted));
+        let [_, preview, context] = KINDS.map(|wanted| kinds.iter().any(|kind| kind == wanted));
         let (blocks, tokens) = (policies.blocks, policies.push_tokens);
-        Self { preview, service: service || preview, blocks, tokens, has_badges }
+        Self { preview, context: context || preview, blocks, tokens, has_badges }
     }
 }
 
@@ -202,7 +202,7 @@ impl Look<'_> {
             "at_ms": message.at_ms,
         });
         let mut texts = vec![("preview", beginning(message).filter(|_| style.preview))];
-        if style.service {
+        if style.context {
             let profile = view.note(&About::User(message.sender.clone()))?;
             let profile = profile.and_then(|note| serde_json::from_slice::<Profile>(&note).ok());
             fields["conversation_kind"] = json!(conversation_kind_out(record.kind));
@@ -229,7 +229,7 @@ impl Look<'_> {
             {
                 continue;
             }
-            if style.service {
+            if style.context {
                 fields["mentioned"] = is_mentioned.into();
             }
             let is_wanted = || {
