@@ -240,7 +240,7 @@ fn internal(why: KeyError) -> ErrorBody {
 }
 
 /// The rotation that is under way, as the API shows it, by this node's state.
-pub fn shown_rotation(service: &Service) -> Option<CaRotation> {
+pub(crate) fn shown_rotation(service: &Service) -> Option<CaRotation> {
     let rotation = stored::<Setting>(service, &about()).ok()??.rotation?;
     let waiting_for: Vec<_> = members(service).difference(&rotation.confirmed).copied().collect();
     let next_fingerprint = fingerprint(from_pem(&rotation.next).first()?);
@@ -301,7 +301,7 @@ pub async fn finish(service: &Service) -> Result<(), ErrorBody> {
 }
 
 /// Drops the new authority, unless nodes are switching to it.
-pub async fn cancel(service: &Service) -> Result<(), ErrorBody> {
+pub(crate) async fn cancel(service: &Service) -> Result<(), ErrorBody> {
     change(service, about(), |setting: &mut Option<Setting>| {
         match setting.as_mut().and_then(|it| it.rotation.take()) {
             Some(Rotation { step: Step::Switching, .. }) => Err(bad_request(

@@ -3,8 +3,8 @@
 //! This file decides when to look at the destination, and [`round`] what to save there. [`destination`] tests a new
 //! schedule, and [`health`] reports how it is doing.
 
-pub mod destination;
-pub mod health;
+pub(crate) mod destination;
+pub(crate) mod health;
 mod round;
 
 use std::sync::Arc;

@@ -225,7 +225,7 @@ fn check_ttl(ttl_ms: u64) -> Result<(), ErrorBody> {
 }
 
 /// An `add_members`.
-pub fn add_members(actor: Actor, request: &ChangeMembers) -> Result<Command, ErrorBody> {
+pub(crate) fn add_members(actor: Actor, request: &ChangeMembers) -> Result<Command, ErrorBody> {
     Ok(Command::AddMembers {
         actor,
         conversation: conversation_id(&request.conversation)?,
@@ -234,7 +234,7 @@ pub fn add_members(actor: Actor, request: &ChangeMembers) -> Result<Command, Err
 }
 
 /// A `remove_members`.
-pub fn remove_members(actor: Actor, request: &ChangeMembers) -> Result<Command, ErrorBody> {
+pub(crate) fn remove_members(actor: Actor, request: &ChangeMembers) -> Result<Command, ErrorBody> {
     Ok(Command::RemoveMembers {
         actor,
         conversation: conversation_id(&request.conversation)?,
@@ -341,7 +341,7 @@ pub fn mute(actor: Actor, request: &Mute) -> Result<Command, ErrorBody> {
 }
 
 /// A `ban`.
-pub fn ban(actor: Actor, request: &Ban) -> Result<Command, ErrorBody> {
+pub(crate) fn ban(actor: Actor, request: &Ban) -> Result<Command, ErrorBody> {
     Ok(Command::Restrain {
         actor,
         conversation: conversation_id(&request.conversation)?,
@@ -358,7 +358,7 @@ pub(crate) fn note<T: Serialize>(about: About, value: Option<&T>) -> Result<Comm
 }
 
 /// Why a back end can't do something in a user's name.
-pub fn devices_own() -> ErrorBody {
+pub(crate) fn devices_own() -> ErrorBody {
     bad_request("this operation is only available to connected devices")
 }
 

@@ -30,28 +30,31 @@ const _: () = {
 };
 
 /// A user's id out of a request. The decoder has checked its length already.
-pub fn user_id(text: &str) -> Result<model::UserId, ErrorBody> {
+pub(crate) fn user_id(text: &str) -> Result<model::UserId, ErrorBody> {
     let user = model::UserId::new(text).map_err(|why| bad_request(why.to_string()))?;
     if user.is_feed() { Err(bad_request("this user ID is reserved")) } else { Ok(user) }
 }
 
 /// A device's id out of a request.
-pub fn device_id(text: &str) -> Result<model::DeviceId, ErrorBody> {
+pub(crate) fn device_id(text: &str) -> Result<model::DeviceId, ErrorBody> {
     model::DeviceId::new(text).map_err(|why| bad_request(why.to_string()))
 }
 
 /// A conversation's id out of a request.
-pub fn conversation_id(text: &str) -> Result<model::ConversationId, ErrorBody> {
+pub(crate) fn conversation_id(text: &str) -> Result<model::ConversationId, ErrorBody> {
     model::ConversationId::new(text).map_err(|why| bad_request(why.to_string()))
 }
 
 /// A client id out of a request.
-pub fn client_id(text: &str) -> Result<model::ClientId, ErrorBody> {
+pub(crate) fn client_id(text: &str) -> Result<model::ClientId, ErrorBody> {
     model::ClientId::new(text).map_err(|why| bad_request(why.to_string()))
 }
 
 /// A message's body out of JSON, where it is a text or base64.
-pub fn message_body(text: Option<String>, base64: Option<String>) -> Result<Body, ErrorBody> {
+pub(crate) fn message_body(
+    text: Option<String>,
+    base64: Option<String>,
+) -> Result<Body, ErrorBody> {
     match (text, base64) {
         (Some(text), None) => Ok(text.into()),
         (None, Some(base64)) => STANDARD
@@ -102,7 +105,7 @@ pub(crate) fn device_kind(kind: protocol::DeviceKind) -> model::DeviceKind {
 }
 
 /// A device's kind, for clients.
-pub fn device_kind_out(kind: model::DeviceKind) -> protocol::DeviceKind {
+pub(crate) fn device_kind_out(kind: model::DeviceKind) -> protocol::DeviceKind {
     match kind {
         model::DeviceKind::App => protocol::DeviceKind::App,
         model::DeviceKind::Web => protocol::DeviceKind::Web,
@@ -121,7 +124,7 @@ pub(crate) fn conversation_kind(kind: protocol::ConversationKind) -> model::Conv
 }
 
 /// A conversation's kind, for clients.
-pub fn conversation_kind_out(kind: model::ConversationKind) -> protocol::ConversationKind {
+pub(crate) fn conversation_kind_out(kind: model::ConversationKind) -> protocol::ConversationKind {
     match kind {
         model::ConversationKind::Direct => protocol::ConversationKind::Direct,
         model::ConversationKind::Group => protocol::ConversationKind::Group,
@@ -130,7 +133,7 @@ pub fn conversation_kind_out(kind: model::ConversationKind) -> protocol::Convers
 }
 
 /// A retention, for clients.
-pub fn retention_out(retention: model::Retention) -> protocol::Retention {
+pub(crate) fn retention_out(retention: model::Retention) -> protocol::Retention {
     match retention {
         model::Retention::Forever => protocol::Retention::Forever,
         model::Retention::Ttl { ttl_ms } => protocol::Retention::Ttl { ttl_ms },
@@ -148,7 +151,7 @@ pub(crate) fn role(role: protocol::Role) -> model::Role {
 }
 
 /// A member's rights, for clients.
-pub fn role_out(role: model::Role) -> protocol::Role {
+pub(crate) fn role_out(role: model::Role) -> protocol::Role {
     match role {
         model::Role::Owner => protocol::Role::Owner,
         model::Role::Admin => protocol::Role::Admin,
@@ -172,7 +175,7 @@ pub(crate) fn terms(terms: protocol::Terms) -> model::Terms {
 }
 
 /// The same, for clients.
-pub fn terms_out(terms: model::Terms) -> protocol::Terms {
+pub(crate) fn terms_out(terms: model::Terms) -> protocol::Terms {
     let who = |who| match who {
         model::Who::Members => protocol::Who::Members,
         model::Who::Admins => protocol::Who::Admins,
@@ -208,7 +211,7 @@ fn change_out(change: model::MemberChange) -> protocol::MemberChange {
 }
 
 /// A message, for clients.
-pub fn message_out(message: model::Message) -> protocol::Message {
+pub(crate) fn message_out(message: model::Message) -> protocol::Message {
     protocol::Message {
         seq: message.seq,
         sender: message.sender.into(),

@@ -17,7 +17,7 @@ pub fn error(code: ErrorCode, message: impl Into<String>) -> ErrorBody {
 }
 
 /// A `bad_request`.
-pub fn bad_request(message: impl Into<String>) -> ErrorBody {
+pub(crate) fn bad_request(message: impl Into<String>) -> ErrorBody {
     error(ErrorCode::BadRequest, message)
 }
 
@@ -64,7 +64,7 @@ pub(crate) fn fault(fault: &Fault) -> ErrorBody {
 }
 
 /// A reply of another kind than the command's own.
-pub fn unexpected_reply() -> ErrorBody {
+pub(crate) fn unexpected_reply() -> ErrorBody {
     error(ErrorCode::Internal, "unexpected reply")
 }
 

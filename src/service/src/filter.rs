@@ -41,7 +41,7 @@ const CONTENT: [&str; 7] = ["body", "body_base64", "name", "picture", "data", "t
 
 /// What an administrator says of the filter; the cluster keeps it as a note.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// Who is asked.
     pub url: String,
     /// What the questions are signed with, the newest first.
@@ -59,14 +59,14 @@ pub struct Settings {
 
 impl Settings {
     /// Where the cluster keeps them.
-    pub fn about() -> About {
+    pub(crate) fn about() -> About {
         About::Setting(SettingId::new("filter").expect("a short name"))
     }
 }
 
 /// How questions went at this node.
 #[derive(Debug, Clone, Default)]
-pub struct Standing {
+pub(crate) struct Standing {
     /// Why the last one had no answer, if it had none.
     pub error: Option<String>,
     failures: u32,
@@ -76,7 +76,7 @@ pub struct Standing {
 
 impl Standing {
     /// Whether the circuit breaker is open.
-    pub fn is_resting(&self) -> bool {
+    pub(crate) fn is_resting(&self) -> bool {
         self.resumes.is_some_and(|at| at > Instant::now())
     }
 
@@ -99,7 +99,7 @@ impl Standing {
 }
 
 /// This node's calls of the filter.
-pub struct Filter {
+pub(crate) struct Filter {
     caller: OnceLock<Caller>,
     standing: Mutex<Standing>,
     calls: Semaphore,
@@ -146,7 +146,7 @@ impl Filter {
     }
 
     /// How this node's calls of the filter went.
-    pub fn standing(&self) -> Standing {
+    pub(crate) fn standing(&self) -> Standing {
         self.standing.lock().clone()
     }
 

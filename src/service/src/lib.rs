@@ -24,7 +24,7 @@
 
 mod options;
 pub mod errors;
-pub mod convert;
+mod convert;
 mod caller;
 mod proof;
 pub mod operations;
@@ -35,15 +35,15 @@ pub mod reads;
 pub mod devices;
 pub mod signals;
 pub mod events;
-pub mod filter;
-pub mod policies;
-pub mod settings;
+mod filter;
+mod policies;
+mod settings;
 pub mod signers;
 pub mod providers;
 pub mod authority;
 mod acme;
 pub mod tls;
-pub mod backups;
+mod backups;
 mod timed;
 mod outbound;
 mod process;
@@ -55,7 +55,8 @@ pub mod traces;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use roost_cluster::{Cluster, host};
+use opentelemetry::trace::SpanContext;
+use roost_cluster::{Cluster, NodeId, host};
 use roost_config::auth::Auth;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -79,12 +80,12 @@ pub use tls::Certificate;
 
 /// The operations of one node, and the state that they share.
 pub struct Service {
-    /// The replicated state.
-    pub cluster: Cluster,
+    /// The replicated state. It is private, so that no adapter can bypass the checks.
+    cluster: Cluster,
     /// Who is connected here.
-    pub hub: Arc<Hub>,
+    hub: Arc<Hub>,
     /// The keys for tokens.
-    pub auth: Auth,
+    auth: Auth,
     providers: providers::Providers,
     /// Unset where there is no TLS listener, as in the simulation.
     certificates: OnceLock<Arc<tls::Certificates>>,
@@ -99,11 +100,11 @@ pub struct Service {
     budget: Arc<Budget>,
     typists: Typists,
     /// How the calls of each webhook went.
-    pub webhooks: Standings,
+    webhooks: Standings,
     /// The message filter's client.
-    pub filter: Filter,
+    filter: Filter,
     /// This node's copy of the cluster's settings.
-    pub(crate) settings: settings::active::Cache,
+    settings: settings::active::Cache,
     /// Held during a change of a setting.
     changing_settings: tokio::sync::Mutex<()>,
     /// Held while a backup is moved to its destination, so that a shutdown can wait for the abort.
@@ -220,8 +221,23 @@ impl Service {
     }
 
     /// Waits until this node shows all that was acknowledged to anybody, unless the caller accepts `local` state.
-    pub async fn refreshed(&self, local: bool) -> Result<(), roost_protocol::ErrorBody> {
+    pub(crate) async fn refreshed(&self, local: bool) -> Result<(), roost_protocol::ErrorBody> {
         if local { Ok(()) } else { events::refresh(self).await }
+    }
+
+    /// This node's ID.
+    pub fn node_id(&self) -> NodeId {
+        self.cluster.node_id()
+    }
+
+    /// Where clients reach each member of the cluster.
+    pub fn client_addresses(&self) -> impl Iterator<Item = (NodeId, String)> {
+        self.cluster.status().nodes.into_iter().map(|(id, node)| (id, node.client_addr))
+    }
+
+    /// Has all nodes add their work on a log entry to a request's span.
+    pub fn trace_entry(&self, request: &SpanContext, index: u64) {
+        traces::follow(&self.cluster, request, index);
     }
 
     /// Whether the node stops.

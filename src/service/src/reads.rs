@@ -14,7 +14,7 @@ pub mod query;
 pub mod answer;
 mod access;
 mod lives;
-pub mod people;
+pub(crate) mod people;
 mod pieces;
 
 use std::io;
@@ -306,7 +306,7 @@ impl Reads {
     }
 
     /// Asks the store, on a thread that may block, for what no install holds back.
-    pub async fn blocking<T: Send + 'static>(
+    pub(crate) async fn blocking<T: Send + 'static>(
         &self,
         ask: impl FnOnce(&Store) -> T + Send + 'static,
     ) -> Result<T, ErrorBody> {
@@ -335,7 +335,7 @@ fn outcome<T>(found: Option<Result<T, Fault>>) -> Result<T, ErrorBody> {
 }
 
 /// A request's `limit`.
-pub fn page_limit(limit: Option<u32>) -> Result<usize, ErrorBody> {
+pub(crate) fn page_limit(limit: Option<u32>) -> Result<usize, ErrorBody> {
     match limit.map(|limit| limit as usize) {
         None => Ok(DEFAULT_PAGE),
         Some(limit) if (1..=MAX_PAGE).contains(&limit) => Ok(limit),

@@ -1,7 +1,7 @@
 //! What administrators set for all nodes at once: the cluster keeps it as notes, and each node follows them.
 
-pub mod active;
-pub mod change;
+pub(crate) mod active;
+pub(crate) mod change;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,7 +52,7 @@ async fn changed_within(noted: &mut watch::Receiver<()>, every: Duration) -> boo
 }
 
 /// A setting, as this node has it; `None` if there is none.
-pub async fn read<T: DeserializeOwned>(
+pub(crate) async fn read<T: DeserializeOwned>(
     service: &Service,
     about: About,
 ) -> Result<Option<T>, ErrorBody> {
@@ -73,7 +73,7 @@ pub(crate) fn decode<T: DeserializeOwned>(note: Option<&Bytes>) -> Option<T> {
 }
 
 /// Overwrites a setting for all nodes, or removes it. A value that depends on the old one needs [`change`].
-pub async fn keep<T: Serialize>(
+pub(crate) async fn keep<T: Serialize>(
     service: &Service,
     about: About,
     value: Option<&T>,

@@ -49,7 +49,7 @@ impl Key {
     }
 
     /// Whether the key no longer signs tokens that nodes accept.
-    pub fn is_retired(&self) -> bool {
+    pub(crate) fn is_retired(&self) -> bool {
         self.x.is_empty()
     }
 }
@@ -194,12 +194,12 @@ pub async fn all(service: &Service) -> Result<Signers, ErrorBody> {
 }
 
 /// Has all nodes refuse the tokens of a key, from now on and for good.
-pub async fn retire(service: &Service, kid: &str) -> Result<(), ErrorBody> {
+pub(crate) async fn retire(service: &Service, kid: &str) -> Result<(), ErrorBody> {
     update(service, || plan(service, |all| all.retire(kid))).await
 }
 
 /// The valid keys that a node holds and no other member does, by this node's state.
-pub fn only_of(service: &Service, node: NodeId) -> Result<Vec<String>, ErrorBody> {
+pub(crate) fn only_of(service: &Service, node: NodeId) -> Result<Vec<String>, ErrorBody> {
     let members = service.cluster.status().nodes;
     let stays = |holder: &NodeId| *holder != node && members.contains_key(holder);
     let keys = known(service)?.keys().into_iter();

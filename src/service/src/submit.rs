@@ -70,7 +70,11 @@ impl Service {
     ///
     /// # Errors
     /// What a check, the budget or the cluster says.
-    pub async fn execute(&self, caller: Caller, command: Command) -> Result<OkBody, ErrorBody> {
+    pub(crate) async fn execute(
+        &self,
+        caller: Caller,
+        command: Command,
+    ) -> Result<OkBody, ErrorBody> {
         let started = self.start(caller, &mut Turns::default(), command, Instant::now());
         let done = self.finish(started.map_err(|why| submit_error(&why))?).await?;
         traces::follow_request(&self.cluster, done.index);

@@ -71,13 +71,12 @@ pub(crate) fn members(context: &Context) -> Vec<String> {
 
 /// The same, without this node's.
 pub(crate) fn others(context: &Context) -> Vec<String> {
-    let own = context.cluster.node_id();
+    let own = context.node_id();
     addresses(context, |node| node != own)
 }
 
 fn addresses(context: &Context, wanted: impl Fn(NodeId) -> bool) -> Vec<String> {
-    let nodes = context.cluster.status().nodes.into_iter();
-    let addresses = nodes.filter(|(id, _)| wanted(*id)).map(|(_, node)| node.client_addr);
+    let addresses = context.client_addresses().filter(|(id, _)| wanted(*id)).map(|(_, it)| it);
     addresses.filter(|address| is_address(address) && !is_everywhere(address)).collect()
 }
 

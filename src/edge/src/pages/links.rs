@@ -86,9 +86,9 @@ fn nodes(context: &Context, headers: &HeaderMap) -> Vec<String> {
 /// Where a phone reaches this node: as the browser did or as the node is told to others, else at an address of this
 /// machine's.
 fn on_the_network(context: &Context, headers: &HeaderMap) -> Option<String> {
-    let told = context.cluster.status().nodes.remove(&context.cluster.node_id());
+    let told = context.client_addresses().find(|(id, _)| *id == context.node_id());
     let known = origin::asked_for(headers).map(str::to_owned);
-    let named = known.into_iter().chain(told.map(|node| node.client_addr));
+    let named = known.into_iter().chain(told.map(|(_, address)| address));
     if let Some(address) = named.into_iter().find(|address| !origin::is_local(address)) {
         return Some(address);
     }

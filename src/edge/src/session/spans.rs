@@ -6,7 +6,6 @@ use opentelemetry::KeyValue;
 use opentelemetry::trace::{Span as _, SpanBuilder, SpanKind, Status};
 use opentelemetry_sdk::trace::Span;
 use roost_service::errors::submit_error;
-use roost_service::traces::follow;
 use tokio::time::Instant;
 
 use crate::Context;
@@ -56,7 +55,7 @@ impl Spans {
             self.0 = Vec::new();
         }
         match outcome {
-            Ok(Some(index)) => follow(&context.cluster, span.span_context(), index),
+            Ok(Some(index)) => context.trace_entry(span.span_context(), index),
             Ok(None) => {}
             Err(code) => {
                 span.set_attribute(KeyValue::new("error.type", code.as_str()));

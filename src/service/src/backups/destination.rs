@@ -15,7 +15,7 @@ use crate::settings::read;
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Refuses a schedule that cannot work on this node. Turning encryption on makes a key if there is none.
-pub async fn admit(service: &Service, old: &Schedule, new: &Schedule) -> anyhow::Result<()> {
+pub(crate) async fn admit(service: &Service, old: &Schedule, new: &Schedule) -> anyhow::Result<()> {
     let starts = new.paused.is_none() && (old.paused.is_some() || old.to != new.to);
     if let Some(to) = new.to.as_ref().filter(|to| starts || old.to.as_ref() != Some(to)) {
         let place = Place::parse(to)?;

@@ -22,7 +22,7 @@ pub(super) async fn follow(service: &Service) {
 }
 
 /// `None` without a schedule, or while the store can't be read.
-pub fn health(service: &Service) -> Option<BackupHealth> {
+pub(crate) fn health(service: &Service) -> Option<BackupHealth> {
     let schedule: Schedule = stored(service, &about_schedule()).ok()??;
     let record: Option<Record> = stored(service, &Record::about()).ok()?;
     let full: Option<Outcome> = stored(service, &Outcome::about()).ok()?;

@@ -32,7 +32,7 @@ const CALL: Duration = Duration::from_secs(20);
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(60 * 60);
 
 /// A new secret.
-pub fn new_secret() -> String {
+pub(crate) fn new_secret() -> String {
     format!("{SECRET}{}", STANDARD.encode(rand::random::<[u8; 32]>()))
 }
 
@@ -54,11 +54,11 @@ fn signatures(secrets: &[String], id: &str, seconds: u64, body: &str) -> String 
 
 /// Which addresses may be called.
 #[derive(Debug, Clone, Default)]
-pub struct Networks(Arc<[IpNet]>);
+pub(crate) struct Networks(Arc<[IpNet]>);
 
 impl Networks {
     /// Allows these networks; all if the list is empty.
-    pub fn new(allowed: &[IpNet]) -> Self {
+    pub(crate) fn new(allowed: &[IpNet]) -> Self {
         Self(allowed.into())
     }
 
@@ -96,7 +96,7 @@ impl Resolve for Resolver {
 
 /// Calls webhooks; cheap to clone.
 #[derive(Clone)]
-pub enum Caller {
+pub(crate) enum Caller {
     /// Calls over the network.
     Http {
         /// The HTTP client.
@@ -265,7 +265,7 @@ async fn read(mut answer: Response) -> Result<Vec<u8>, Failure> {
 }
 
 /// Whether an address may be called, as far as it tells: names are looked up when they are called.
-pub fn check(url: &str, networks: &Networks) -> Result<(), String> {
+pub(crate) fn check(url: &str, networks: &Networks) -> Result<(), String> {
     let url = Url::parse(url).map_err(|_| "not a valid URL".to_owned())?;
     if !matches!(url.scheme(), "http" | "https") {
         return Err("the URL must begin with http:// or https://".to_owned());

@@ -6,10 +6,10 @@ mod badges;
 mod batch;
 mod chain;
 mod notify;
-pub mod receiver;
+pub(crate) mod receiver;
 pub(crate) mod call;
-pub mod push;
-pub mod webhooks;
+pub(crate) mod push;
+pub(crate) mod webhooks;
 
 use std::time::Duration;
 
@@ -129,7 +129,7 @@ fn digest(parts: &[&str]) -> u64 {
 }
 
 /// Waits until this node shows all that was acknowledged to anybody.
-pub async fn refresh(service: &Service) -> Result<(), ErrorBody> {
+pub(crate) async fn refresh(service: &Service) -> Result<(), ErrorBody> {
     service
         .cluster
         .read_barrier(service.deadline())

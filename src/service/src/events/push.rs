@@ -24,7 +24,7 @@ use crate::convert::conversation_kind_out;
 use crate::policies::{Blocks, Policies, PushTokens};
 
 /// The kinds that a webhook names to be called with these, to have the beginning of the texts too, and to have names.
-pub const KINDS: [&str; 3] = roost_api::webhooks::PUSH_KINDS;
+pub(crate) const KINDS: [&str; 3] = roost_api::webhooks::PUSH_KINDS;
 /// How old a message is before anybody is notified of it.
 pub(super) const GRACE: Duration = Duration::from_secs(5);
 /// How long after this node began its clients may take to come back.

@@ -15,7 +15,7 @@ use crate::{Service, commands, settings};
 /// A webhook's settings that are kept as a note.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Options {
+pub(crate) struct Options {
     /// Where a [chain](super::chain) of bots' replies ends; 0 for never.
     pub max_bot_chain: u32,
 }
@@ -28,7 +28,7 @@ impl Default for Options {
 
 impl Options {
     /// Reads a webhook's options.
-    pub async fn of(service: &Service, id: &WebhookId) -> Result<Self, ErrorBody> {
+    pub(crate) async fn of(service: &Service, id: &WebhookId) -> Result<Self, ErrorBody> {
         Ok(settings::read(service, About::Webhook(id.clone())).await?.unwrap_or_default())
     }
 }

@@ -34,7 +34,7 @@ use crate::devices::turns::Turns;
 use crate::settings::change::guarded;
 use crate::submit;
 
-pub use super::call::{Caller, Networks, check, new_secret};
+pub(crate) use super::call::{Caller, Networks, check, new_secret};
 
 /// Most events of one call.
 const BATCH: usize = 100;
@@ -51,7 +51,7 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from
 
 /// How calls of a webhook went at this node, since it leads.
 #[derive(Debug, Clone, Default)]
-pub struct Standing {
+pub(crate) struct Standing {
     /// Calls that were taken.
     pub taken: u64,
     /// Calls that failed.
@@ -64,14 +64,14 @@ pub struct Standing {
 
 /// How calls go at this node.
 #[derive(Default)]
-pub struct Standings {
+pub(crate) struct Standings {
     all: Mutex<BTreeMap<WebhookId, Standing>>,
     chains: Mutex<Chains>,
 }
 
 impl Standings {
     /// How a webhook's calls went, if this node made any.
-    pub fn of(&self, id: &WebhookId) -> Option<Standing> {
+    pub(crate) fn of(&self, id: &WebhookId) -> Option<Standing> {
         self.all.lock().get(id).cloned()
     }
 
@@ -377,7 +377,7 @@ async fn pause(service: &Service, id: &WebhookId, hook: Webhook) {
 }
 
 /// How many events a webhook has not been called with yet; `None` while a snapshot is installed.
-pub fn lag(store: &Store, hook: &Webhook) -> Option<u64> {
+pub(crate) fn lag(store: &Store, hook: &Webhook) -> Option<u64> {
     let bounds = store.try_view(|view| view.queue_bounds(&hook.settings.queue()))?.ok()?;
     Some(bounds.tail.saturating_sub(hook.taken))
 }

@@ -35,7 +35,7 @@ impl CertificateMetrics {
     }
 
     /// Reads the certificate that is in use now.
-    pub fn refresh(&self, service: &Service) {
+    pub(crate) fn refresh(&self, service: &Service) {
         let validity = service.certificates.get().and_then(|shown| shown.validity());
         let source = match (service.options.acme_domains.is_empty(), &validity) {
             (false, _) => "acme",

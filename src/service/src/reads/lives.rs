@@ -46,7 +46,7 @@ impl Reads {
     }
 
     /// Whether this cluster gave a client's mark.
-    pub async fn gave(&self, mark: &str, deadline: Instant) -> Result<bool, ErrorBody> {
+    pub(crate) async fn gave(&self, mark: &str, deadline: Instant) -> Result<bool, ErrorBody> {
         if self.knows(mark)? {
             return Ok(true);
         }

@@ -18,7 +18,7 @@ use crate::{Service, filter, signers};
 
 /// The policies and the filter at one version.
 #[derive(Debug, Default)]
-pub struct Active {
+pub(crate) struct Active {
     /// The settings version; `None` before the first read, and under rules that have none.
     pub(crate) version: Option<u64>,
     /// The newest log index that was applied when they were read.
@@ -45,7 +45,7 @@ impl Cache {
 }
 
 /// Brings the copy, and the accepted token keys, up to date with this node's store.
-pub fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
+pub(crate) fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
     let (cache, store) = (&service.settings, service.cluster.store());
     let known = cache.get();
     if known.version.is_some() && known.version == store.settings_version() {
@@ -74,7 +74,7 @@ pub fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
 ///
 /// # Errors
 /// `not_available` if this node cannot confirm that by the deadline.
-pub async fn fresh(service: &Service, deadline: Instant) -> Result<Arc<Active>, ErrorBody> {
+pub(crate) async fn fresh(service: &Service, deadline: Instant) -> Result<Arc<Active>, ErrorBody> {
     service.cluster.read_barrier(deadline).await.map_err(|why| submit_error(&why))?;
     load(service)
 }

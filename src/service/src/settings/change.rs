@@ -74,7 +74,7 @@ fn is_in_place(service: &Service, command: &Command) -> bool {
 }
 
 /// Replaces a note by what `change` makes of it; `None` is no note.
-pub async fn change_note<R, E: From<ErrorBody>>(
+pub(crate) async fn change_note<R, E: From<ErrorBody>>(
     service: &Service,
     about: About,
     mut change: impl FnMut(Option<&Bytes>) -> Result<(Option<Bytes>, R), E>,
@@ -96,7 +96,7 @@ pub(crate) fn swap(about: &About, old: Option<Bytes>, new: Option<Bytes>) -> Wri
 }
 
 /// Changes a setting that is stored as JSON, in place; `None` is no setting.
-pub async fn change<T: Serialize + DeserializeOwned, R, E: From<ErrorBody>>(
+pub(crate) async fn change<T: Serialize + DeserializeOwned, R, E: From<ErrorBody>>(
     service: &Service,
     about: About,
     mut change: impl FnMut(&mut Option<T>) -> Result<R, E>,
@@ -115,7 +115,7 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, ErrorBody> {
 }
 
 /// Replaces a webhook's settings by what `change` makes of them, with the event after which it goes on, if that changes.
-pub async fn change_webhook<R, E: From<ErrorBody>>(
+pub(crate) async fn change_webhook<R, E: From<ErrorBody>>(
     service: &Service,
     id: &WebhookId,
     mut change: impl FnMut(Option<WebhookSettings>) -> Result<(WebhookSettings, Option<u64>, R), E>,

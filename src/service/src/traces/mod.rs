@@ -76,7 +76,7 @@ pub(crate) fn follow_request(cluster: &Cluster, index: u64) {
 }
 
 /// Has all nodes add their steps with an entry to a request's span.
-pub fn follow(cluster: &Cluster, request: &SpanContext, index: u64) {
+pub(crate) fn follow(cluster: &Cluster, request: &SpanContext, index: u64) {
     let (trace, span) = (request.trace_id().to_bytes(), request.span_id().to_bytes());
     cluster.trace(Traced { trace, span, index });
 }
