@@ -6,6 +6,8 @@
 use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
+use roost_storage::planted::{self, Bug};
+
 /// Up to this latency, timeouts other than those of elections need no more time than on a local network.
 const UNSCALED: Duration = Duration::from_millis(100);
 /// Bytes a second that a call with much data may count on: 4 Mbit/s.
@@ -42,6 +44,9 @@ impl Timing {
 
     /// The latency that the timers allow for. Shorter timers than the default's would take a busy processor for a failure.
     pub(crate) fn allowed(self) -> Duration {
+        if planted::is(Bug::TimersNotScaled) {
+            return Self::DEFAULT_LATENCY;
+        }
         self.latency.max(Self::DEFAULT_LATENCY)
     }
 

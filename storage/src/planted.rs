@@ -94,6 +94,8 @@ bugs! {
     StaleRelease = "stale-release",
     /// Messages are evicted when other programs' files fill a disk, whether or not that helps.
     EvictsForForeignFiles = "evicts-for-foreign-files",
+    /// Heartbeats and elections keep the timers of a local network, whatever latency is expected.
+    TimersNotScaled = "timers-not-scaled",
 }
 
 #[cfg(feature = "planted")]
