@@ -7,6 +7,7 @@ use tokio::time::sleep;
 
 use crate::cluster::Cluster;
 use crate::links::{self, Weather};
+use crate::nemesis::RECOVERY_BOUND;
 
 /// How long a cluster may take to settle on a leader after its start or its last fault.
 const SETTLE: Duration = Duration::from_secs(5);
@@ -31,6 +32,12 @@ impl Lasting {
     /// The nodes' flag.
     pub(crate) fn setting(&self) -> Option<String> {
         self.peer_latency.map(|latency| format!("--peer-latency={}ms", latency.as_millis()))
+    }
+
+    /// How long writes may take to resume after a fault. A node that starts again waits for some dozens of syncs.
+    pub(crate) fn recovery_bound(&self) -> Duration {
+        let slowness = self.round_trip.unwrap_or_default() + self.sync_time.unwrap_or_default();
+        RECOVERY_BOUND + slowness * 50
     }
 
     /// The links without a fault.

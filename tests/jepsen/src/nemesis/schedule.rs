@@ -97,7 +97,13 @@ pub(crate) async fn run(
         for node in cluster.numbers() {
             cluster.launch(node)?;
         }
-        measure_recovery(clients, &names.join(" + "), &mut figures).await;
+        measure_recovery(
+            clients,
+            &names.join(" + "),
+            options.lasting.recovery_bound(),
+            &mut figures,
+        )
+        .await;
     }
     Ok(figures)
 }
@@ -135,14 +141,14 @@ async fn leader_gap(clients: &Clients, before: Instant, killed: &[u64]) -> Optio
 }
 
 /// Waits until every node has acknowledged a write that began after the faults' end.
-async fn measure_recovery(clients: &Clients, name: &str, figures: &mut Figures) {
+async fn measure_recovery(clients: &Clients, name: &str, bound: Duration, figures: &mut Figures) {
     let ended = Instant::now();
     let nodes = clients.shared.cluster.numbers();
-    let deadline = ended + 3 * RECOVERY_BOUND;
+    let deadline = ended + 3 * bound;
     let mut stand = None;
     loop {
         // Where the nodes stand when it takes long: what whoever looks for the reason asks first.
-        if stand.is_none() && ended.elapsed() > RECOVERY_BOUND / 2 {
+        if stand.is_none() && ended.elapsed() > bound / 2 {
             stand = Some(clients.shared.cluster.stand().await);
         }
         let stand = stand.as_deref().unwrap_or_default();
@@ -150,7 +156,7 @@ async fn measure_recovery(clients: &Clients, name: &str, figures: &mut Figures) 
             nodes.iter().map(|&node| clients.probes.first_after(&[node], ended)).collect();
         if let Some(last) = resumed.iter().copied().collect::<Option<Vec<_>>>() {
             let took = last.into_iter().max().unwrap_or(ended) - ended;
-            if took > RECOVERY_BOUND {
+            if took > bound {
                 figures.too_slow.push(format!("{took:.1?} after {name}; half way: {stand}"));
             }
             figures.after_end.push(took);
