@@ -99,7 +99,11 @@ async fn live(
     let moves_clocks = options.kinds().contains(&Kind::Clock);
     let ahead_ms = if moves_clocks { clocks::MOST_OFFSET_MS.unsigned_abs() } else { 0 };
     let recorder = Arc::new(Recorder::new(&out.join("history.jsonl"), ahead_ms)?);
-    let idle = options.lasting.hold_leader(cluster, "while idle").await;
+    if let Some(what) = options.lasting.hold_leader(cluster, "while idle").await {
+        // Clients might not even connect, and their error would hide the cause.
+        say(&format!("{what}\nNOT SOUND, seed {seed}; see {}", out.display()));
+        return Ok(false);
+    }
     let clients = Clients::start(options, seed, cluster.clone(), recorder.clone()).await?;
     let mut rng = StdRng::seed_from_u64(seed);
     let busy = options.lasting.hold_leader(cluster, "under load").await;
@@ -107,7 +111,7 @@ async fn live(
     let (shared, everybody) = (clients.shared.clone(), clients.everybody());
     clients.stop().await?;
     let mut wrong = cluster.take_ends();
-    wrong.extend(idle.into_iter().chain(busy));
+    wrong.extend(busy);
     let figures = figures?;
     wrong.extend(figures.too_slow.iter().map(|what| format!("slow recovery: {what}")));
     if let Err(error) = finish::read_everything(&shared, &everybody).await {
