@@ -25,6 +25,7 @@ mod quarantine;
 mod rejoining;
 mod repairs;
 mod restoring;
+mod slow_disk;
 mod stopped;
 mod succeeding;
 
@@ -167,6 +168,7 @@ impl Node {
         cluster.keep_out(lost);
         let mut tasks = JoinSet::new();
         tasks.spawn(mending::know_neighbours(cluster.clone(), config.clone(), disk.clone()));
+        tasks.spawn(slow_disk::watch(cluster.clone()));
         if let Some(successor) = successor {
             tasks.spawn(cluster.succeed(successor.formerly));
         }
@@ -392,7 +394,7 @@ fn open_store(config: &NodeConfig, disk: &Arc<dyn Disk>, kind: EngineKind) -> Re
         ..StoreOptions::default()
     };
     let verified = options.verify;
-    let store = Store::open(disk.clone(), &shard.join("state"), engine, options)?;
+    let store = Store::open(disk.clone(), &shard.join("state"), slow_disk::guard(engine), options)?;
     if after_boot
         && verified
         && let Some(boot) = boot_id()
