@@ -85,6 +85,8 @@ pub(crate) struct Town {
     ca: rcgen::Certificate,
     issuer: Issuer<'static, KeyPair>,
     pub(crate) peers: BTreeMap<NodeId, String>,
+    /// The node that is to lead; all others avoid leading.
+    pub(crate) leader: Option<NodeId>,
 }
 
 impl Town {
@@ -95,7 +97,7 @@ impl Town {
         let ca = params.self_signed(&key).unwrap();
         let issuer = Issuer::new(params, key);
         let peers = (1..=nodes).map(|id| (id, free_addr().to_string())).collect();
-        Self { ca, issuer, peers }
+        Self { ca, issuer, peers, leader: None }
     }
 
     pub(crate) fn tls(&self, id: NodeId) -> PeerTls {
@@ -145,7 +147,7 @@ impl Town {
                 }
             })),
             timing: Timing::default(),
-            avoid_leading: false,
+            avoid_leading: self.leader.is_some_and(|leader| leader != id),
             tls: self.tls(id),
         };
         let (log, store) = (Arc::new(log), Arc::new(store));

@@ -19,7 +19,12 @@ struct Site {
 
 impl Site {
     async fn new(voters: u64) -> Self {
-        let mut site = Self { town: Town::new(voters), net: Arc::default(), nodes: Vec::new() };
+        Self::of(Town::new(voters)).await
+    }
+
+    async fn of(town: Town) -> Self {
+        let voters = town.peers.len() as u64;
+        let mut site = Self { town, net: Arc::default(), nodes: Vec::new() };
         for id in 1..=voters {
             site.start(id, Place::new(id * 10)).await;
         }
@@ -106,7 +111,10 @@ async fn a_leader_that_stops_hands_over_to_a_voter() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_that_misses_the_log_or_all_voters_is_not_ready_and_is_not_promoted() {
-    let mut site = Site::new(3).await;
+    // Another leader, elected on a busy machine, would reach the replica.
+    let mut town = Town::new(3);
+    town.leader = Some(1);
+    let mut site = Site::of(town).await;
     let (behind, alone) = (site.add_replica().await, site.add_replica().await);
     site.net.cut.lock().extend([(1, behind), (1, alone), (2, alone), (3, alone)]);
     let refused = change(site.node(2), NodeChange::Promote { node: alone }).await.unwrap_err();
