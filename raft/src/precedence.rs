@@ -5,8 +5,8 @@
 //!
 //! - Two nodes whose pre-vote requests cross would both become candidates and split the vote. On a slow link that is
 //!   the usual case. The one with the higher ID lets its round pass.
-//! - A node that avoids leading counts a peer's pre-vote only after that peer has granted them for several election
-//!   timeouts. The peer had no leader for all that time, so no other node can win.
+//! - A node that avoids leading counts a peer's pre-vote only after that peer has granted or requested them for several
+//!   election timeouts. The peer had no leader for all that time, so no other node can win.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -29,8 +29,10 @@ pub(crate) struct Precedence {
     pub(crate) avoiding: BTreeSet<NodeId>,
     /// For which term this node granted a pre-vote to one that goes first, and when.
     rival: Option<(u64, Instant)>,
-    /// When each peer began to grant this node's pre-votes, and when it did last.
-    grants: BTreeMap<NodeId, (Instant, Instant)>,
+    /// When each peer first showed that it has no leader, and when it did last.
+    leaderless: BTreeMap<NodeId, (Instant, Instant)>,
+    /// The term of the newest leader that this node has heard.
+    term: u64,
 }
 
 impl Precedence {
@@ -41,7 +43,8 @@ impl Precedence {
             patience: options.timing.election().end * PATIENCE_TIMEOUTS,
             avoiding: BTreeSet::new(),
             rival: None,
-            grants: BTreeMap::new(),
+            leaderless: BTreeMap::new(),
+            term: 0,
         }
     }
 
@@ -54,22 +57,28 @@ impl Precedence {
         }
     }
 
-    /// Notes that this node follows a leader.
-    pub(crate) fn heard_leader(&mut self) {
-        self.grants.clear();
+    /// Notes that this node follows a leader. Only a new one ends the wait: the old one may have lost its quorum, and
+    /// still reach this node now and then.
+    pub(crate) fn heard_leader(&mut self, term: u64) {
+        if std::mem::replace(&mut self.term, term) != term {
+            self.leaderless.clear();
+        }
+    }
+
+    /// Notes that a peer has no leader, and returns for how long it has had none.
+    pub(crate) fn note_leaderless(&mut self, peer: NodeId, now: Instant) -> Duration {
+        let (first, last) = self.leaderless.entry(peer).or_insert((now, now));
+        if now - *last > self.patience {
+            *first = now;
+        }
+        *last = now;
+        now - *first
     }
 
     /// Whether a pre-vote counts that this node asked `peer` for at `asked`, and has just been granted.
     pub(crate) fn counts(&mut self, peer: NodeId, asked: Instant, now: Instant) -> bool {
-        if self.avoids_leading {
-            let (first, last) = self.grants.entry(peer).or_insert((now, now));
-            if now - *last > self.patience {
-                *first = now;
-            }
-            *last = now;
-            if now - *first < self.patience {
-                return false;
-            }
+        if self.avoids_leading && self.note_leaderless(peer, now) < self.patience {
+            return false;
         }
         // The rival's request for the vote itself follows one round trip after its pre-vote request.
         self.rival.is_none_or(|(_, at)| now - at > (now - asked) * 2)
@@ -113,9 +122,19 @@ mod tests {
             [0, 800, 1_500, 1_700].map(|ms| counts(&mut node, ms)),
             [false, false, false, true]
         );
-        node.heard_leader();
+        node.heard_leader(2);
         assert!(!counts(&mut node, 2_000));
         // The peer was unreachable meanwhile, so it has had no chance yet.
         assert!(!counts(&mut node, 9_000));
+    }
+
+    #[test]
+    fn a_leader_without_a_quorum_does_not_keep_the_only_possible_winner_waiting() {
+        let (mut node, at) = node_2(true);
+        node.heard_leader(5);
+        assert!(!node.counts(1, at(0), at(0)));
+        node.heard_leader(5);
+        node.note_leaderless(1, at(1_000));
+        assert!(node.counts(1, at(2_000), at(2_000)));
     }
 }

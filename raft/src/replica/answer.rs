@@ -41,9 +41,10 @@ impl Replica {
                 if let Err(error) = history::check_leader(&self.log, &rpc.vote) {
                     return failed(error);
                 }
+                let term = rpc.vote.leader_id.term;
                 let reply = self.raft.append_entries(rpc).await;
                 if self.avoids_leading() && matches!(reply, Ok(AppendEntriesResponse::Success)) {
-                    self.precedence.lock().heard_leader();
+                    self.precedence.lock().heard_leader(term);
                 }
                 reply.map_or_else(failed, Reply::Append)
             }
@@ -51,6 +52,7 @@ impl Replica {
             Request::PreVote(rpc) => {
                 self.asked_for_vote();
                 let rival = rpc.vote.leader_id;
+                self.precedence.lock().note_leaderless(rival.voted_for, Instant::now());
                 let reply = self.raft.pre_vote(rpc).await;
                 if reply.as_ref().is_ok_and(|reply| reply.vote_granted) {
                     self.precedence.lock().granted_to(rival.voted_for, rival.term, Instant::now());
