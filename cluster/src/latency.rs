@@ -95,8 +95,9 @@ impl Cluster {
 
 fn status(route: &Route) -> LatencyStatus {
     let voters = route.replica.status().voters;
+    let is_replica = route.replica.is_replica(route.node_id);
     let figures = route.upkeep.latencies.figures.lock();
-    figures.status(route.timing().latency(), route.replica.avoids_leading(), &voters)
+    figures.status(route.timing().latency(), route.replica.avoids_leading(), &voters, is_replica)
 }
 
 /// Measures until the node is gone or has stopped.

@@ -120,12 +120,16 @@ impl Figures {
         expected: Duration,
         avoids_leading: bool,
         voters: &[NodeId],
+        is_replica: bool,
     ) -> LatencyStatus {
         let reports = || self.voting(voters).filter_map(|(id, peer)| Some((id, peer.report?)));
         let theirs = reports().filter_map(|(_, report)| report.measured).max();
         let measured = self.measured(voters).max(theirs);
         let settings = reports().map(|(id, report)| (id, report.expected)).collect();
-        let advice = advice(expected, measured, &settings);
+        let advice = match is_replica {
+            true => replica_advice(expected, measured),
+            false => advice(expected, measured, &settings),
+        };
         let shown = |(id, peer): (&NodeId, &Peer)| {
             let latency = PeerLatency {
                 round_trip: peer.round_trips.median()?,
@@ -176,6 +180,19 @@ fn advice(
     Some(LatencyAdvice { value, reason, action })
 }
 
+/// The same for a replica. Its setting affects no election, so it may differ from the voters'.
+fn replica_advice(expected: Duration, measured: Option<Duration>) -> Option<LatencyAdvice> {
+    let LatencyAdvice { value, .. } = advice(expected, measured, &BTreeMap::new())?;
+    let reason = format!(
+        "the round trip to the voters plus the sync time is about {} ms, more than the {} ms that this replica's timers \
+         expect, so its requests may time out",
+        rounded_ms(measured?),
+        millis(expected)
+    );
+    let action = format!("Start this replica with --peer-latency {}ms", millis(value));
+    Some(LatencyAdvice { value, reason, action })
+}
+
 /// In steps of 10 ms from 100 ms on, so that all nodes usually give the same warning.
 fn rounded_ms(time: Duration) -> u64 {
     let ms = millis(time);
@@ -209,7 +226,7 @@ mod tests {
     /// The status of node 1, whose syncs take 2 ms, beside the voter 2.
     fn status(expected: u64, peers: impl IntoIterator<Item = (NodeId, Peer)>) -> LatencyStatus {
         let figures = Figures { syncs: samples(&[2, 2, 2]), peers: peers.into_iter().collect() };
-        figures.status(ms(expected), false, &[1, 2])
+        figures.status(ms(expected), false, &[1, 2], false)
     }
 
     #[test]
@@ -230,6 +247,15 @@ mod tests {
         assert_eq!(status(70, [(2, peer(&[900], 70, 2, 0))]).advice, None);
         let status = status(70, [(4, peer(&[900; 3], 900, 2, 900))]);
         assert_eq!((status.advice, status.peers[&4].round_trip), (None, ms(900)));
+    }
+
+    #[test]
+    fn a_distant_replica_is_told_only_its_own_setting() {
+        let peers = [(1, peer(&[200; 3], 70, 2, 3))].into();
+        let figures = Figures { syncs: samples(&[2, 2, 2]), peers };
+        let advice = |expected| figures.status(ms(expected), false, &[1], true).advice;
+        assert_eq!(advice(70).unwrap().action, "Start this replica with --peer-latency 250ms");
+        assert_eq!(advice(250), None);
     }
 
     #[test]
