@@ -5,6 +5,7 @@
 mod support;
 mod described;
 mod public_paths;
+mod malformed;
 mod cluster;
 mod websocket;
 mod changes;

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use roost_api::Freshness;
 use roost_api::access::{SignedOut, Suspension};
 use roost_service::Backend;
 
 use super::ApiError;
-use super::input::{By, Params};
+use super::input::{By, Params, Path};
 use super::route::{Route, delete, get, group, post, put};
 use super::unknown::NoBody;
 use crate::Context;

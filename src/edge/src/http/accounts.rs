@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
@@ -16,7 +16,7 @@ use roost_service::Backend;
 use utoipa::PartialSchema as _;
 
 use super::ApiError;
-use super::input::{By, Params};
+use super::input::{By, Params, Path};
 use super::route::{Route, delete, get, group, put};
 use super::unknown::NoBody;
 use crate::Context;

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use roost_api::authority::{Ca, TokenKeyRetired, TokenKeys};
 use roost_service::Admin;
 
 use super::ApiError;
-use super::input::By;
+use super::input::{By, Path};
 use super::route::{Route, delete, get, group, post};
 use super::unknown::NoBody;
 use crate::Context;

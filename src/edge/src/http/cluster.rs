@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use roost_api::cluster::NodeStatus;
@@ -16,7 +16,7 @@ use roost_protocol::ErrorCode;
 use roost_service::Admin;
 
 use super::ApiError;
-use super::input::{By, JsonBody, Params};
+use super::input::{By, JsonBody, Params, Path};
 use super::route::{Route, delete, get, group, post, put};
 use super::unknown::NoBody;
 use crate::Context;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use axum::http::StatusCode;
 use roost_api::conversations::{
     Conversation, ConversationChange, HistoryQuery, MembersQuery, NewConversation, NewMessage,
@@ -16,7 +16,7 @@ use roost_protocol::reply::{
 use roost_service::Backend;
 
 use super::ApiError;
-use super::input::{By, JsonBody, Params};
+use super::input::{By, JsonBody, Params, Path};
 use super::route::{Route, delete, get, group, patch, post, put};
 use super::unknown::NoBody;
 use crate::Context;

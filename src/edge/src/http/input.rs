@@ -9,13 +9,28 @@ use roost_config::auth::Rights;
 use roost_protocol::ErrorCode;
 use roost_service::{Authenticated, Proof};
 use serde::de::DeserializeOwned;
-use serde_path_to_error::{Path, Track};
+use serde_path_to_error::Track;
 use utoipa::openapi::path::ParameterIn;
 use utoipa::{IntoParams, ToSchema};
 
 use super::ApiError;
 use super::route::{Describe, Shape};
 use super::unknown::Unknown;
+
+/// The parameters in a path.
+pub(crate) struct Path<T>(pub(crate) T);
+
+impl<T: DeserializeOwned + Send, S: Send + Sync> FromRequestParts<S> for Path<T> {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
+        let read = axum::extract::Path::from_request_parts(parts, state).await;
+        read.map(|path| Self(path.0)).map_err(|_| {
+            let message = "a parameter in the path is not valid UTF-8, or is not a number where one is expected";
+            ApiError::new(ErrorCode::BadRequest, message)
+        })
+    }
+}
 
 /// A JSON body.
 pub(crate) struct JsonBody<T>(pub(crate) T);
@@ -38,6 +53,10 @@ impl<T: ToSchema> Describe for JsonBody<T> {
 }
 
 fn parse<T: DeserializeOwned>(bytes: &[u8], unknown: &Unknown) -> Result<T, ApiError> {
+    // serde would take its elements for the fields, in their order.
+    if bytes.trim_ascii_start().starts_with(b"[") {
+        return Err(ApiError::new(ErrorCode::BadRequest, "the request body is not a JSON object"));
+    }
     let mut json = serde_json::Deserializer::from_slice(bytes);
     let mut track = Track::new();
     let tracked = serde_path_to_error::Deserializer::new(&mut json, &mut track);
@@ -65,7 +84,7 @@ fn unread(why: &BytesRejection) -> ApiError {
 }
 
 /// Says which field of a body is wrong.
-fn unusable(why: &serde_json::Error, path: &Path) -> ApiError {
+fn unusable(why: &serde_json::Error, path: &serde_path_to_error::Path) -> ApiError {
     let text = why.to_string();
     let text = text.split(" at line ").next().unwrap_or_default();
     let message = match (path.iter().next(), text.rsplit_once(", expected ")) {
@@ -160,7 +179,8 @@ mod tests {
             (r#"{"secret": "hunter2"}"#, "`secret` is not a non-negative integer"),
             (r#"{"secret": 1, "kind": "hunter2"}"#, "`kind` is not `group` or `channel`"),
             (r#"{"secret": -2}"#, "`secret` is not a non-negative integer"),
-            ("[\"hunter2\"]", "`[0]` is not a non-negative integer"),
+            ("[\"hunter2\"]", "not a JSON object"),
+            (" [1, null]", "not a JSON object"),
             ("\"hunter2\"", "not a JSON object"),
             ("{hunter2}", "not valid JSON (line 1, column 2)"),
             (r#"{"secret": 1} hunter2"#, "trailing data"),

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use roost_api::Removed;
 use roost_api::queues::{
     QueueLimits, QueueOwner, RetentionDryRun, RetentionForecast, TrimForecast,
@@ -13,7 +13,7 @@ use roost_api::queues::{
 use roost_service::{Admin, Backend};
 
 use super::ApiError;
-use super::input::{By, JsonBody, Params};
+use super::input::{By, JsonBody, Params, Path};
 use super::route::{Route, delete, get, group, post, put};
 use super::tags::{IfMatch, WithETag};
 use super::unknown::NoBody;

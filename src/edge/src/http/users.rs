@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use roost_api::users::{
     ConversationList, ConversationsQuery, DeviceRemoval, Devices, PushRegistration, QueueQuery,
     UserRequest, UserResponse,
@@ -13,7 +13,7 @@ use roost_protocol::reply::{Noted, Page};
 use roost_service::Backend;
 
 use super::ApiError;
-use super::input::{By, JsonBody, Params};
+use super::input::{By, JsonBody, Params, Path};
 use super::route::{Route, delete, get, group, post, put};
 use super::unknown::NoBody;
 use crate::Context;

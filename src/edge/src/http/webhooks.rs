@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use axum::http::StatusCode;
 use roost_api::webhooks::{
     FeedRetention, NewWebhook, WebhookReplay, WebhookReplaying, WebhookSecret, WebhookSet, Webhooks,
@@ -12,7 +12,7 @@ use roost_api::{Deleted, Removed};
 use roost_service::Admin;
 
 use super::ApiError;
-use super::input::{By, JsonBody};
+use super::input::{By, JsonBody, Path};
 use super::route::{Route, delete, get, group, post, put};
 use super::unknown::NoBody;
 use crate::Context;
