@@ -63,6 +63,7 @@ impl Join {
         let settings = self.node.settings()?;
         let data = settings.data.clone().unwrap_or_else(|| DEFAULT_DATA.into());
         let keys = settings.keys.clone().unwrap_or_else(|| data.join("keys"));
+        let has_timing = settings.peer_latency.is_some() || settings.avoid_leading.is_some();
         let begun = Joined::read(&data)?;
         if begun.is_none() || !has_keys(&keys) {
             if data.join(IDENTITY_FILE).exists() {
@@ -83,6 +84,12 @@ impl Join {
             bail!(
                 "this node began to join as a voter: finish that without --replica, and then run \
                  `roost node demote`"
+            );
+        }
+        if has_timing && !self.node.is_check() {
+            note!(
+                "note: later starts need --peer-latency and --avoid-leading too, unless roost.toml or the environment \
+                 sets them"
             );
         }
         if self.no_start && !self.node.is_check() {

@@ -58,6 +58,9 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
     settings.extend(authorities.map(|file| ("webhook_authorities", file)));
     settings.extend(config.memory.0.map(|budget| ("memory", format!("{}MiB", budget >> 20))));
     settings.extend(config.max_connections.map(|count| ("max_connections", count.to_string())));
+    let latency = Some(config.peer_latency).filter(|timing| *timing != Default::default());
+    settings.extend(latency.map(|it| ("peer_latency", format!("{}ms", it.latency().as_millis()))));
+    settings.extend(config.avoid_leading.then(|| ("avoid_leading", "true".to_owned())));
     settings.push(("log", config.log.clone()));
     settings.extend(config.otlp.iter().map(|otlp| ("otlp_endpoint", otlp.url.to_string())));
     say!("These settings can be used:");

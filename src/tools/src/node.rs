@@ -11,6 +11,7 @@ use roost_api::nodes::{
     LeaderMoved, NewLeader, NewNode, NodeAdded, NodeAddress, NodeMoved, NodeRemoved,
     RemovedNodeKey, RoleChanged,
 };
+use roost_cluster::MAX_NODES;
 use roost_cluster::REPLICA_RULES;
 use roost_config::host_of;
 use tokio::time::sleep;
@@ -197,6 +198,11 @@ async fn invite(
     let cluster: NodeStatus = target.api()?.fetch(Method::GET, "/v1/cluster").await?;
     if let Some(node) = replaces.filter(|node| !cluster.nodes.contains_key(node)) {
         bail!("node {node} is not a member of this cluster");
+    }
+    if replaces.is_none() && cluster.nodes.len() >= MAX_NODES {
+        bail!(
+            "a cluster has at most {MAX_NODES} nodes, voters and replicas together: remove a node first"
+        );
     }
     let told = cluster.nodes.get(&cluster.node).map(|member| member.client_addr.clone());
     let address = told.context("the node did not report its address")?;

@@ -267,9 +267,10 @@ fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
             "it can't serve now: it knows no leader",
             "A majority of the nodes must run, and reach each other",
         ),
-        _ if status.warnings.iter().any(|it| it.code == "replica_not_serving") => {
-            trouble("it can't serve now, and redirects its clients", "The voters are not affected")
-        }
+        _ if status.warnings.iter().any(|it| it.code == "replica_not_serving") => trouble(
+            "it can't serve now, and redirects its clients",
+            "See its other warning for the cause",
+        ),
         Some(_) => trouble("it can't serve now: it is catching up", "Wait; no action is needed"),
     });
     let time = status.time.filter(|time| time.clock == ClockTrust::Contradicted).map(|time| {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use roost_api::Latency;
 use roost_api::Warning;
 use roost_api::authority::CaRotation;
 use roost_api::backups::BackupHealth;
@@ -52,6 +53,8 @@ struct Printed {
     backups: Option<BackupHealth>,
     #[serde(skip_serializing_if = "Option::is_none")]
     alarm: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    latency: Option<Latency>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<Warning>,
 }

@@ -11,7 +11,10 @@ pub(super) fn print(answers: &[Answer]) {
     let mut rows = vec![COLUMNS.map(str::to_owned)];
     for status in statuses(answers) {
         let Some(latency) = &status.latency else { continue };
-        let peers = latency.peers.iter();
+        let mut peers: Vec<_> = latency.peers.iter().collect();
+        // IDs are decimal text.
+        peers.sort_by_key(|(id, _)| id.len());
+        let peers = peers.into_iter();
         let trips: Vec<_> =
             peers.map(|(id, peer)| format!("{}: {:.1} ms", name(id), peer.round_trip_ms)).collect();
         let avoids = if latency.avoids_leading { " (avoids leading)" } else { "" };
