@@ -41,6 +41,9 @@ use crate::timing::Timing;
 use crate::types::{Entry, MemberNode, NodeId, TypeConfig, Vote};
 use crate::wire::{self, Reply, Request};
 
+/// After this time, an append in several calls reports what the peer has so far. Until it does, openraft purges none of its
+/// entries.
+const REPORT_AFTER: Duration = Duration::from_millis(500);
 /// How long a peer may take to make entries durable before they are sent again.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -118,6 +121,7 @@ impl Peer {
         mut rest: AppendEntriesRequest<TypeConfig>,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
         let first_prev = rest.prev_log_id;
+        let report_by = Instant::now() + self.timing().scale(REPORT_AFTER);
         loop {
             let (count, bytes) = fitting(&rest.entries, self.pacing.bytes());
             let later = rest.entries.split_off(count);
@@ -140,6 +144,9 @@ impl Peer {
             self.pacing.took(bytes, began.elapsed());
             if rest.entries.is_empty() {
                 return Ok(AppendEntriesResponse::Success);
+            }
+            if Instant::now() >= report_by {
+                return Ok(AppendEntriesResponse::PartialSuccess(last));
             }
             rest.prev_log_id = last;
         }
