@@ -82,7 +82,7 @@ impl Service {
     }
 
     /// Submits a backend's or administrator's command that no setting governs, within the budget.
-    pub async fn submit(
+    pub(crate) async fn submit(
         &self,
         command: Command,
         deadline: Instant,

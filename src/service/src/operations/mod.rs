@@ -38,7 +38,7 @@ use crate::errors::{submit_error, unexpected_reply};
 use crate::{Caller, Service};
 
 /// Has an error about a value name the field that holds it.
-pub fn field<T>(name: &str, read: Result<T, ErrorBody>) -> Result<T, ErrorBody> {
+pub(crate) fn field<T>(name: &str, read: Result<T, ErrorBody>) -> Result<T, ErrorBody> {
     read.map_err(|why| ErrorBody { message: format!("`{name}`: {}", why.message), ..why })
 }
 
