@@ -93,6 +93,18 @@ tests:
               to_do: 'roost status shows why. Free or add space on that node: once it is full, all nodes refuse sends'
   - interval: 30s
     input_series:
+      - {series: 'roost_file_parts_unavailable{instance="a"}', values: '2x40'}
+      - {series: 'roost_file_parts_unavailable{instance="b"}', values: '0x40'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: RoostFilesUnavailable
+        exp_alerts:
+          - exp_labels: {instance: 'a', severity: 'critical'}
+            exp_annotations:
+              summary: 'a finds no intact copy of 2 parts of files'
+              to_do: 'Start the nodes that are down. The log names the files; a backup may still have them'
+  - interval: 30s
+    input_series:
       - {series: 'roost_fsync_seconds_bucket{instance="a", le="1"}', values: '0+60x40'}
       - {series: 'roost_fsync_seconds_bucket{instance="a", le="2"}', values: '0+120x40'}
       - {series: 'roost_fsync_seconds_bucket{instance="a", le="+Inf"}', values: '0+120x40'}

@@ -46,6 +46,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is short of disk space, and eviction cannot help"
           to_do: "roost status shows why. Free or add space on that node: once it is full, all nodes refuse sends"
+      - alert: RoostFilesUnavailable
+        expr: roost_file_parts_unavailable > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} finds no intact copy of {{ $value }} parts of files"
+          to_do: "Start the nodes that are down. The log names the files; a backup may still have them"
       - alert: RoostSlowDisk
         expr: histogram_quantile(0.99, rate(roost_fsync_seconds_bucket[5m])) > 0.5
         for: 5m

@@ -27,6 +27,7 @@ use tokio::time::Instant;
 
 use crate::batch::{Batches, Queued, Size};
 use crate::claims::Claims;
+use crate::files::Files;
 use crate::fitness::Fitness;
 use crate::propose::Proposer;
 use crate::traces::Traces;
@@ -72,6 +73,7 @@ pub(crate) struct Route {
     pub(crate) traces: Traces,
     pub(crate) claims: Claims,
     pub(crate) fitness: Fitness,
+    pub(crate) files: Arc<Files>,
 }
 
 impl Route {

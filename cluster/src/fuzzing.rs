@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use roost_storage::command::{Command, Rejection, Reply};
-use roost_storage::model::{ConversationId, DeviceId, DeviceKind, ShardId, UserId};
+use roost_storage::model::{ConversationId, DeviceId, DeviceKind, FileId, Part, ShardId, UserId};
+use roost_storage::parts::PartName;
 use roost_storage::{Fault, codec};
 
 use crate::latency::Report;
@@ -49,6 +50,11 @@ pub fn samples() -> Vec<Vec<u8>> {
         Call::Traced { shard, requests: vec![Traced { trace: [1; 16], span: [2; 8], index: 7 }] },
         Call::Succeed { shard, wish: Wish::Number { peer_addr: "10.0.0.1:7071".to_owned() } },
     ];
+    let (part, bytes) = (Part::of(b"part", 300), Bytes::from_static(b"part"));
+    let name = PartName::new(FileId([7; 16]), 2, &part);
+    calls.push(Call::StorePart { shard, name, part, bytes: bytes.clone() });
+    calls.push(Call::FetchPart { shard, name, part });
+    calls.push(Call::Filled { shard, index: 300, ttl_ms: 3_000 });
     let mut online = Vec::new();
     if let (Ok(user), Ok(device)) = (UserId::new("bob"), DeviceId::new("web")) {
         let web = OnlineDevice { device: device.clone(), kind: DeviceKind::Web, since_ms: 300 };
@@ -82,6 +88,8 @@ pub fn samples() -> Vec<Vec<u8>> {
         Answer::Refused("no".to_owned()),
         Answer::Online(online),
         Answer::Heard,
+        Answer::Part(Some(bytes)),
+        Answer::Filled(true),
         Answer::Granted(Granted::Number(4)),
         Answer::State(Ok(StatePart { bytes: Bytes::from_static(b"part"), elected: Some((4, 3)) })),
     ];

@@ -1,5 +1,5 @@
-//! What the cluster lets go of: expired and needless messages, what queues hold beyond what is kept of them, and
-//! users and large conversations that were deleted. Large conversations are converted to streams the same way.
+//! What the cluster lets go of: expired and needless messages, what queues hold beyond what is kept of them, files
+//! that nothing holds, and users and large conversations that were deleted. Large conversations are converted to streams the same way.
 //!
 //! The leader looks through all that is stored now and then, and proposes what it finds, so that all nodes let go of
 //! the same.
@@ -12,7 +12,7 @@ use roost_storage::Fault;
 use roost_storage::command::Command;
 use roost_storage::eviction::EvictStep;
 use roost_storage::store::{
-    ExpirySearch, ReleaseSearch, StreamSearch, TraceSearch, TrimSearch, View,
+    ExpirySearch, FileSearch, ReleaseSearch, StreamSearch, TraceSearch, TrimSearch, View,
 };
 use tokio::time::{Instant, sleep};
 
@@ -121,6 +121,14 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
         step: |view, search, _| view.stream_upkeep(search),
         has_ended: StreamSearch::has_ended,
     };
+    let files = Search {
+        every: expire_every.min(TRIM_EVERY),
+        found: "deleted files that nothing holds",
+        begin: FileSearch::default,
+        step: |view, search, now_ms| view.unheld_files(search, now_ms),
+        has_ended: FileSearch::has_ended,
+    };
+    host::spawn(run(node(), files));
     host::spawn(run(node(), members));
     host::spawn(run(node(), streams));
     host::spawn(run(node(), unindexed));
@@ -136,6 +144,7 @@ struct Sweep {
     version: Option<u64>,
     messages: ReleaseSearch,
     queues: TrimSearch,
+    files: FileSearch,
     has_found: bool,
     has_ended: bool,
 }
@@ -143,7 +152,8 @@ struct Sweep {
 impl Sweep {
     fn new() -> Self {
         let (messages, queues) = (ReleaseSearch::for_eviction(), TrimSearch::for_eviction());
-        Self { version: None, messages, queues, has_found: false, has_ended: false }
+        let files = FileSearch::default();
+        Self { version: None, messages, queues, files, has_found: false, has_ended: false }
     }
 
     fn step(&mut self, view: &View<'_>, now_ms: u64) -> Result<Vec<Command>, Fault> {
@@ -154,7 +164,15 @@ impl Sweep {
             self.has_ended = true;
             return Ok(found);
         }
-        // Queues first: their items still have the exact times of their messages.
+        // The files of delivered messages go before any message does.
+        if !self.files.has_ended() {
+            found.extend(view.unheld_files(&mut self.files, now_ms)?);
+            if !self.files.has_ended() {
+                self.has_found |= !found.is_empty();
+                return Ok(found);
+            }
+        }
+        // Then queues: their items still have the exact times of their messages.
         if !self.queues.has_ended() {
             found.extend(view.overfull(&mut self.queues, now_ms)?);
         }

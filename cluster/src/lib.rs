@@ -15,6 +15,7 @@
 //! | [`scrub`], [`mending`], [`succession`] | finding damage on the disk; taking a neighbour's state, or a new number |
 //! | [`runs`] | noticing a node that starts from an older copy of its folder |
 //! | [`authority`] | sharing the key of the certificate authority; new certificates |
+//! | [`files`] | the bytes of files, beside the log |
 //! | [`letting_go`], [`room`] | what leaves the disks; whether they are full |
 //! | [`shortage`], [`eviction`] | whether deleting the oldest messages is the answer to a full disk, and how many |
 //! | [`nodes`], [`removal`] | who belongs to the cluster and leads it; who does no more |
@@ -39,6 +40,7 @@ mod claims;
 mod letting_go;
 mod shortage;
 mod eviction;
+mod files;
 mod fitness;
 mod forward;
 mod handover;
@@ -64,6 +66,7 @@ mod upkeep;
 
 pub use agreement::ClockTrust;
 pub use eviction::Forecast;
+pub use files::{FileError, FileStatus, FileWriter};
 pub use fitness::Unfit;
 pub use latency::{LatencyAdvice, LatencyStatus, PeerLatency};
 pub use letting_go::EXPIRE_EVERY;

@@ -10,6 +10,7 @@ use roost_raft::{NodeId, ProposeError, host};
 use roost_storage::model::{ConversationId, UserId};
 use tokio::time::Instant;
 
+use crate::files::{members, transfer};
 use crate::forward::{Route, Senders};
 use crate::mending::{Lent, StatePart};
 use crate::newcomer::Past;
@@ -83,6 +84,9 @@ impl Answers for Member {
             | Call::Traced { shard, .. }
             | Call::Past { shard }
             | Call::Succeed { shard, .. }
+            | Call::StorePart { shard, .. }
+            | Call::FetchPart { shard, .. }
+            | Call::Filled { shard, .. }
                 if shard != self.route.shard =>
             {
                 Answer::Refused(format!("shard {} is not on this node", shard.0))
@@ -119,6 +123,13 @@ impl Answers for Member {
             Call::Succeed { wish, .. } => {
                 let granted = succession::grant(&self.route, self.authority.clone(), from, wish);
                 Box::pin(granted).await.map_or_else(Answer::Refused, Answer::Granted)
+            }
+            Call::StorePart { name, part, bytes, .. } => {
+                transfer::take(&self.route, name, part, bytes).await
+            }
+            Call::FetchPart { name, part, .. } => transfer::give(&self.route, name, part).await,
+            Call::Filled { index, ttl_ms, .. } => {
+                Answer::Filled(members::fills(&self.route, index, deadline(ttl_ms)).await)
             }
             Call::Past { .. } => Answer::Past(Past::of(&self.route)),
             Call::Traced { requests, .. } => {

@@ -11,6 +11,7 @@ use roost_storage::command::Command;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use crate::files::members::check_leaving;
 use crate::forward::Route;
 use crate::newcomer::was_joining;
 use crate::wire::{Answer, Call, millis};
@@ -214,6 +215,7 @@ pub(crate) async fn carry_out(
         }
         NodeChange::Remove { node } => {
             leaves_majority(route, node).await?;
+            check_leaving(route, node, deadline).await?;
             // In this order: a leader that dies in between leaves a member, which the same request removes. The
             // other way round its number would be free again, and nobody would know that something is left to do.
             retire(route, node, deadline).await?;

@@ -10,6 +10,7 @@ use roost_raft::{MemberNode, NodeId};
 use roost_storage::Gather as _;
 use tokio::time::Instant;
 
+use crate::files::members::{check_leaving, may_vote};
 use crate::forward::Route;
 use crate::nodes::{ask_leader, hand_over, leaves_majority, meet, newest_number};
 use crate::room::Room;
@@ -81,7 +82,13 @@ pub(crate) async fn join(
             route.replica.add_learner(node, MemberNode { replica, ..member }, deadline).await?;
             Ok(NodeChanged::Done)
         }
-        _ => Ok(changed(route.replica.add_node(node, member, deadline).await?)),
+        known => {
+            if known.is_none() {
+                route.replica.add_learner(node, member.clone(), deadline).await?;
+            }
+            let is_filled = may_vote(route, node, deadline).await?;
+            Ok(changed(is_filled && route.replica.add_node(node, member, deadline).await?))
+        }
     }
 }
 
@@ -128,7 +135,8 @@ pub(crate) async fn promote(
             return refused(format!("node {node} cannot become a voter: {why}"));
         }
     }
-    Ok(changed(route.replica.promote(node, deadline).await?))
+    let is_filled = may_vote(route, node, deadline).await?;
+    Ok(changed(is_filled && route.replica.promote(node, deadline).await?))
 }
 
 /// Makes a member a replica, if this node leads. To demote itself, it has another voter lead and do that.
@@ -143,6 +151,7 @@ pub(crate) async fn demote(
         return ask_leader(route, successor, NodeChange::Demote { node }, deadline).await;
     }
     leaves_majority(route, node).await?;
+    check_leaving(route, node, deadline).await?;
     route.replica.demote(node, deadline).await?;
     Ok(NodeChanged::Done)
 }

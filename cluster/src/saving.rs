@@ -22,8 +22,10 @@ impl Cluster {
         self.inner.route.replica.write_part(after, names_history, to)
     }
 
-    /// Notes the first entry that no backup has yet, which the log keeps for a while; `None` where none follows it.
+    /// Notes the first entry that no backup has yet, which the log keeps for a while, as the disk keeps the
+    /// files that are deleted from there on; `None` where none follows it.
     pub fn keep_for_backup(&self, first: Option<u64>) {
+        self.inner.route.files.ledger.keep_from(first);
         self.inner.route.replica.keep_for_backup(first);
     }
 }

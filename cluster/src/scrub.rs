@@ -9,7 +9,7 @@ use roost_storage::Fault;
 use roost_storage::store::Scrub;
 use tokio::time::{Instant, sleep};
 
-use crate::Inner;
+use crate::{Inner, files};
 
 /// After a start, others have something to do.
 const FIRST_AFTER: Duration = Duration::from_secs(10 * 60);
@@ -41,6 +41,7 @@ pub(crate) async fn run(node: Weak<Inner>) {
             scrub = further;
             sleep((REST * part.elapsed()).max(LEAST_REST)).await;
         }
+        files::fill::scrub(&node, true).await;
         tracing::debug!(took = ?began.elapsed(), "finished a scrub of all stored data");
         rest = EVERY.saturating_sub(began.elapsed());
     }

@@ -22,7 +22,7 @@ const CALM_BELOW: u64 = 80;
 /// What takes the space on a node's disk, in bytes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct DiskUsage {
-    /// The store's current files.
+    /// The store's current files, and the parts of uploaded files.
     pub store: u64,
     /// The log.
     pub log: u64,

@@ -22,11 +22,13 @@ use roost_storage::command::Effect;
 use roost_storage::fs::Disk;
 use roost_storage::log::Log;
 use roost_storage::model::ShardId;
+use roost_storage::parts::Parts;
 use roost_storage::store::Store;
 use tokio::time::Instant;
 
 use crate::barrier::Barrier;
 use crate::claims::Claims;
+use crate::files::{self, Files};
 use crate::fitness::{self, Fitness};
 use crate::forward::{Forwarder, Route, Senders};
 use crate::letting_go;
@@ -193,17 +195,20 @@ impl PeerTransport for RaftTransport {
 struct Applied {
     observer: Arc<dyn Observer>,
     upkeep: Arc<Upkeep>,
+    files: Arc<Files>,
     store: Arc<Store>,
 }
 
 impl ApplyObserver for Applied {
     fn applied(&self, index: u64, effects: &[Effect]) {
         self.upkeep.applied(index, &self.store);
+        self.files.ledger.applied(index, effects);
         self.observer.applied(index, effects);
     }
 
     fn state_replaced(&self) {
         self.upkeep.state_replaced();
+        self.files.ledger.doubt_all();
         self.observer.state_replaced();
     }
 }
@@ -253,10 +258,18 @@ impl Cluster {
             let mut addresses = options.peers.clone();
             addresses.insert(options.node_id, options.peer_addr.clone());
             let transport = Transport::new(link.clone(), own.clone(), addresses);
-            let upkeep = Arc::new(Upkeep::new(options.measure_room.clone()));
+            let parts = {
+                let disk = disk.clone();
+                host::blocking(move || Parts::open(disk)).await
+            };
+            let unreadable = |why| StartError::Replica(format!("cannot list its files: {why}"));
+            let files = Arc::new(Files::new(parts.map_err(unreadable)?, life(&options)));
+            let measure = options.measure_room.clone().map(|measure| files.counted_in(measure));
+            let upkeep = Arc::new(Upkeep::new(measure));
             let applied = Applied {
                 observer: observer.clone(),
                 upkeep: upkeep.clone(),
+                files: files.clone(),
                 store: store.clone(),
             };
             let replica = Replica::start(
@@ -281,6 +294,7 @@ impl Cluster {
                 traces: Traces::default(),
                 claims: Claims::default(),
                 fitness: Fitness::default(),
+                files,
             });
             let is_called = Arc::new(AtomicBool::new(false));
             let member = Member {
@@ -312,6 +326,7 @@ impl Cluster {
             host::spawn(upkeep::run(node()));
             host::spawn(runs::keep(node(), runs));
             host::spawn(scrub::run(node()));
+            host::spawn(files::fill::run(node()));
             host::spawn(removal::watch(node()));
             host::spawn(news::leaders(node()));
             host::spawn(latency::run(node()));

@@ -6,7 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use roost_raft::{MemberNode, NodeId};
 use roost_storage::command::{Command, Outcome};
-use roost_storage::model::{ConversationId, DeviceId, ShardId, UserId};
+use roost_storage::model::{ConversationId, DeviceId, Part, ShardId, UserId};
+use roost_storage::parts::PartName;
 use roost_storage::{Fault, codec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -95,6 +96,12 @@ pub(crate) enum Call {
     Claims(Vec<Claim>),
     /// Which latency do you expect and measure, and can you lead?
     Latency,
+    /// Sync this part of a file. This call and those after it come with the ninth rules.
+    StorePart { shard: ShardId, name: PartName, part: Part, bytes: Bytes },
+    /// Give me this part, if you have it intact.
+    FetchPart { shard: ShardId, name: PartName, part: Part },
+    /// Have you every part that was committed up to this entry? Wait for that so long.
+    Filled { shard: ShardId, index: u64, ttl_ms: u64 },
 }
 
 /// Why a leader's work was not done.
@@ -127,7 +134,7 @@ pub(crate) enum Answer {
     Refused(String),
     /// To [`Call::AskOnline`]: those users who have any device there.
     Online(Vec<OnlineUser>),
-    /// To [`Call::Online`], [`Call::Typing`] and [`Call::Traced`].
+    /// To [`Call::Online`], [`Call::Typing`], [`Call::Traced`] and [`Call::StorePart`].
     Heard,
     /// To [`Call::ChangeNodes`].
     NodesChanged(Result<NodeChanged, NodeChangeError>),
@@ -151,6 +158,10 @@ pub(crate) enum Answer {
     AuthorityKey(Option<String>),
     /// To [`Call::Latency`].
     Latency(Report),
+    /// To [`Call::FetchPart`].
+    Part(Option<Bytes>),
+    /// To [`Call::Filled`].
+    Filled(bool),
 }
 
 /// Which kind of call [`Call::Raft`] is, as `serde` counts them.
@@ -191,7 +202,7 @@ mod tests {
     use std::fmt::Write as _;
 
     use roost_storage::command::{Rejection, Reply};
-    use roost_storage::model::DeviceKind;
+    use roost_storage::model::{DeviceKind, FileId};
     use roost_storage::store::Lineage;
 
     use super::*;
@@ -321,6 +332,26 @@ mod tests {
             (hex(&join), "01040403623a31010103"),
             (hex(&NodeChange::Promote { node: 4 }), "010504"),
             (hex(&NodeChange::Demote { node: 4 }), "010604"),
+        ]);
+    }
+
+    #[test]
+    fn parts_of_files_keep_their_bytes() {
+        let (shard, bytes) = (ShardId(0), Bytes::from_static(b"hi"));
+        let part = Part { attempt: 3, len: 2, checksum: 7 };
+        let name = PartName::new(FileId([0x11; 16]), 5, &part);
+        pinned([
+            (
+                hex(&Call::StorePart { shard, name, part, bytes: bytes.clone() }),
+                "01150011111111111111111111111111111111050203030207026869",
+            ),
+            (
+                hex(&Call::FetchPart { shard, name, part }),
+                "01160011111111111111111111111111111111050203030207",
+            ),
+            (hex(&Call::Filled { shard, index: 300, ttl_ms: 5 }), "011700fb2c0105"),
+            (hex(&Answer::Part(Some(bytes))), "011301026869"),
+            (hex(&Answer::Filled(true)), "011401"),
         ]);
     }
 

@@ -36,6 +36,9 @@ pub(crate) struct Roost {
     /// The cold tier's engine [default: the program's]
     #[arg(long, value_name = "NAME")]
     engine: Option<String>,
+    /// Settings for the nodes, as environment variables.
+    #[arg(skip)]
+    pub(crate) environment: Vec<(&'static str, &'static str)>,
 }
 
 /// A running cluster. It stops and vanishes with this value.
@@ -73,6 +76,7 @@ impl Roost {
             command.arg("--engine").arg(engine);
         }
         let supervisor = command
+            .envs(self.environment.iter().copied())
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())

@@ -70,6 +70,11 @@ impl Backend {
         Ok(serde_json::from_str(&body)?)
     }
 
+    /// Begins a request to the first node.
+    pub(crate) fn http(&self, method: reqwest::Method, path: &str) -> reqwest::RequestBuilder {
+        self.http.request(method, self.url(path)).bearer_auth(&self.token)
+    }
+
     /// Makes a request on behalf of a user.
     pub(crate) async fn request(&self, user: &str, request: Value) -> anyhow::Result<Value> {
         let url = self.url(&format!("/v1/users/{user}/requests"));

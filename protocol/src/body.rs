@@ -4,12 +4,16 @@
 //! `serde` value of its own: the types that hold one write its field through [`Body::field`].
 
 use std::fmt;
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::alphabet;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use bytes::Bytes;
+use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
+
+use crate::file::{Attachment, FileRef, Files};
 
 /// Standard alphabet, written with padding, read with or without.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -17,34 +21,64 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// A message's body. `Debug` shows its length only, so that no log shows a body.
+/// A message's body, with its files. `Debug` shows its length only, so that no log shows a body.
 #[derive(Clone, PartialEq, Eq, Default)]
-pub struct Body(Bytes);
+pub struct Body {
+    bytes: Bytes,
+    files: Option<Arc<Files>>,
+}
 
 impl Body {
     /// The bytes.
     pub fn as_bytes(&self) -> &[u8] {
-        &self.0
+        &self.bytes
     }
 
     /// The bytes, without copying them.
     pub fn into_bytes(self) -> Bytes {
-        self.0
+        self.bytes
     }
 
     /// The text, if the bytes are UTF-8.
     pub fn text(&self) -> Option<&str> {
-        std::str::from_utf8(&self.0).ok()
+        std::str::from_utf8(&self.bytes).ok()
     }
 
     /// Length in bytes.
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.bytes.len()
     }
 
     /// Whether there are no bytes.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.bytes.is_empty()
+    }
+
+    /// The same bytes with these files, for a message to send. An edit leaves a message's files as they are.
+    #[must_use]
+    pub fn with_files(self, files: Vec<FileRef>) -> Self {
+        Self { files: (!files.is_empty()).then(|| Arc::new(Files::Wanted(files))), ..self }
+    }
+
+    /// The files that a message to send asks for.
+    pub fn wanted_files(&self) -> &[FileRef] {
+        if let Some(Files::Wanted(files)) = self.files.as_deref() { files } else { &[] }
+    }
+
+    /// The same bytes with these files, for a message that was sent.
+    #[must_use]
+    pub fn with_attachments(self, files: Vec<Attachment>) -> Self {
+        Self { files: (!files.is_empty()).then(|| Arc::new(Files::Attached(files))), ..self }
+    }
+
+    /// The files of a message that was sent.
+    pub fn attachments(&self) -> &[Attachment] {
+        if let Some(Files::Attached(files)) = self.files.as_deref() { files } else { &[] }
+    }
+
+    /// A copy that does not keep alive the buffer that its bytes may be a slice of.
+    pub(crate) fn detached(&self) -> Self {
+        Self { bytes: Bytes::copy_from_slice(&self.bytes), files: self.files.clone() }
     }
 
     /// Reads base64, with or without padding.
@@ -56,40 +90,48 @@ impl Body {
     pub(crate) fn field(&self, text_format: bool) -> (&'static str, BodyField<'_>) {
         match self.text() {
             Some(text) => ("body", BodyField::Text(text)),
-            None if text_format => ("body_base64", BodyField::Base64(&self.0)),
-            None => ("body", BodyField::Binary(&self.0)),
+            None if text_format => ("body_base64", BodyField::Base64(&self.bytes)),
+            None => ("body", BodyField::Binary(&self.bytes)),
         }
     }
 }
 
 impl From<Bytes> for Body {
     fn from(bytes: Bytes) -> Self {
-        Self(bytes)
+        Self { bytes, files: None }
     }
 }
 
 impl From<Vec<u8>> for Body {
     fn from(bytes: Vec<u8>) -> Self {
-        Self(bytes.into())
+        Bytes::from(bytes).into()
     }
 }
 
 impl From<String> for Body {
     fn from(text: String) -> Self {
-        Self(text.into())
+        Bytes::from(text).into()
     }
 }
 
 impl From<&str> for Body {
     fn from(text: &str) -> Self {
-        Self(Bytes::copy_from_slice(text.as_bytes()))
+        Bytes::copy_from_slice(text.as_bytes()).into()
     }
 }
 
 impl fmt::Debug for Body {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Body({} bytes)", self.0.len())
+        write!(f, "Body({} bytes)", self.bytes.len())
     }
+}
+
+/// Writes the field `files`, unless there are none.
+pub(crate) fn serialize_files<M: SerializeMap>(
+    map: &mut M,
+    files: &[impl Serialize],
+) -> Result<(), M::Error> {
+    if files.is_empty() { Ok(()) } else { map.serialize_entry("files", files) }
 }
 
 /// A body on its way into an encoder.

@@ -105,6 +105,17 @@ impl<'de> Fields<'de> {
         self.take(name).map_or(Ok(Vec::new()), |value| ids(name, value, most))
     }
 
+    /// The elements of a list that may be absent.
+    pub(crate) fn list(&mut self, name: &str, most: usize) -> Result<Vec<Value<'de>>, Refusal> {
+        self.take(name).map_or(Ok(Vec::new()), |value| list(name, value, most))
+    }
+
+    /// Whether there is no body.
+    pub(crate) fn lacks_body(&self) -> bool {
+        let is_body = |key: &str| key == "body" || key == "body_base64";
+        !self.0.iter().any(|(key, value)| is_body(key) && !matches!(value, Value::Null))
+    }
+
     /// A small map of texts.
     pub(crate) fn optional_texts(
         &mut self,
@@ -259,11 +270,15 @@ impl<'de> Fields<'de> {
 }
 
 fn ids(name: &str, value: Value<'_>, most: usize) -> Result<Vec<CompactString>, Refusal> {
+    list(name, value, most)?.into_iter().map(|value| id(name, value)).collect()
+}
+
+fn list<'de>(name: &str, value: Value<'de>, most: usize) -> Result<Vec<Value<'de>>, Refusal> {
     match value {
         Value::List(values) if values.len() > most => {
             Err(Refusal::too_large(name, most, "elements"))
         }
-        Value::List(values) => values.into_iter().map(|value| id(name, value)).collect(),
+        Value::List(values) => Ok(values),
         Value::Other => Err(Refusal::unreadable(name, "a list")),
         _ => Err(Refusal::bad(name, "is not a list")),
     }

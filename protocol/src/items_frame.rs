@@ -102,8 +102,7 @@ impl Cache {
             slot.readers = 0;
             if out.len() - rest <= MAX_BYTES {
                 let mut message = message.clone();
-                // The body may be a slice of a large buffer, which must not stay alive.
-                message.body = message.body.as_bytes().to_vec().into();
+                message.body = message.body.detached();
                 let content = ItemContent::Message { conversation: conversation.clone(), message };
                 let rest = out[rest..].to_vec();
                 slot.encoded = Some(Box::new(Encoded { encoding, content, rest }));

@@ -39,6 +39,7 @@ mod decode_request;
 mod mend;
 mod decode_server;
 mod fields;
+mod file;
 mod items_frame;
 pub mod frame;
 pub mod websocket;
@@ -53,6 +54,7 @@ pub use code::{CloseCode, ErrorCode};
 pub use codec::{Encoding, FrameError, Framing};
 pub use compact_str::{CompactString, format_compact};
 pub use decode_request::RequestError;
+pub use file::{Attachment, FileRef};
 pub use item::{Item, ItemContent, Reacted, ReadMarker, Recalled};
 pub use message::Message;
 pub use model::{

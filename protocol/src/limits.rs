@@ -24,6 +24,8 @@ pub const MAX_TOKEN_BYTES: usize = 8 * 1024;
 pub const MAX_PUSH_TOKEN_BYTES: usize = 2_048;
 /// Longest text with which one user asks another to be a contact, in bytes.
 pub const MAX_GREETING_BYTES: usize = 1_024;
+/// Most files of one message.
+pub const MAX_FILES_PER_MESSAGE: usize = 10;
 /// Most users that a message mentions.
 pub const MAX_MENTIONS: usize = 50;
 /// Most bytes of the application's own data that a message has, names included.

@@ -8,7 +8,8 @@ use serde::de::{self, Visitor};
 use serde::ser::SerializeMap as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::body::Body;
+use crate::body::{Body, serialize_files};
+use crate::file::Attachment;
 use crate::more::{Extras, More, Reaction};
 
 /// A message: stored once, in its conversation.
@@ -33,11 +34,19 @@ pub struct Message {
     pub more: Option<Box<More>>,
 }
 
+impl Message {
+    /// Its files.
+    pub fn files(&self) -> &[Attachment] {
+        self.body.attachments()
+    }
+}
+
 impl Serialize for Message {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let (body_key, body) = self.body.field(serializer.is_human_readable());
         let optional = usize::from(self.content_type.is_some())
             + usize::from(self.expires_at_ms.is_some())
+            + usize::from(!self.files().is_empty())
             + self.more.as_ref().map_or(0, |more| more.fields());
         let mut map = serializer.serialize_map(Some(5 + optional))?;
         map.serialize_entry("seq", &self.seq)?;
@@ -54,6 +63,7 @@ impl Serialize for Message {
         if let Some(more) = &self.more {
             more.serialize_entries(&mut map)?;
         }
+        serialize_files(&mut map, self.files())?;
         map.end()
     }
 }
@@ -109,6 +119,9 @@ pub(crate) struct WireMessage {
     edited_at_ms: Option<u64>,
     #[serde(default)]
     reactions: Vec<Reaction>,
+    /// Its files.
+    #[serde(default)]
+    files: Vec<Attachment>,
 }
 
 impl TryFrom<WireMessage> for Message {
@@ -130,7 +143,7 @@ impl TryFrom<WireMessage> for Message {
             seq: wire.seq,
             sender: wire.sender,
             at_ms: wire.at_ms,
-            body,
+            body: body.with_attachments(wire.files),
             content_type: wire.content_type,
             client_id: wire.client_id.ok_or("a message must have a `client_id`")?,
             expires_at_ms: wire.expires_at_ms,

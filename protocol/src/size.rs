@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use compact_str::CompactString;
 
 use crate::body::Body;
+use crate::file::Attachment;
 use crate::limits::MAX_FRAME_BYTES;
 use crate::message::Message;
 use crate::model::{ConversationSummary, Member, Relation};
@@ -58,7 +59,7 @@ impl Message {
             + self.client_id.len()
             + self.content_type.as_ref().map_or(0, |text| text.len());
         let more = self.more.as_ref().map_or(0, |more| more.encoded_most());
-        MESSAGE_FIELDS + LONGEST_BYTE * (texts + self.body.len()) + 16 + more
+        MESSAGE_FIELDS + LONGEST_BYTE * (texts + self.body.len()) + 16 + more + self.files_bound()
     }
 
     /// An upper bound of its encoded length, in bytes.
@@ -69,6 +70,11 @@ impl Message {
             + self.content_type.as_deref().map_or(0, text)
             + body(&self.body)
             + self.more.as_ref().map_or(0, |more| more.encoded_bound())
+            + self.files_bound()
+    }
+
+    fn files_bound(&self) -> usize {
+        self.files().iter().map(Attachment::encoded_bound).sum()
     }
 }
 

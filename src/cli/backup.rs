@@ -8,13 +8,16 @@ use std::pin::pin;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
+use futures_util::FutureExt as _;
 use roost_api::backups::Backups;
 use roost_backups::{
-    Key, Origin, Place, Scratch, Source, Writer, check_backup, check_part, is_cluster_id,
-    name_of_keys, seal_keys,
+    Key, Name, Origin, Place, Scratch, Source, Stop, Unsaved, Writer, check_backup, check_part,
+    is_cluster_id, name_files, name_of_keys, save_files, seal_keys,
 };
 use roost_cluster::host::{self, unix_ms};
 use roost_config::path_parser;
+use roost_node::Restored;
+use roost_storage::model::Part;
 use roost_storage::store::Lineage;
 use roost_tools::api::ApiError;
 use roost_tools::exit::{Cause, Failure};
@@ -33,7 +36,8 @@ const COMMANDS: [&str; 4] = ["list", "verify", "schedule", "help"];
 /// Back up the cluster to a file, without downtime
 ///
 /// Any node can provide the backup, which includes every write acknowledged before it began. The file is read back
-/// before it gets its final name. Keys are not included: keep a copy of the key directory, or use --with-keys.
+/// before it gets its final name. Uploaded files are copied next to it, each once. Keys are not included:
+/// keep a copy of the key directory, or use --with-keys.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 #[command(after_help = "\
@@ -76,7 +80,7 @@ enum BackupCommand {
 
 /// Verify a backup by restoring it into a temporary directory
 ///
-/// The temporary directory (TMPDIR) needs about twice the backup's size. Given a directory, this verifies the
+/// The temporary directory (TMPDIR) needs about twice the backup's size, and that of its files. Given a directory, this verifies the
 /// newest full backup and all log parts after it. Given a log part, it also verifies the full backup and the parts
 /// before it.
 #[derive(Debug, Args)]
@@ -122,13 +126,22 @@ impl Verify {
 
     async fn check(&self, what: &str, chosen: &Chosen) -> anyhow::Result<()> {
         let key = || self.backup_key.clone().map_or_else(|| self.target.folders.backup_key(), Ok);
-        let last = number(chosen.verify(&key).await?.last.map_or(0, |position| position.index));
+        let Restored { last, files, missing_files, .. } = chosen.verify(&key).await?;
+        if !missing_files.is_empty() {
+            bail!(
+                "{what} can be restored, but these files are missing or corrupt: {}",
+                name_files(&missing_files)
+            );
+        }
+        let last = number(last.map_or(0, |position| position.index));
+        let files =
+            if files > 0 { format!(", with {} files", number(files)) } else { String::new() };
         let reach =
             chosen.reaches_ms().map_or_else(String::new, |ms| format!(", until {}", time(ms)));
         let parts = chosen.log.len();
         say!(
             "{what} is intact, and goes up to entry {last} (a full backup and {parts} log \
-             parts{reach})"
+             parts{reach}){files}"
         );
         Ok(())
     }
@@ -203,9 +216,46 @@ impl Backup {
             seal_keys(&self.target.folders.keys_folder()?, key, &sealed)?;
             place.put(&sealed, &name_of_keys(&name.text), &mut stop).await?;
         }
+        self.save_files(&place, &draft, &name, stop.as_mut()).await?;
         let bytes = draft.file().metadata()?.len();
         place.put(&draft.file(), &name.text, &mut stop).await?;
         say!("{} ({} bytes)", place.address(&name.text), number(bytes));
+        Ok(())
+    }
+
+    /// Copies the uploaded files that a draft needs.
+    async fn save_files(
+        &self,
+        place: &Place,
+        draft: &Draft,
+        name: &Name,
+        stop: Stop<'_>,
+    ) -> anyhow::Result<()> {
+        let (api, key) = (&self.target.api()?, draft.key.as_ref());
+        let file = Source::new("the new file", &draft.file(), || key.cloned().context("no key"))?;
+        let read = |name, part: Part| {
+            async move {
+                let (path, mut bytes) =
+                    (format!("/v1/backup/parts/{name}?checksum={:x}", part.checksum), Vec::new());
+                match api.each_part(&path, |piece| append_response(&mut bytes, piece)).await {
+                    Ok(()) => Ok(Some(bytes.into())),
+                    Err(why) => match why.downcast_ref() {
+                        Some(ApiError::Refused { code, .. }) if code == "not_found" => Ok(None),
+                        _ => Err(why),
+                    },
+                }
+            }
+            .boxed()
+        };
+        let gaps =
+            save_files(place, Unsaved { file, name, key, scratch: &draft.scratch }, &read, stop)
+                .await?;
+        if !gaps.is_empty() {
+            note!(
+                "warning: these files were not saved, since no reachable node has them any more: {}",
+                name_files(&gaps)
+            );
+        }
         Ok(())
     }
 

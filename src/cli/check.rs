@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::Args;
 use reqwest::Method;
+use roost_api::files::FileCheck;
 use roost_api::health::{CheckProgress, CheckReport};
 use roost_node::StoppedNode;
 use roost_storage::store::{Inspection, Share};
@@ -48,6 +49,9 @@ struct Report {
     kinds: Vec<Row>,
     conversations: Vec<Row>,
     users: Vec<Row>,
+    /// Only a running node reads its files.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    files: Option<FileCheck>,
 }
 
 #[derive(Debug, Serialize)]
@@ -78,7 +82,10 @@ impl Check {
         } else {
             report.print();
         }
-        match report.wrong {
+        let lost = report.files.map(|files| files.unavailable).filter(|parts| *parts > 0);
+        let lost = lost
+            .map(|parts| format!("no reachable node has an intact copy of {parts} parts of files"));
+        match report.wrong.or(lost) {
             Some(wrong) => Err(Failure::new(Cause::Unhealthy, wrong).into()),
             None => Ok(()),
         }
@@ -96,6 +103,7 @@ async fn look(data: &Path) -> anyhow::Result<Report> {
         kinds: rows(&kinds, |kind| kind),
         conversations: rows(&conversations, |id| id.as_str()),
         users: rows(&users, |id| id.as_str()),
+        files: None,
     })
 }
 
@@ -110,7 +118,7 @@ fn rows<T>(shares: &[(T, Share)], name: impl Fn(&T) -> &str) -> Vec<Row> {
 
 impl From<CheckReport> for Report {
     fn from(report: CheckReport) -> Self {
-        let CheckReport { node, applied, wrong, kinds, conversations, users, .. } = report;
+        let CheckReport { node, applied, wrong, kinds, conversations, users, files, .. } = report;
         let row = |name, records, bytes| Row { name, records, bytes };
         let kinds = kinds.into_iter().map(|it| row(it.kind, it.records, it.bytes)).collect();
         let conversations = conversations
@@ -118,7 +126,7 @@ impl From<CheckReport> for Report {
             .map(|it| row(it.conversation, it.records, it.bytes))
             .collect();
         let users = users.into_iter().map(|it| row(it.user, it.records, it.bytes)).collect();
-        Self { node, applied, wrong, kinds, conversations, users }
+        Self { node, applied, wrong, kinds, conversations, users, files: Some(files) }
     }
 }
 
@@ -127,6 +135,16 @@ impl Report {
         let applied = self.applied.map_or_else(|| "-".to_owned(), number);
         let state = if self.wrong.is_none() { "is intact" } else { "IS CORRUPT" };
         say!("node {} {state}, up to entry {applied}", self.node);
+        if let Some(FileCheck {
+            files: files @ 1.., bytes, corrupt, pending, unavailable, ..
+        }) = self.files
+        {
+            let [files, bytes, corrupt, pending, unavailable] =
+                [files, bytes, corrupt, pending, unavailable].map(number);
+            say!(
+                "files: {files} in {bytes} bytes, {pending} being fetched; parts: {corrupt} found corrupt since the start, {unavailable} unavailable"
+            );
+        }
         let tables = [
             ("contents", &self.kinds),
             ("largest conversations", &self.conversations),

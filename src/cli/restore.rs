@@ -2,6 +2,7 @@
 
 pub(super) mod chosen;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::UNIX_EPOCH;
 
@@ -10,6 +11,7 @@ use clap::Args;
 use roost_backups::{KEY_FILE, name_of_keys, open_keys, write_keys};
 use roost_config::path_parser;
 use roost_node::{Restored, check_empty};
+use roost_storage::model::FileId;
 use roost_tools::output::{note, number, say, time};
 
 use self::chosen::{Chosen, fetch};
@@ -78,10 +80,11 @@ impl Restore {
         note!("reading {} and {} log parts{reach}", chosen.backup, chosen.log.len());
         let data = config.data.display();
         if self.node.is_check() {
-            let Restored { counts, .. } = tokio::select! {
+            let Restored { counts, missing_files, .. } = tokio::select! {
                 restored = chosen.verify(&key) => restored?,
                 why = interruption()? => return Err(why),
             };
+            list_missing(&missing_files);
             let (messages, users) = (number(counts.messages), number(counts.users));
             say!("{data} would have {messages} messages of {users} users; nothing was changed");
             return Ok(());
@@ -92,7 +95,9 @@ impl Restore {
             .ancestors()
             .find(|it| it.is_dir())
             .context("no parent of the data directory exists")?;
-        let Restored { counts, token_keys, .. } = chosen.restore(&config, &key, near).await?;
+        let Restored { counts, token_keys, missing_files, .. } =
+            chosen.restore(&config, &key, near).await?;
+        list_missing(&missing_files);
         if let Some(old_keys) = &old_keys {
             write_keys(old_keys, &keys)?;
         }
@@ -102,6 +107,12 @@ impl Restore {
             "{data} has {messages} messages of {users} users now. Start it: roost serve --data {data}"
         );
         Ok(())
+    }
+}
+
+fn list_missing(files: &BTreeSet<FileId>) {
+    for id in files {
+        note!("warning: file {id} is missing from the backups, or corrupt there");
     }
 }
 

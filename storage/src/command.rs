@@ -25,8 +25,8 @@ pub use self::parts::{
 use crate::eviction::EvictStep;
 use crate::feed::{Answer, FeedKept, FullAnswer, WebhookSettings};
 use crate::model::{
-    ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, Retention, Role, Trace,
-    UserId, WebhookId,
+    ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, FileId, Part, Retention,
+    Role, Trace, Upload, UserId, WebhookId,
 };
 use crate::note::About;
 
@@ -482,5 +482,52 @@ pub enum Command {
     TrimStream {
         /// Which.
         conversation: ConversationId,
+    },
+    /// Begins an upload, before any of its parts is written. Since the ninth rules, like those below.
+    BeginFile {
+        /// Who uploads.
+        owner: UserId,
+        /// What.
+        upload: Box<Upload>,
+        /// The most bytes that the owner's files may take with it.
+        quota: u64,
+    },
+    /// Commits parts that a majority has synced. The first one replaces the file's last part if that is short.
+    AddParts {
+        /// Of which file.
+        id: FileId,
+        /// How many of its bytes were stored before; with another count, it is refused as changed.
+        offset: u64,
+        /// The number of the part in which that offset lies. A backup of the log needs it to name the parts.
+        first: u32,
+        /// At most [`MAX_PARTS_PER_COMMAND`](crate::limits::MAX_PARTS_PER_COMMAND).
+        parts: Vec<Part>,
+    },
+    /// Ends an upload, or a file that was never sent.
+    CancelFile {
+        /// Who uploaded it.
+        owner: UserId,
+        /// Which.
+        id: FileId,
+    },
+    /// Sets the [note about a user](About::User), with a file as its picture. Any other such note ends that.
+    SetProfile {
+        /// Whose.
+        user: UserId,
+        /// The note.
+        #[serde(deserialize_with = "copied")]
+        profile: Bytes,
+        /// The picture.
+        picture: FileId,
+    },
+    /// Releases the files of delivered messages, as far as their time is up when it is applied: the nodes' own.
+    EndDelivered {
+        /// At most [`FILES_PER_STEP`](crate::limits::FILES_PER_STEP), each by its conversation and sequence.
+        messages: Vec<(ConversationId, u64)>,
+    },
+    /// Deletes files, as far as nothing holds them and their time is up when it is applied: the nodes' own.
+    DropFiles {
+        /// At most as many.
+        files: Vec<FileId>,
     },
 }

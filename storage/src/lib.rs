@@ -14,7 +14,8 @@
 //! 6. [`log`]: the durable, ordered Raft log;
 //! 7. [`engine`]: the cold tier's engine trait and its implementations;
 //! 8. `cold`: the cold tier: atomic checkpoints and snapshots over such an engine;
-//! 9. [`store`]: the hot tier, `apply`, queries, checkpoints, snapshots.
+//! 9. [`store`]: the hot tier, `apply`, queries, checkpoints, snapshots;
+//! 10. [`parts`]: the bytes of files, which are not in the log or the store.
 
 pub mod limits;
 pub mod model;
@@ -31,6 +32,7 @@ pub mod log;
 pub mod engine;
 pub(crate) mod cold;
 pub mod store;
+pub mod parts;
 
 pub mod planted;
 

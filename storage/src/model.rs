@@ -3,6 +3,8 @@
 //! Ids are opaque UTF-8 strings of 1 to [`MAX_ID_BYTES`] bytes; the store gives them no meaning.
 //! Sequences start at 1 and have no gaps; 0 stands for "before the first".
 
+mod file;
+mod id;
 mod item;
 mod more;
 mod people;
@@ -10,14 +12,18 @@ mod retention;
 mod stored;
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::num::NonZeroU64;
 
 use bytes::Bytes;
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize, Serializer};
-use sha2::{Digest as _, Sha256};
+use serde::{Deserialize, Serialize};
 
+pub(crate) use self::file::Delivered;
+pub use self::file::{
+    Attachment, FileId, FileRecord, FileRef, FileUsage, Files, Holder, InvalidFileId, Keeping,
+    PICTURE_PREFIX, Part, Upload,
+};
+pub use self::id::{ClientId, ConversationId, DeviceId, InvalidId, SettingId, UserId, WebhookId};
 pub use self::item::{Item, ItemContent};
 pub use self::more::{Card, Extras, More, Reaction, Tone};
 pub use self::people::{
@@ -26,192 +32,6 @@ pub use self::people::{
 pub(crate) use self::retention::Lifetimes;
 pub use self::retention::{LetGo, Retention};
 use self::stored::{StoredConversation, StoredDevice, StoredMessage};
-use crate::limits::MAX_ID_BYTES;
-
-/// An id that is empty or longer than [`MAX_ID_BYTES`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("an id has 1 to {MAX_ID_BYTES} bytes")]
-pub struct InvalidId;
-
-fn check_id(text: &str) -> Result<(), InvalidId> {
-    if text.is_empty() || text.len() > MAX_ID_BYTES { Err(InvalidId) } else { Ok(()) }
-}
-
-macro_rules! id {
-    ($(#[$doc:meta])* $name:ident) => {
-        $(#[$doc])*
-        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
-        #[serde(try_from = "CompactString")]
-        pub struct $name(CompactString);
-
-        impl $name {
-            /// Takes a string of 1 to [`MAX_ID_BYTES`] bytes.
-            ///
-            /// # Errors
-            /// [`InvalidId`] for any other length.
-            pub fn new(text: impl AsRef<str>) -> Result<Self, InvalidId> {
-                let text = text.as_ref();
-                check_id(text)?;
-                Ok(Self(CompactString::new(text)))
-            }
-
-            /// The id's text.
-            pub fn as_str(&self) -> &str {
-                &self.0
-            }
-        }
-
-        impl TryFrom<CompactString> for $name {
-            type Error = InvalidId;
-            fn try_from(text: CompactString) -> Result<Self, InvalidId> {
-                check_id(&text)?;
-                Ok(Self(text))
-            }
-        }
-
-        impl Serialize for $name {
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                serializer.serialize_str(&self.0)
-            }
-        }
-
-        impl From<$name> for CompactString {
-            fn from(id: $name) -> Self {
-                id.0
-            }
-        }
-
-        impl std::str::FromStr for $name {
-            type Err = InvalidId;
-            fn from_str(text: &str) -> Result<Self, InvalidId> {
-                Self::new(text)
-            }
-        }
-
-        impl fmt::Display for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(&self.0)
-            }
-        }
-
-        impl fmt::Debug for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(f, "{:?}", self.0.as_str())
-            }
-        }
-    };
-}
-
-id!(
-    /// An account of the embedding application. It exists when it is first named.
-    UserId
-);
-id!(
-    /// One terminal of a user, unique among that user's devices.
-    DeviceId
-);
-id!(
-    /// A conversation: derived for a direct one, assigned by the store for the others.
-    ConversationId
-);
-id!(
-    /// An administrator's name for a webhook.
-    WebhookId
-);
-id!(
-    /// The name of a setting that all nodes of a cluster share.
-    SettingId
-);
-id!(
-    /// A sender's own name for one send, the key of the dedup window.
-    ClientId
-);
-
-impl UserId {
-    /// The owner of the queue that tells of everything: no user. Nobody who comes from outside may have this id.
-    pub fn feed() -> Self {
-        Self(CompactString::const_new("\0feed"))
-    }
-
-    /// Who stands in the place of the `n`th user that was deleted.
-    pub(crate) fn successor(n: u64) -> Self {
-        Self(CompactString::new(format!("deleted-{n:x}")))
-    }
-
-    /// Whether it has the form of a [successor](UserId::successor).
-    pub(crate) fn may_be_successor(&self) -> bool {
-        self.0.starts_with("deleted-")
-    }
-
-    /// Whether this is [`UserId::feed`].
-    pub fn is_feed(&self) -> bool {
-        self.0 == "\0feed"
-    }
-}
-
-impl DeviceId {
-    /// The device of command-line calls that do not read the queue.
-    pub const CALLER: &str = "cli-send";
-    /// The device of command-line calls that read the queue and never acknowledge.
-    pub const VIEWER: &str = "cli-view";
-
-    /// Whether it is one of these two. No message waits for such a device, unless it has acknowledged something.
-    pub fn is_passive(&self) -> bool {
-        [Self::CALLER, Self::VIEWER].contains(&self.as_str())
-    }
-}
-
-impl ConversationId {
-    /// The direct conversation of two users, the same for either order.
-    pub fn direct(a: &UserId, b: &UserId) -> Self {
-        let (low, high) = if a <= b { (a, b) } else { (b, a) };
-        let mut hash = Sha256::new();
-        // The length separates ("ab", "c") from ("a", "bc").
-        hash.update([low.as_str().len() as u8]);
-        hash.update(low.as_str());
-        hash.update(high.as_str());
-        Self::hashed(hash)
-    }
-
-    /// The direct conversation that follows this one after a deletion. Each of the two comes with the successor of its
-    /// name's last owner, if it had one; their order does not matter.
-    #[must_use]
-    pub fn after_deletion(&self, mut successors: [Option<&UserId>; 2]) -> Self {
-        successors.sort();
-        let mut hash = Sha256::new();
-        // No user's id has the length 0, so this is never the input of a first conversation.
-        hash.update([0]);
-        hash.update(self.as_str());
-        for successor in successors.into_iter().flatten() {
-            hash.update(successor.as_str());
-        }
-        Self::hashed(hash)
-    }
-
-    /// Whether it is that of a direct conversation.
-    pub(crate) fn is_direct(&self) -> bool {
-        self.0.starts_with("d-")
-    }
-
-    fn hashed(hash: Sha256) -> Self {
-        let mut text = CompactString::const_new("d-");
-        for byte in &hash.finalize()[..16] {
-            for nibble in [byte >> 4, byte & 0xf] {
-                text.push(char::from_digit(u32::from(nibble), 16).expect("four bits are a digit"));
-            }
-        }
-        Self(text)
-    }
-
-    /// The `n`th conversation that the store made in `shard`.
-    pub fn assigned(kind: ConversationKind, shard: ShardId, n: u64) -> Self {
-        let letter = match kind {
-            ConversationKind::Channel => 'c',
-            ConversationKind::Group | ConversationKind::Direct => 'g',
-        };
-        Self(CompactString::new(format!("{letter}-{:x}-{n:x}", shard.0)))
-    }
-}
 
 /// One Raft group with its own log, state and queues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -315,12 +135,16 @@ impl ConversationRecord {
 
     /// The newest message that is gone, with a deletion or since nobody needs it any more; 0 for none.
     pub fn gone_to(&self) -> u64 {
-        let deleted_to = match self.existence {
+        self.deleted_to().max(self.let_go.to)
+    }
+
+    /// The newest message that is gone with a deletion; 0 for none.
+    pub(crate) fn deleted_to(&self) -> u64 {
+        match self.existence {
             Existence::Lasting => 0,
             Existence::Deleted => self.tail,
             Existence::Renewed { after } => after,
-        };
-        deleted_to.max(self.let_go.to)
+        }
     }
 
     /// The oldest message that has a place in the store. The newest one always has: it tells when the
@@ -430,6 +254,11 @@ impl Message {
     /// Whether it says something that it did not when it was sent.
     pub(crate) fn has_changed(&self) -> bool {
         self.changed.is_some() || self.more.as_ref().is_some_and(|more| !more.reactions.is_empty())
+    }
+
+    /// The files that it holds.
+    pub fn files(&self) -> &[Attachment] {
+        self.more.as_ref().map_or(&[], |more| more.extras.files.attached())
     }
 
     /// Whether it counts as unread, and is notified of.

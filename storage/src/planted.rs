@@ -104,6 +104,12 @@ bugs! {
     WrittenAndSubscribed = "written-and-subscribed",
     /// A stream without subscribers drops its events, though former members' queues refer to them.
     FloorIgnoresFormerMembers = "floor-ignores-former-members",
+    /// A part of a file is reported as stored before it is synced.
+    PartNotSynced = "part-not-synced",
+    /// A part of a file counts as stored once one node has it.
+    PartOnOneNode = "part-on-one-node",
+    /// The deletion of a file does not check again that nothing holds it.
+    HeldFileDropped = "held-file-dropped",
 }
 
 #[cfg(feature = "planted")]

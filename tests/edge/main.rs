@@ -30,6 +30,7 @@ mod token_keys;
 mod places;
 mod ports;
 mod files;
+mod attachments;
 mod installing;
 mod messages;
 mod monitoring;

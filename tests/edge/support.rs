@@ -116,6 +116,8 @@ impl TestNode {
             memory: roost::config::MemoryBudget::default(),
             dirty_bytes: 64 * 1024 * 1024,
             log_keep_entries: 1_000,
+            max_file_size: 100 << 20,
+            file_quota: 1 << 30,
             max_disk: None,
             min_free: None,
             token_public_keys: Vec::new(),

@@ -23,6 +23,7 @@ mod mending;
 mod replicas;
 mod lost_nodes;
 mod folders;
+mod files;
 mod authority;
 mod hooks;
 mod otlp;

@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
+use crate::files;
 use crate::harness::{Cluster, DEADLINE, eventually};
 
 const PAGE: &str = include_str!("../../docs/operations/proxy.md");
@@ -76,4 +77,31 @@ fn a_web_page_connects_through_nginx() {
     let nginx = Nginx::start(cluster.address(0), without_host);
     assert_eq!(nginx.web_page(), "HTTP/1.1 403");
     assert!(cluster.printed(0).contains("allowed_origins"), "{}", cluster.printed(0));
+}
+
+#[test]
+#[ignore = "needs nginx and curl"]
+fn curl_uploads_a_file_and_reads_ranges_through_nginx() {
+    let (cluster, bytes) = (files::start(1, &[]), files::content(3 << 20));
+    let (nginx, file) =
+        (Nginx::start(cluster.address(0), str::to_owned), cluster.folder().join("file"));
+    fs::write(&file, &bytes).unwrap();
+    let token = cluster.token(&["alice"]);
+    let curl = |path: &str, arguments: &[&str]| {
+        let mut curl = Command::new("curl");
+        curl.args(["--silent", "--fail", "--noproxy", "*", "--oauth2-bearer", &token])
+            .args(arguments);
+        let output = curl.arg(format!("http://{}/v1/files{path}", nginx.address)).output().unwrap();
+        assert!(output.status.success(), "{arguments:?}: {}", output.status);
+        output.stdout
+    };
+    let (file, form) = (file.to_str().unwrap(), format!("file=@{}", file.display()));
+    for answer in
+        [curl("?name=a", &["-X", "POST", "-T", file]), curl("?size=3145728", &["-F", &form])]
+    {
+        let answer: serde_json::Value = serde_json::from_slice(&answer).unwrap();
+        let path = format!("/{}", answer["file"]["id"].as_str().unwrap());
+        assert!(curl(&path, &[]) == bytes);
+        assert!(curl(&path, &["--range", "1048570-2097160"]) == bytes[1_048_570..=2_097_160]);
+    }
 }

@@ -53,6 +53,7 @@ struct Inner {
 struct Peer {
     short: Line,
     long: Line,
+    files: Line,
     /// Why it was refused, or refused this node, the last time: that is said once, not at each new attempt.
     refusal: Mutex<Option<String>>,
     /// Where it says that it is, while the membership has it elsewhere.
@@ -61,11 +62,29 @@ struct Peer {
     missed: AtomicUsize,
 }
 
-impl Peer {
-    /// The one for a call.
-    fn line(&self, call: &[Bytes]) -> &Line {
+/// One of a peer's connections.
+#[derive(Clone, Copy)]
+enum Lane {
+    Short,
+    Long,
+    Files,
+}
+
+impl Lane {
+    /// The one for a call that is not about files.
+    fn of(call: &[Bytes]) -> Self {
         let bytes: usize = call.iter().map(Bytes::len).sum();
-        if bytes < LONG_CALL_BYTES { &self.short } else { &self.long }
+        if bytes < LONG_CALL_BYTES { Self::Short } else { Self::Long }
+    }
+}
+
+impl Peer {
+    fn line(&self, lane: Lane) -> &Line {
+        match lane {
+            Lane::Short => &self.short,
+            Lane::Long => &self.long,
+            Lane::Files => &self.files,
+        }
     }
 }
 
@@ -209,7 +228,7 @@ impl Transport {
         deadline: Instant,
     ) -> Option<Answer> {
         let call = encoded(call);
-        let live = timeout_at(deadline, self.connection(target, Some(node), &call)).await;
+        let live = timeout_at(deadline, self.connection(target, Some(node), Lane::of(&call))).await;
         live.ok()?.ok().filter(|live| live.connection.version() >= PEER_VERSION)?;
         self.send(target, Some(node), call, deadline).await.ok()
     }
@@ -221,7 +240,7 @@ impl Transport {
         node: &MemberNode,
         deadline: Instant,
     ) -> Option<u8> {
-        let live = timeout_at(deadline, self.connection(target, Some(node), &[])).await;
+        let live = timeout_at(deadline, self.connection(target, Some(node), Lane::Short)).await;
         Some(live.ok()?.ok()?.connection.version())
     }
 
@@ -239,11 +258,32 @@ impl Transport {
         call: Vec<Bytes>,
         deadline: Instant,
     ) -> Result<Answer, TransportError> {
+        self.send_on(Lane::of(&call), (target, node), call, deadline).await
+    }
+
+    /// [`Transport::call`] over the connection for parts of files, where it holds up no other call.
+    pub(crate) async fn call_for_files(
+        &self,
+        target: NodeId,
+        node: &MemberNode,
+        call: &Call,
+        deadline: Instant,
+    ) -> Result<Answer, TransportError> {
+        self.send_on(Lane::Files, (target, Some(node)), encoded(call), deadline).await
+    }
+
+    async fn send_on(
+        &self,
+        lane: Lane,
+        (target, node): (NodeId, Option<&MemberNode>),
+        call: Vec<Bytes>,
+        deadline: Instant,
+    ) -> Result<Answer, TransportError> {
         let unreachable = |reason: String| {
             self.inner.trouble.notify_one();
             TransportError::Unreachable(reason)
         };
-        let live = timeout_at(deadline, self.connection(target, node, &call))
+        let live = timeout_at(deadline, self.connection(target, node, lane))
             .await
             .map_err(|_| unreachable("timed out while connecting".to_owned()))?
             .map_err(unreachable)?;
@@ -321,9 +361,9 @@ impl Transport {
         &self,
         target: NodeId,
         node: Option<&MemberNode>,
-        call: &[Bytes],
+        lane: Lane,
     ) -> Result<Arc<Live>, String> {
-        let live = self.any_connection(target, node, call).await?;
+        let live = self.any_connection(target, node, lane).await?;
         check_store(node, &live.hello).inspect_err(|reason| self.refused(target, reason))?;
         Ok(live)
     }
@@ -332,10 +372,10 @@ impl Transport {
         &self,
         target: NodeId,
         node: Option<&MemberNode>,
-        call: &[Bytes],
+        lane: Lane,
     ) -> Result<Arc<Live>, String> {
         let peer = self.peer(target);
-        let line = peer.line(call);
+        let line = peer.line(lane);
         if let Some(live) = line.live() {
             return Ok(live);
         }
@@ -344,11 +384,10 @@ impl Transport {
             return Ok(live);
         }
         // Connecting takes three round trips and a heartbeat waits for one, so the attempt outlasts its caller.
-        let is_long = std::ptr::eq(line, &raw const peer.long);
         let (transport, node) = (self.clone(), node.cloned());
         let (done, made) = oneshot::channel();
         host::spawn(async move {
-            let made = transport.make(target, node.as_ref(), is_long).await;
+            let made = transport.make(target, node.as_ref(), lane).await;
             drop(making);
             let _ = done.send(made);
         });
@@ -360,10 +399,10 @@ impl Transport {
         &self,
         target: NodeId,
         node: Option<&MemberNode>,
-        is_long: bool,
+        lane: Lane,
     ) -> Result<Arc<Live>, String> {
         let peer = self.peer(target);
-        let line = if is_long { &peer.long } else { &peer.short };
+        let line = peer.line(lane);
         let turn = peer.missed.load(Ordering::Relaxed);
         let address = self.address(target, node).ok_or("its address is not known")?;
         let connecting = self.connect(target, node, &address, true);
@@ -371,7 +410,7 @@ impl Transport {
             .await
             .unwrap_or_else(|_| Err(format!("{address} does not respond")))
             .inspect_err(|_| {
-                // Once for both lines: two steps may lead back to the same address.
+                // Once for all lines: two steps may lead back to the same address.
                 let relaxed = Ordering::Relaxed;
                 let _ = peer.missed.compare_exchange(turn, turn + 1, relaxed, relaxed);
             })?;
@@ -429,7 +468,7 @@ impl Transport {
     pub(crate) fn peer_restarted(&self, hello: &Hello) {
         let peer = self.inner.peers.lock().get(&hello.node_id).cloned();
         let Some(peer) = peer else { return };
-        for line in [&peer.short, &peer.long] {
+        for line in [&peer.short, &peer.long, &peer.files] {
             let old = line.live.lock().take_if(|live| live.hello.incarnation != hello.incarnation);
             if let Some(live) = old {
                 live.connection.close();

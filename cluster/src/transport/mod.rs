@@ -1,7 +1,8 @@
 //! Peers over TCP with mutual TLS.
 //!
 //! A node calls each peer over connections of its own, many calls at a time; long ones have a
-//! connection to themselves, so that a large append holds up no heartbeat. Both sides prove by
+//! connection to themselves, so that a large append holds up no heartbeat, and parts of files have a third.
+//! Both sides prove by
 //! certificate which node they are (`node-<id>.roost`), then say in a [`Hello`] which data folder they
 //! run on: a folder that was wiped can't come back under its old number.
 //!

@@ -37,10 +37,10 @@ const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 /// Connections that did not greet yet; past that, the one that takes the longest makes room for the
 /// next. A peer greets at once.
 const MAX_UNGREETED: usize = 64;
-/// Connections of peers: two each, and those that broke off and are not noticed yet.
+/// Connections of peers: three each, and those that broke off and are not noticed yet.
 const MAX_GREETED: usize = 4 * MAX_NODES;
 /// Files that peers may need: both of these, and this node's own connections to them.
-pub const PEER_FILES: usize = MAX_UNGREETED + MAX_GREETED + 2 * MAX_NODES;
+pub const PEER_FILES: usize = MAX_UNGREETED + MAX_GREETED + 3 * MAX_NODES;
 /// Bytes of one connection's calls that are worked on at the same time.
 const MAX_BYTES_UNDER_WAY: usize = 32 * 1024 * 1024;
 /// What a call counts for at least, so that there are no more than 512 of them.

@@ -4,8 +4,9 @@ use compact_str::CompactString;
 use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 
-use crate::body::Body;
+use crate::body::{Body, serialize_files};
 use crate::fields::{Fields, FromFields, Refusal};
+use crate::file::FileRef;
 use crate::limits::{MAX_CONTENT_TYPE_BYTES, MAX_REACTION_BYTES};
 use crate::more::Extras;
 
@@ -46,8 +47,9 @@ impl SendMessage {
         serializer: S,
     ) -> Result<S::Ok, S::Error> {
         let (body_key, body) = self.body.field(serializer.is_human_readable());
-        let optional =
-            usize::from(self.content_type.is_some()) + usize::from(self.ttl_ms.is_some());
+        let optional = usize::from(self.content_type.is_some())
+            + usize::from(self.ttl_ms.is_some())
+            + usize::from(!self.body.wanted_files().is_empty());
         let mut map = serializer.serialize_map(Some(3 + optional + extras.fields()))?;
         match &self.target {
             Target::Conversation(id) => map.serialize_entry("conversation", id)?,
@@ -62,16 +64,19 @@ impl SendMessage {
             map.serialize_entry("ttl_ms", ttl_ms)?;
         }
         extras.serialize_entries(&mut map)?;
+        serialize_files(&mut map, self.body.wanted_files())?;
         map.end()
     }
 }
 
 impl FromFields for SendMessage {
     fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
+        let (target, client_id, files) = (f.target()?, f.id("client_id")?, FileRef::list(f)?);
+        let body = if !files.is_empty() && f.lacks_body() { Body::default() } else { f.body()? };
         Ok(Self {
-            target: f.target()?,
-            client_id: f.id("client_id")?,
-            body: f.body()?,
+            target,
+            client_id,
+            body: body.with_files(files),
             content_type: f.text("content_type", MAX_CONTENT_TYPE_BYTES)?.map(CompactString::from),
             ttl_ms: f.optional_u64("ttl_ms")?,
         })

@@ -12,7 +12,7 @@ use crate::item::WireItem;
 use crate::message::WireMessage;
 use crate::reply::OnlineDevice;
 use crate::request::{Edit, Profile, SendMessage};
-use crate::{ErrorCode, Item, Message, Post, Recalled, Retention, impl_schema};
+use crate::{ErrorCode, FileRef, Item, Message, Post, Recalled, Retention, impl_schema};
 
 impl_schema!(Item as WireItem);
 impl_schema!(Message as WireMessage);
@@ -50,6 +50,9 @@ struct WireSend {
     /// Whether it neither counts as unread nor causes a notification.
     #[schema(nullable = false)]
     silent: Option<bool>,
+    /// Its files. With any, the body may be left out. A file's ID alone stands for `{"id": …}`.
+    #[schema(nullable = false, max_items = 10)]
+    files: Option<Vec<FileRef>>,
 }
 
 /// Replaces the body of a message.

@@ -9,11 +9,14 @@ use roost_protocol::request::{
     Reactions, Relations, SendMessage, SetRelation, SetRetention, SetRole, Unread,
 };
 use roost_protocol::{
-    Contact, ConversationSummary, Extras, Item, ItemContent, Message, More, OkBody, Operation,
-    OperationKind, Past, Post, Reacted, Reaction, Relation, Retention, Role, Target, Terms, Who,
+    Attachment, Body, Contact, ConversationSummary, Extras, FileRef, Item, ItemContent, Message,
+    More, OkBody, Operation, OperationKind, Past, Post, Reacted, Reaction, Relation, Retention,
+    Role, Target, Terms, Who,
 };
 
 use crate::samples;
+
+const FILE: &str = "0123456789abcdef0123456789abcdef";
 
 /// What a sender may say besides the content.
 fn extras() -> Extras {
@@ -47,6 +50,19 @@ pub(crate) fn items() -> Vec<Item> {
         ItemContent::Relation { relation: relation() },
     ];
     (41..).zip(contents).map(|(seq, content)| Item { seq, content }).collect()
+}
+
+/// A message with a picture and a recording.
+pub(crate) fn item_with_files() -> Item {
+    let mut picture = Attachment::default();
+    (picture.id, picture.name, picture.content_type) =
+        (FILE.into(), "cat.png".into(), "image/png".into());
+    let mut recording = picture.clone();
+    (picture.size, picture.width, picture.height, picture.thumbnail) =
+        (70_000, Some(640), Some(480), true);
+    recording.duration_ms = Some(1_500);
+    let message = samples::message(Body::from("hi").with_attachments(vec![picture, recording]));
+    Item { seq: 41, content: ItemContent::Message { conversation: "g-0-1".into(), message } }
 }
 
 fn terms() -> Terms {
@@ -97,7 +113,11 @@ pub(crate) fn operations() -> Vec<(&'static str, Operation)> {
     let role = SetRole { conversation: conversation(), user: "bob".into(), role: Role::Admin };
     let react =
         React { conversation: conversation(), seq: 7, reaction: "\u{1f44d}".into(), on: true };
+    let files = vec![FileRef::uploaded(FILE), FileRef::forwarded(FILE, "g-0-1", 7)];
+    let with_files =
+        SendMessage { body: message.body.clone().with_files(files), ..message.clone() };
     vec![
+        ("send_files", Operation::Send(with_files)),
         ("send_more", Operation::Post(Post { message, extras: Box::new(extras()) })),
         ("react", Operation::React(react)),
         ("change_conversation", Operation::ChangeConversation(change)),

@@ -451,6 +451,8 @@ pub(crate) fn frames() -> Vec<(String, OperationKind, ServerFrame)> {
     );
     let rare = ItemsPush { items: newer::items(), tail: 43, applied: 901, mark: None };
     push("items_more", Push::Items(rare));
+    let items = vec![newer::item_with_files()];
+    push("items_files", Push::Items(ItemsPush { items, tail: 41, applied: 901, mark: None }));
     let typing = TypingPush { conversation: "g-0-1".into(), user: "bob".into() };
     push("typing", Push::Typing(typing));
     let presence = PresencePush {

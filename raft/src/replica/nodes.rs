@@ -48,6 +48,14 @@ impl Replica {
         !sets.is_empty() && sets.iter().all(|voters| voters.contains(&id))
     }
 
+    /// Whether these nodes are a majority of the voters; during a change, of both the old and the new ones.
+    pub fn is_majority(&self, nodes: &BTreeSet<NodeId>) -> bool {
+        let newest = self.raft.server_metrics().borrow_watched().membership_config.clone();
+        let sets = newest.membership().get_joint_config();
+        !sets.is_empty()
+            && sets.iter().all(|voters| 2 * voters.intersection(nodes).count() > voters.len())
+    }
+
     /// Whether a node left for good, as committed entries say. They are never taken back, so this is true on every
     /// node that says so.
     ///

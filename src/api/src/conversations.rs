@@ -204,6 +204,10 @@ pub struct NewMessage {
     /// Like `silent`, and it is from the application rather than the sender.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub system: bool,
+    /// Its files, which the sender uploaded or can see. With any, the body may be left out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(max_items = 10)]
+    pub files: Vec<roost_protocol::FileRef>,
 }
 
 /// Which members to list.

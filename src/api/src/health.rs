@@ -62,6 +62,10 @@ pub struct CheckReport {
     pub conversations: Vec<ConversationUsage>,
     /// The users whose queues take the most space.
     pub users: Vec<UserUsage>,
+    /// Its files, which were all read.
+    #[serde(default)]
+    #[schema(required)]
+    pub files: crate::files::FileCheck,
 }
 
 macro_rules! usages {

@@ -11,6 +11,7 @@ pub mod users;
 pub mod accounts;
 pub mod access;
 pub mod events;
+pub mod files;
 pub mod pages;
 
 pub mod health;

@@ -11,6 +11,7 @@ mod sealed;
 mod source;
 mod scratch;
 mod check;
+mod files;
 pub mod limits;
 
 use std::collections::BTreeMap;
@@ -29,6 +30,7 @@ use limits::MAX_SAVED_KEYS_BYTES;
 pub use bucket::ABORT_GRACE;
 pub use catalog::{Catalog, Chain, Span, up_to};
 pub use check::{SHARD, check_backup, check_part};
+pub use files::{ReadPart, SavedFiles, Stop, Unsaved, name_files, prune_files, save_files};
 pub use name::{NO_CLUSTER, Name, Origin, descendant, is_cluster_id, name_of_keys};
 pub use place::{DRAFT, Place};
 pub use roost_api::backups::BackupSchedule as Schedule;

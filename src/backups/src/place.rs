@@ -89,8 +89,18 @@ impl Place {
         Ok(())
     }
 
+    /// A folder in it.
+    pub(crate) fn folder_in(&self, name: &str) -> anyhow::Result<Self> {
+        Self::parse(&self.address(name))
+    }
+
     /// The files directly in it.
     pub async fn catalog(&self) -> anyhow::Result<Catalog> {
+        self.names().await.map(Catalog::new)
+    }
+
+    /// Their names.
+    pub(crate) async fn names(&self) -> anyhow::Result<Vec<String>> {
         let names = match &self.bucket {
             Some(bucket) => bucket.names().await,
             None => {
@@ -98,7 +108,7 @@ impl Place {
                 host::apart(move || names_in(&folder)).await?.map_err(Into::into)
             }
         };
-        names.map(Catalog::new).with_context(|| format!("{} can't be listed", self.address))
+        names.with_context(|| format!("{} can't be listed", self.address))
     }
 
     /// A local path of one of its files. A download goes into `scratch`, which is made in `near` if there is none yet.

@@ -97,6 +97,26 @@ fn totals() -> String {
 }
 
 #[rustfmt::skip]
+fn attachments() -> String {
+    let size = format!("The setting `max_file_size`, up to {}", bytes(config::MAX_UPLOAD_BYTES as usize));
+    let quota = format!("The setting `file_quota`. Each file counts {} more than its length", bytes(store::FILE_OVERHEAD_BYTES as usize));
+    let pace = format!("{} in {} s", bytes(service::MIN_TRANSFER_BYTES), service::TRANSFER_PATIENCE.as_secs());
+    section("Attachments", &[
+        ("Uploaded file", bytes(config::DEFAULT_FILE_BYTES as usize), &size),
+        ("All files of one user", bytes(config::DEFAULT_FILE_QUOTA_BYTES as usize), &quota),
+        ("`name` of a file", bytes(store::MAX_FILE_NAME_BYTES), ""),
+        ("`content_type` of a file", bytes(store::MAX_CONTENT_TYPE_BYTES), ""),
+        ("`width`, `height` and `duration_ms`", number(u32::MAX.into()), "`bad_request`"),
+        ("Form of an upload, without its file", bytes(http::MAX_REQUEST_BODY_BYTES), "`bad_request`"),
+        ("`files` of a message", count(protocol::MAX_FILES_PER_MESSAGE), ""),
+        ("`files` of `POST /v1/file-urls`", count(service::MAX_FILE_URLS), ""),
+        ("Transfers of one user at a node", count(service::MAX_TRANSFERS_PER_USER), "`rate_limited` (HTTP 429)"),
+        ("Transfers at a node", count(service::MAX_TRANSFERS), "`overloaded` (HTTP 503)"),
+        ("Slowest transfer", pace, "A slower one is closed; a resumable upload keeps what arrived"),
+    ])
+}
+
+#[rustfmt::skip]
 fn transports() -> String {
     section("Frames and HTTP requests", &[
         ("WebSocket message or QUIC frame", bytes(protocol::MAX_FRAME_BYTES), "As encoded; a longer one closes the connection"),
@@ -106,7 +126,7 @@ fn transports() -> String {
         ("HTTP request line and headers", bytes(http::MAX_HEAD_BYTES), "Includes the query; HTTP 431 or 414"),
         ("HTTP headers", count(http::MAX_HEADERS), "HTTP 431"),
         ("Parameter in an HTTP path", bytes(protocol::MAX_ID_BYTES), "After percent-decoding; `bad_request`"),
-        ("HTTP request body", bytes(http::MAX_REQUEST_BODY_BYTES), "As encoded"),
+        ("HTTP request body", bytes(http::MAX_REQUEST_BODY_BYTES), "As encoded; not for uploads"),
         ("`X-Request-Id`", bytes(http::MAX_REQUEST_ID_BYTES), "A longer one is replaced"),
         ("Message from a backend on the event feed's WebSocket", bytes(http::MAX_FEED_MESSAGE_BYTES), "A longer one closes the connection"),
     ])
@@ -183,8 +203,17 @@ fn quotations() -> String {
 
 #[test]
 fn limits_reference_page_is_current() {
-    let sections =
-        [fields, totals, transports, administration, responses, files, clients, quotations];
+    let sections = [
+        fields,
+        totals,
+        attachments,
+        transports,
+        administration,
+        responses,
+        files,
+        clients,
+        quotations,
+    ];
     let mut blocks = vec![INTRODUCTION.to_owned()];
     blocks.extend(sections.map(|section| section()));
     check("limits", &blocks);

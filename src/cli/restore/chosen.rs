@@ -3,10 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
-use roost_backups::{Chain, Key, NO_CLUSTER, Name, Place, Scratch, Source, is_cluster_id, up_to};
+use roost_backups::{
+    Chain, Key, NO_CLUSTER, Name, Place, SavedFiles, Scratch, Source, is_cluster_id, up_to,
+};
 use roost_cluster::host;
 use roost_config::{NodeConfig, Settings};
-use roost_node::{Restored, Saved, restore};
+use roost_node::{Restored, Saved, restore_with_files};
+use tokio::runtime::Handle;
 
 /// Finds the key file; it is asked only for encrypted files.
 pub(in crate::cli) type KeyFile<'a> = &'a dyn Fn() -> anyhow::Result<PathBuf>;
@@ -107,7 +110,15 @@ impl Chosen {
             log.push(fetch(&self.place, part, key, &mut downloads, near).await?);
         }
         let (config, saved) = (config.clone(), Saved { file, log, until_ms: self.until_ms });
-        host::apart(move || restore(&config, &saved)).await?
+        let names: Vec<&str> = self.log.iter().chain([&self.backup]).map(String::as_str).collect();
+        let files = SavedFiles::beside(&self.place, &names, near).await?;
+        let key = files.is_sealed().then(|| Key::read(&key()?)).transpose()?;
+        let (runtime, near) = (Handle::current(), near.to_owned());
+        host::apart(move || {
+            let part = |name, part| runtime.block_on(files.read((name, part), key.as_ref(), &near));
+            restore_with_files(&config, &saved, &part)
+        })
+        .await?
     }
 
     /// Restores into a temporary folder, and removes that again.

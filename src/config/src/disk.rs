@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use roost_cluster::{DiskUsage, Room};
+use roost_storage::parts;
 use roost_storage::store::Store;
 use rustix::fs::statvfs;
 use rustix::io::Errno;
@@ -50,9 +51,9 @@ impl DiskLimits {
         DiskUsage { store, log, other: all.other - log - store, ..all }
     }
 
-    /// Measures the folder as a whole. A tenth of what it may take is left for what frees space.
+    /// Measures the folder as a whole, but for the parts of files, which are many and are counted as they come and go. A tenth of what it may take is left for what frees space.
     fn measure(&self) -> DiskUsage {
-        let other = allocated_bytes(&self.data);
+        let other = allocated_without(&self.data, &self.data.join(parts::FOLDER));
         let limit = self.max_disk.map_or(u64::MAX, |most| most - most / 10);
         // A disk that can't be asked says so when it is written to.
         let (capacity, foreign) = statvfs(&self.data).map_or((u64::MAX, 0), |disk| {
@@ -83,11 +84,18 @@ pub fn remove_folder(folder: &Path) -> io::Result<()> {
 
 /// The space that a folder takes. What vanishes meanwhile counts as nothing.
 pub fn allocated_bytes(folder: &Path) -> u64 {
+    allocated_without(folder, Path::new(""))
+}
+
+fn allocated_without(folder: &Path, left_out: &Path) -> u64 {
+    if folder == left_out {
+        return 0;
+    }
     let Ok(entries) = fs::read_dir(folder) else { return 0 };
     let entries = entries.flatten().filter_map(|entry| Some((entry.metadata().ok()?, entry)));
     entries
         .map(|(metadata, entry)| match metadata.is_dir() {
-            true => allocated_bytes(&entry.path()),
+            true => allocated_without(&entry.path(), left_out),
             false => metadata.blocks() * BLOCK_BYTES,
         })
         .sum()

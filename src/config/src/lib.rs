@@ -197,6 +197,12 @@ pub struct Settings {
     /// % of a small disk]
     #[arg(long, env = "ROOST_MIN_FREE", value_name = "SIZE")]
     pub min_free: Option<ByteSize>,
+    /// The maximum size of an uploaded file, up to 4GiB; 0 turns uploads off [default: 100MiB]
+    #[arg(long, env = "ROOST_MAX_FILE_SIZE", value_name = "SIZE")]
+    pub max_file_size: Option<ByteSize>,
+    /// The maximum size of all files that one user has uploaded [default: 1GiB]
+    #[arg(long, env = "ROOST_FILE_QUOTA", value_name = "SIZE")]
+    pub file_quota: Option<ByteSize>,
     /// PEM files with your application's Ed25519 public keys; tokens signed with these keys are accepted
     #[arg(
         long, env = "ROOST_TOKEN_PUBLIC_KEYS", value_name = "FILE,…", value_delimiter = ',',
@@ -352,6 +358,8 @@ impl Settings {
             max_connections: self.max_connections.or(other.max_connections),
             dirty_bytes: self.dirty_bytes.or(other.dirty_bytes),
             log_keep_entries: self.log_keep_entries.or(other.log_keep_entries),
+            max_file_size: self.max_file_size.or(other.max_file_size),
+            file_quota: self.file_quota.or(other.file_quota),
             max_disk: self.max_disk.or(other.max_disk),
             min_free: self.min_free.or(other.min_free),
             token_public_keys: self.token_public_keys.or(other.token_public_keys),
@@ -416,6 +424,12 @@ impl Settings {
             max_connections: self.max_connections,
             dirty_bytes: self.dirty_bytes.map_or(memory.dirty_bytes(), |size| size.0),
             log_keep_entries: self.log_keep_entries.unwrap_or(roost_cluster::LOG_KEEP_ENTRIES),
+            max_file_size: self
+                .max_file_size
+                .map_or(limits::DEFAULT_FILE_BYTES, |size| size.0 as u64),
+            file_quota: self
+                .file_quota
+                .map_or(limits::DEFAULT_FILE_QUOTA_BYTES, |size| size.0 as u64),
             max_disk: self.max_disk.map(|size| size.0 as u64),
             min_free: self.min_free.map(|size| size.0 as u64),
             token_public_keys: self.token_public_keys.unwrap_or_default(),

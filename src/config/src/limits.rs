@@ -12,3 +12,10 @@ pub const MAX_REMOTE_ERROR_BYTES: usize = 600;
 pub const MAX_ERROR_BYTES: usize = 2 * 1024;
 /// Longest message of a log line in the text format, with its fields, in bytes.
 pub const MAX_LOG_TEXT_BYTES: usize = 8 * 1024;
+/// Longest uploaded file without `max_file_size`, in bytes.
+pub const DEFAULT_FILE_BYTES: u64 = 100 * 1024 * 1024;
+/// The highest `max_file_size`, in bytes.
+pub const MAX_UPLOAD_BYTES: u64 =
+    roost_storage::limits::MAX_PART_BYTES as u64 * roost_storage::limits::MAX_PARTS as u64;
+/// What a user's files may take without `file_quota`, in bytes.
+pub const DEFAULT_FILE_QUOTA_BYTES: u64 = 1024 * 1024 * 1024;

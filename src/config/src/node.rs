@@ -72,6 +72,10 @@ pub struct NodeConfig {
     pub max_disk: Option<u64>,
     /// Bytes of its disk that stay free.
     pub min_free: Option<u64>,
+    /// Longest uploaded file, in bytes; 0 if there are no uploads.
+    pub max_file_size: u64,
+    /// Bytes that one user's files may take.
+    pub file_quota: u64,
     /// PEM files with further Ed25519 public keys whose tokens are accepted.
     pub token_public_keys: Vec<PathBuf>,
     /// Files with secrets whose HS256 tokens are accepted.
@@ -213,6 +217,9 @@ pub(crate) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
     }
     if config.dirty_bytes > config.memory.max_dirty_bytes() {
         return invalid("dirty-bytes: at most an eighth of memory; unset it to derive it".into());
+    }
+    if config.max_file_size > crate::limits::MAX_UPLOAD_BYTES {
+        return invalid("max-file-size: at most 4GiB".into());
     }
     if config.max_disk.is_some_and(|most| most < LEAST_DISK) {
         return invalid(format!("max-disk: at least {LEAST_DISK} are needed"));

@@ -20,7 +20,7 @@ fn file(text: &str) -> Result<Settings, String> {
 }
 
 /// Every setting: its name, a value as a flag and the same as TOML.
-const ALL: [(&str, &str, &str); 39] = [
+const ALL: [(&str, &str, &str); 41] = [
     ("data", "/d", "'/d'"),
     ("node_id", "2", "2"),
     ("listen", "0.0.0.0:1", "'0.0.0.0:1'"),
@@ -43,6 +43,8 @@ const ALL: [(&str, &str, &str); 39] = [
     ("max_connections", "9000", "9000"),
     ("dirty_bytes", "32MiB", "'32MiB'"),
     ("log_keep_entries", "5", "5"),
+    ("max_file_size", "2GiB", "'2GiB'"),
+    ("file_quota", "20GiB", "'20GiB'"),
     ("max_disk", "20GiB", "'20GiB'"),
     ("min_free", "1GiB", "'1GiB'"),
     ("token_public_keys", "/a,/b", "['/a', '/b']"),

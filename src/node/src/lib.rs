@@ -60,7 +60,7 @@ use tokio::task::JoinSet;
 pub use founding::check as check_founding;
 pub use mending::{MetDamage, is_due as is_mending_due};
 pub use quarantine::release as release_quarantine;
-pub use restoring::{Restored, Saved, check_empty, restore};
+pub use restoring::{Restored, Saved, SavedPart, check_empty, restore, restore_with_files};
 pub use stopped::StoppedNode;
 pub use succeeding::Renumbered;
 

@@ -3,6 +3,7 @@
 //! Its identity is written last: a folder that a crash left half-made is refused, and is to be emptied. A backup is verified by
 //! restoring it into a temporary folder, so the two cannot disagree.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -16,11 +17,13 @@ use roost_cluster::{MemberNode, recovery, replay};
 use roost_config::disk::remove_folder;
 use roost_config::{LOCK_FILE, NodeConfig};
 use roost_service::authority::about as authority_setting;
+use roost_service::files::url_key_setting;
 use roost_service::signers::valid_in as valid_token_keys;
 use roost_storage::command::Command;
 use roost_storage::fs::Disk;
 use roost_storage::log::{Log, LogOptions, PartEnds, read_part};
-use roost_storage::model::LogPosition;
+use roost_storage::model::{FileId, Keeping, LogPosition, Part};
+use roost_storage::parts::{self, Found, PartName, Parts};
 use roost_storage::store::{Counts, Lineage, Store};
 
 use super::{BOOT_FILE, IDENTITY_FILE, lock, open_disk, open_store, shard_folder, write_identity};
@@ -61,6 +64,9 @@ impl Saved {
     }
 }
 
+/// Gives the bytes of a part of an uploaded file, which match it; `None` if the backups lack them.
+pub type SavedPart<'a> = &'a dyn Fn(PartName, Part) -> anyhow::Result<Option<Vec<u8>>>;
+
 /// What a restore brought back.
 #[derive(Debug)]
 pub struct Restored {
@@ -70,6 +76,10 @@ pub struct Restored {
     pub counts: Counts,
     /// The old cluster's token keys that stay valid.
     pub token_keys: Vec<String>,
+    /// How many uploaded files it has.
+    pub files: u64,
+    /// Those of them of which parts are missing.
+    pub missing_files: BTreeSet<FileId>,
 }
 
 /// Refuses a data folder that belongs to a node.
@@ -88,6 +98,18 @@ pub fn check_empty(data: &Path) -> anyhow::Result<()> {
 /// # Errors
 /// What is wrong with the backup or with the folder, which is left as it was.
 pub fn restore(config: &NodeConfig, saved: &Saved) -> anyhow::Result<Restored> {
+    restore_with_files(config, saved, &|_, _| Ok(None))
+}
+
+/// [`restore`], with the bytes of uploaded files.
+///
+/// # Errors
+/// The same, and those of `part`.
+pub fn restore_with_files(
+    config: &NodeConfig,
+    saved: &Saved,
+    part: SavedPart<'_>,
+) -> anyhow::Result<Restored> {
     let parts = saved.check()?;
     let data = config.data.as_path();
     let is_new = !data.exists();
@@ -96,10 +118,15 @@ pub fn restore(config: &NodeConfig, saved: &Saved) -> anyhow::Result<Restored> {
     let _lock = lock(data)?;
     // Again, now that nobody else can write there: a failure removes the shard.
     check_empty(data)?;
-    build(config, &disk, saved, &parts).inspect_err(|_| {
+    let had_files = data.join(parts::FOLDER).exists();
+    build(config, &disk, (saved, part), &parts).inspect_err(|_| {
         // Whatever cannot be removed is refused by the next attempt, with the reason.
         let _ = remove_folder(&data.join(shard_folder()));
         let _ = fs::remove_dir(data.join(shard_folder()).with_file_name(""));
+        if !had_files {
+            let _ = remove_folder(&data.join(parts::FOLDER));
+            let _ = fs::remove_dir(data.join(parts::FOLDER).with_file_name(""));
+        }
         let _ = [BOOT_FILE, LOCK_FILE].map(|name| fs::remove_file(data.join(name)));
         let _ = is_new.then(|| fs::remove_dir(data));
     })
@@ -108,7 +135,7 @@ pub fn restore(config: &NodeConfig, saved: &Saved) -> anyhow::Result<Restored> {
 fn build(
     config: &NodeConfig,
     disk: &Arc<dyn Disk>,
-    saved: &Saved,
+    (saved, part): (&Saved, SavedPart<'_>),
     parts: &[(PartEnds, Option<Lineage>)],
 ) -> anyhow::Result<Restored> {
     let unusable = || format!("{} can't be restored", saved.file.address);
@@ -137,6 +164,7 @@ fn build(
     if store.digest() != (last, digest) {
         bail!("{}: its content does not match its digest", unusable());
     }
+    let (files, missing_files) = restore_files(&store, &Parts::open(disk.clone())?, part)?;
 
     let store_id = rand::random();
     let own = MemberNode {
@@ -151,12 +179,43 @@ fn build(
     first.extend(silence(&store)?);
     first.extend(new_backup_identity(&store)?);
     // The key folder says which authority is trusted: it may be from another time than the backup.
-    if store.view(|view| view.note(&authority_setting()))?.is_some() {
-        first.push(Command::Note { about: authority_setting(), value: None });
+    // And the old cluster's signed URLs are not valid here.
+    for about in [authority_setting(), url_key_setting()] {
+        if store.view(|view| view.note(&about))?.is_some() {
+            first.push(Command::Note { about, value: None });
+        }
     }
     recovery::restored(config.node_id, own, (&log, &store), first)?;
     write_identity(disk.as_ref(), config.node_id, store_id)?;
-    Ok(Restored { last, counts, token_keys: valid_token_keys(&store)? })
+    Ok(Restored { last, counts, token_keys: valid_token_keys(&store)?, files, missing_files })
+}
+
+/// Writes the parts of the state's files; returns how many files there are, and those that are incomplete.
+fn restore_files(
+    store: &Store,
+    to: &Parts,
+    saved: SavedPart<'_>,
+) -> anyhow::Result<(u64, BTreeSet<FileId>)> {
+    const PAGE: usize = 256;
+    let (mut count, mut missing, mut after) = (0, BTreeSet::new(), None);
+    loop {
+        let page = store.view(|view| view.files(after, PAGE))?;
+        let Some(last) = page.last() else { return Ok((count, missing)) };
+        after = Some(last.upload.file.id);
+        for id in page.iter().filter(|it| it.keeping != Keeping::Over).map(|it| it.upload.file.id) {
+            count += 1;
+            for (number, part) in (0..).zip(store.view(|view| view.parts(id))?) {
+                let name = PartName::new(id, number, &part);
+                if matches!(to.read(name, &part), Found::Intact(_)) {
+                    continue;
+                }
+                match saved(name, part)? {
+                    Some(bytes) => to.write(name, &bytes).context("cannot write a file")?,
+                    None => drop(missing.insert(id)),
+                }
+            }
+        }
+    }
 }
 
 /// Whether a state and a part of the log that leaves no gap after it can be of one history. Without the part's lineage only

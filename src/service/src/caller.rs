@@ -66,6 +66,8 @@ fn acting_user(command: &Command) -> Option<UserId> {
         | Command::Leave { user, .. }
         | Command::Relate { user, .. }
         | Command::Wish { user, .. }
+        | Command::BeginFile { owner: user, .. }
+        | Command::CancelFile { owner: user, .. }
         | Command::NotifyOfMentions { user, .. }
         | Command::AddMembers { actor: Actor::User(user), .. }
         | Command::RemoveMembers { actor: Actor::User(user), .. }

@@ -23,7 +23,7 @@ use roost_storage::limits::{
     MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MEMBERS_PER_COMMAND, MAX_MENTIONS, MAX_NAME_BYTES,
     MAX_PICTURE_BYTES, MAX_TTL_MS,
 };
-use roost_storage::model::{ConversationId, DeviceId, Extras, Retention, Tone, UserId};
+use roost_storage::model::{ConversationId, DeviceId, Extras, FileId, Retention, Tone, UserId};
 use roost_storage::note::About;
 use serde::Serialize;
 
@@ -85,7 +85,12 @@ pub fn work(
         Operation::Unread(wanted) => return Ok(Work::Look(Query::Unread(wanted))),
         Operation::Reactions(page) => return Ok(Work::Look(Query::Reactions(page))),
 
-        Operation::Send(message) => send(user, message, attempt),
+        Operation::Send(message) if message.body.wanted_files().is_empty() => {
+            send(user, message, attempt)
+        }
+        Operation::Send(message) => {
+            post(user, Post { message, extras: Box::default() }, Tone::Normal, attempt)
+        }
         Operation::Post(post) => self::post(user, post, Tone::Normal, attempt),
         Operation::CreateConversation(wanted) => create(user, wanted, attempt),
         Operation::AddMembers(change) => add_members(Actor::User(user), &change),
@@ -163,12 +168,14 @@ pub(crate) fn send(
 /// A `send` of this user that says more than most; `tone` is what it asks for besides.
 pub fn post(user: UserId, post: Post, tone: Tone, attempt: Attempt) -> Result<Command, ErrorBody> {
     let Post { message, extras } = post;
+    let files = crate::files::asked(message.body.wanted_files())?;
     let plain = send(user, message, attempt)?;
     let protocol::Extras { reply_to, mentions, data, silent } = *extras;
     let tone = if silent && tone == Tone::Normal { Tone::Silent } else { tone };
     check_count("mentions", mentions.len(), MAX_MENTIONS)?;
     check_data(&data)?;
-    let extras = Extras { reply_to, mentions: field("mentions", user_ids(&mentions))?, data, tone };
+    let extras =
+        Extras { reply_to, mentions: field("mentions", user_ids(&mentions))?, data, tone, files };
     if extras == Extras::default() {
         return Ok(plain);
     }
@@ -271,7 +278,10 @@ pub fn set_role(actor: Actor, request: &SetRole) -> Result<Command, ErrorBody> {
 /// A `set_profile` of this user.
 pub(crate) fn set_profile(user: UserId, profile: &Profile) -> Command {
     let value = (*profile != Profile::default()).then(|| encode_profile(profile));
-    Command::Note { about: About::User(user), value }
+    match value.clone().zip(profile.picture.as_deref().and_then(FileId::of_picture)) {
+        Some((profile, picture)) => Command::SetProfile { user, profile, picture },
+        None => Command::Note { about: About::User(user), value },
+    }
 }
 
 /// An `edit` of this user.
@@ -389,8 +399,8 @@ pub fn answer(result: Result<Committed, SubmitError>) -> Result<OkBody, ErrorBod
         Reply::Described { version, done } => {
             OkBody::Described(Described { version, done, applied })
         }
-        // No request of the client protocol deletes, or is the nodes' own.
-        Reply::Deleted | Reply::Refused(_) => return Err(unexpected_reply()),
+        // No request of the client protocol deletes, uploads, or is the nodes' own.
+        Reply::Deleted | Reply::Refused(_) | Reply::File { .. } => return Err(unexpected_reply()),
     })
 }
 

@@ -23,6 +23,7 @@ const _: () = {
     assert!(published::MAX_PAGE == taken::MAX_PAGE);
     assert!(published::MAX_PICTURE_BYTES == taken::MAX_PICTURE_BYTES);
     assert!(published::MAX_GREETING_BYTES == taken::MAX_GREETING_BYTES);
+    assert!(published::MAX_FILES_PER_MESSAGE == taken::MAX_FILES_PER_MESSAGE);
     assert!(published::MAX_MENTIONS == taken::MAX_MENTIONS);
     assert!(published::MAX_DATA_BYTES == taken::MAX_DATA_BYTES);
     assert!(published::MAX_REACTION_BYTES == taken::MAX_REACTION_BYTES);
@@ -214,11 +215,12 @@ fn change_out(change: model::MemberChange) -> protocol::MemberChange {
 
 /// A message, for clients.
 pub(crate) fn message_out(message: model::Message) -> protocol::Message {
+    let files = message.files().iter().map(crate::files::attachment_out).collect();
     protocol::Message {
         seq: message.seq,
         sender: message.sender.into(),
         at_ms: message.at_ms,
-        body: message.body.into(),
+        body: protocol::Body::from(message.body).with_attachments(files),
         content_type: message.content_type,
         client_id: message.client_id.into(),
         expires_at_ms: message.expires_at_ms,
@@ -228,7 +230,7 @@ pub(crate) fn message_out(message: model::Message) -> protocol::Message {
 
 fn more_out(more: model::More) -> protocol::More {
     let model::More { extras, edited_at_ms, reactions } = more;
-    let model::Extras { reply_to, mentions, data, tone } = extras;
+    let model::Extras { reply_to, mentions, data, tone, files: _ } = extras;
     let mentions = mentions.into_iter().map(CompactString::from).collect();
     // One that nobody has any more keeps its place in the store.
     let reactions = reactions

@@ -24,7 +24,7 @@ use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
-use self::question::{kind_of, question};
+use self::question::{files_of, kind_of, question};
 use super::Service;
 use super::convert::message_body;
 use super::errors::error;
@@ -195,8 +195,9 @@ pub(crate) async fn ask(
     if is_repetition(service, &command).await? {
         return Ok(command);
     }
+    let files = files_of(service, &command).await?;
     let began = Instant::now();
-    let verdict = service.filter.hear(settings, kind, &question(kind, &command)).await;
+    let verdict = service.filter.hear(settings, kind, &question(kind, &command, &files)).await;
     let (outcome, result) = match (verdict, settings.otherwise) {
         (Ok(Verdict::Pass), _) => ("passed", Ok(command)),
         (Ok(Verdict::Change(change)), _) => ("changed", Ok(changed(command, change))),

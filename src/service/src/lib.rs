@@ -13,6 +13,7 @@
 //! | [`submit`] | the one path of a command to the log |
 //! | [`budget`] | limits the commands in flight |
 //! | [`reads`] | answers queries: pages, fresh enough and cut to a frame |
+//! | [`files`] | uploads, downloads and signed URLs |
 //! | [`devices`] | admits connected devices, and keeps their commands in order |
 //! | [`signals`] | who is connected, presence, typing, and waking sessions |
 //! | [`events`] | the event feed, webhooks and bots |
@@ -35,6 +36,7 @@ pub mod commands;
 pub mod submit;
 mod budget;
 pub mod reads;
+pub mod files;
 pub mod devices;
 pub mod signals;
 pub mod events;
@@ -102,6 +104,7 @@ pub struct Service {
     pub traces: Option<Traces>,
     budget: Arc<Budget>,
     typists: Typists,
+    transfers: files::Slots,
     /// How the calls of each webhook went.
     webhooks: Standings,
     /// The message filter's client.
@@ -198,6 +201,7 @@ impl Service {
             certificates: OnceLock::new(),
             budget: Budget::new(&options, cluster.timing()),
             typists: Typists::default(),
+            transfers: files::Slots::default(),
             webhooks: Standings::default(),
             filter: Filter::default(),
             settings: settings::active::Cache::default(),

@@ -14,6 +14,18 @@ pub use crate::signals::presence::MAX_WATCHED;
 
 /// Longest response of a filter or a bot, in bytes: some messages at their longest.
 pub const MAX_RECEIVER_RESPONSE_BYTES: usize = 2 * 1024 * 1024;
+/// Most uploads and downloads at a node at once.
+pub const MAX_TRANSFERS: usize = 64;
+/// Most of them of one user.
+pub const MAX_TRANSFERS_PER_USER: usize = 8;
+/// A transfer ends if fewer bytes than this move in [`TRANSFER_PATIENCE`].
+pub const MIN_TRANSFER_BYTES: usize = 16 * 1024;
+/// The time for [`MIN_TRANSFER_BYTES`].
+pub const TRANSFER_PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
+/// Most signed URLs of one request.
+pub const MAX_FILE_URLS: usize = 100;
+/// How long a signed URL is valid, in milliseconds.
+pub const FILE_URL_MS: u64 = 10 * 60 * 1_000;
 /// A filter's reason for a refusal is cut to this many bytes.
 pub const MAX_FILTER_REASON_BYTES: usize = 1_024;
 /// Longest timeout of the filter, in milliseconds.

@@ -5,6 +5,7 @@
 
 mod certificate;
 mod format;
+mod files;
 mod latency;
 
 use std::path::PathBuf;
@@ -23,6 +24,7 @@ use roost_protocol::{ErrorCode, OperationKind};
 use roost_storage::model::WebhookId;
 
 use self::certificate::CertificateMetrics;
+use self::files::FileMetrics;
 pub use self::format::as_prometheus_text;
 use self::latency::LatencyMetrics;
 use super::events::webhooks::lag;
@@ -116,6 +118,7 @@ pub struct Metrics {
     /// The HTTPS certificate's dates.
     pub certificate: CertificateMetrics,
     latency: LatencyMetrics,
+    files: FileMetrics,
     acknowledged: Timed,
     synced: Timed,
     backed_up_ms: Gauge64,
@@ -162,6 +165,7 @@ impl Metrics {
             apply_lag: Gauge64::default(),
             certificate: CertificateMetrics::default(),
             latency: LatencyMetrics::default(),
+            files: FileMetrics::default(),
             acknowledged: Timed::default(),
             synced: Timed::default(),
             backed_up_ms: Gauge64::default(),
@@ -288,6 +292,7 @@ impl Metrics {
         );
         self.certificate.register(r);
         self.latency.register(r);
+        self.files.register(r);
         r.register(
             "acknowledge_seconds",
             "Time from submitting a write on this node until its outcome is known, in seconds",
@@ -369,6 +374,11 @@ impl Metrics {
         let sessions = self.sessions.get_or_create(&labels).clone();
         sessions.inc();
         OpenConnection(sessions)
+    }
+
+    /// Notes how the files stand, with so many transfers running.
+    pub(crate) fn files(&self, cluster: &Cluster, transfers: usize) {
+        self.files.refresh(cluster.file_status(), transfers);
     }
 
     /// The exposition.

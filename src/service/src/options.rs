@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use roost_cluster::NodeId;
+use roost_config::limits::{DEFAULT_FILE_BYTES, DEFAULT_FILE_QUOTA_BYTES};
 use roost_config::{NodeConfig, Otlp, PlainHttp, TlsFiles, open_files};
 use roost_protocol::limits::{CONNECT_TIMEOUT_MS, IDLE_TIMEOUT_MS, KEEP_ALIVE_MS};
 use tokio::sync::mpsc;
@@ -82,6 +83,10 @@ pub struct EdgeOptions {
     pub request_timeout: Duration,
     /// Time for a fresh look at the cluster in `connect`.
     pub barrier_timeout: Duration,
+    /// Longest uploaded file, in bytes; 0 if there are no uploads.
+    pub max_file_bytes: u64,
+    /// Bytes that one user's files may take.
+    pub file_quota_bytes: u64,
     /// Time between probes of a silent connection.
     pub keep_alive: Duration,
     /// Silence after which a connection is closed.
@@ -125,6 +130,8 @@ impl EdgeOptions {
             max_http_connections: 1_024,
             max_handshakes: 512,
             spare_loopback: true,
+            max_file_bytes: DEFAULT_FILE_BYTES,
+            file_quota_bytes: DEFAULT_FILE_QUOTA_BYTES,
             connect_timeout: Duration::from_millis(CONNECT_TIMEOUT_MS),
             request_timeout: Duration::from_secs(10),
             barrier_timeout: Duration::from_secs(2),
@@ -162,6 +169,8 @@ impl From<&NodeConfig> for EdgeOptions {
             webhook_networks: config.webhook_networks.clone(),
             webhook_authorities: config.webhook_authorities.clone(),
             otlp: config.otlp.clone(),
+            max_file_bytes: config.max_file_size,
+            file_quota_bytes: config.file_quota,
             max_arrivals: arrivals,
             max_http_connections: http,
             max_sessions: sessions,

@@ -158,7 +158,9 @@ fn deed(command: &Command) -> Option<Deed<'_>> {
         Command::AddMembers { actor: Actor::User(user), members, .. } => {
             (user, &members[..], DeedKind::Add)
         }
-        Command::Note { about: About::User(user), .. } => (user, &[][..], DeedKind::ShowItself),
+        Command::Note { about: About::User(user), .. } | Command::SetProfile { user, .. } => {
+            (user, &[][..], DeedKind::ShowItself)
+        }
         Command::Revise { user, conversation, revision: Revision::Edit { .. }, .. }
         | Command::Post { user, wanted: Wanted::Edit { conversation, .. }, .. } => {
             (user, &[][..], DeedKind::EditIn(conversation))

@@ -106,17 +106,23 @@ impl Service {
         if needed < Rights::Admin {
             self.check_fit()?;
         }
+        self.check_still_valid(&identity)?;
+        Ok(Authenticated(identity))
+    }
+
+    /// Refuses a token whose user was deleted, signed out or suspended, as far as this node knows.
+    pub(crate) fn check_still_valid(&self, identity: &Identity) -> Result<(), ErrorBody> {
         if !identity.is_command_line() {
             // Where the store can't be asked now, what needs it says so.
-            if let Ok(Some(refusal)) = self.reads.deleted_token(&identity) {
+            if let Ok(Some(refusal)) = self.reads.deleted_token(identity) {
                 return Err(refusal);
             }
-            if let Err(refusal) = self.reads.check_token(&identity, None)
+            if let Err(refusal) = self.reads.check_token(identity, None)
                 && refusal.code == ErrorCode::Unauthorized
             {
                 return Err(refusal);
             }
         }
-        Ok(Authenticated(identity))
+        Ok(())
     }
 }

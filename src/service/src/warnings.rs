@@ -32,6 +32,14 @@ pub fn all(service: &Service) -> Vec<Warning> {
     if let Some(advice) = service.cluster.latency().advice {
         all.push(Warning::new("peer_latency", advice.reason, &advice.action, false));
     }
+    if let parts @ 1.. = service.cluster.file_status().unavailable {
+        let message = format!(
+            "no reachable node has an intact copy of {parts} parts of files; the log names them"
+        );
+        let action =
+            "Start the nodes that are down. Otherwise recall the messages that have those files";
+        all.push(Warning::new("files_unavailable", message, action, true));
+    }
     let failures = service.providers.failures();
     if !failures.is_empty() {
         let message = format!("token_jwks: {}", failures.join("; "));

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use reqwest::header::{ETAG, HeaderMap, HeaderValue, IF_MATCH};
+use reqwest::header::{HeaderMap, HeaderValue, IF_MATCH};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use roost_config::host_of;
 use roost_config::quote::remote_error;
@@ -77,13 +77,13 @@ pub(crate) struct Answer {
     pub(crate) attempts: u32,
     /// The JSON.
     pub(crate) body: Bytes,
-    /// Its `ETag`.
-    pub(crate) tag: Option<HeaderValue>,
+    /// Its headers.
+    pub(crate) headers: HeaderMap,
 }
 
 /// What one attempt gave.
 enum Attempt {
-    Answered(Bytes, Option<HeaderValue>),
+    Answered(Bytes, HeaderMap),
     Later { reason: String, after: Option<Duration>, down: bool },
     Refused(ApiError),
 }
@@ -143,7 +143,12 @@ impl Api {
 
     /// The same nodes, for a change that holds only if the setting still has this `ETag`. Older nodes give none.
     pub(crate) fn if_match(&self, tag: Option<HeaderValue>) -> Self {
-        Self { headers: tag.map(|tag| (IF_MATCH, tag)).into_iter().collect(), ..self.clone() }
+        self.with_headers(tag.map(|tag| (IF_MATCH, tag)).into_iter().collect())
+    }
+
+    /// The same nodes, with these headers in each call. They may name another type of body than JSON.
+    pub(crate) fn with_headers(&self, headers: HeaderMap) -> Self {
+        Self { headers, ..self.clone() }
     }
 
     /// The same nodes, each of which may take this long to answer.
@@ -175,9 +180,9 @@ impl Api {
             attempts += 1;
             let (reason, after) =
                 match self.attempt(node, method.clone(), path, json.clone(), deadline).await {
-                    Attempt::Answered(body, tag) => {
+                    Attempt::Answered(body, headers) => {
                         self.met.store(true, Ordering::Relaxed);
-                        return Ok(Answer { node, attempts, body, tag });
+                        return Ok(Answer { node, attempts, body, headers });
                     }
                     Attempt::Refused(error) => return Err(error),
                     Attempt::Later { reason, after, down } => {
@@ -332,20 +337,22 @@ impl Api {
         let address = &self.addresses[node];
         let request = |url: &str| {
             let request = self.http.request(method.clone(), format!("{url}{path}"));
-            let request = request.headers(self.headers.clone());
-            match &json {
+            let request = match &json {
                 Some(json) => request.header("content-type", "application/json").body(json.clone()),
                 None => request,
-            }
+            };
+            request.headers(self.headers.clone())
         };
         let exchange = async {
             let response = self.send(address, request).await?;
-            let tag = response.headers().get(ETAG).cloned();
-            anyhow::Ok((response.status(), tag, read_response(response).await?))
+            let headers = response.headers().clone();
+            anyhow::Ok((response.status(), headers, read_response(response).await?))
         };
         let until = deadline.min(Instant::now() + self.patience);
         match timeout_at(until, exchange).await {
-            Ok(Ok((status, tag, body))) if status.is_success() => Attempt::Answered(body, tag),
+            Ok(Ok((status, headers, body))) if status.is_success() => {
+                Attempt::Answered(body, headers)
+            }
             Ok(Ok((StatusCode::PRECONDITION_FAILED, ..))) => Attempt::Refused(ApiError::Changed),
             Ok(Ok((status, _, body))) => refusal(address, status, &body),
             Ok(Err(error)) => match error.downcast_ref::<reqwest::Error>() {

@@ -12,6 +12,7 @@ mod connect;
 pub mod dev;
 pub mod disk;
 pub mod exit;
+mod files;
 pub mod filter;
 pub mod folder;
 pub mod group;

@@ -1,16 +1,21 @@
 //! `roost send`: one message.
 
 use std::io::Read as _;
+use std::path::PathBuf;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use clap::{ArgGroup, Args};
+use data_encoding::HEXLOWER;
 use roost_client::Calls as _;
 use roost_client::protocol::request::SendMessage;
-use roost_client::protocol::{Body, CompactString, Target as Recipient};
-use roost_storage::limits::MAX_BODY_BYTES;
+use roost_client::protocol::{Body, CompactString, FileRef, Target as Recipient};
+use roost_config::path_parser;
+use roost_storage::limits::{MAX_BODY_BYTES, MAX_FILES_PER_MESSAGE};
 use roost_storage::model::{ClientId, ConversationId, UserId};
+use sha2::{Digest as _, Sha256};
 
 use super::connect::as_user;
+use super::files::Outgoing;
 use super::output::{json_line, name, note, say, time};
 use super::target::{Actor, dashed};
 
@@ -23,6 +28,7 @@ use super::target::{Actor, dashed};
 Examples:
   roost send --as alice --to bob \"hi\"
   roost send --as alice --conversation g-0-1 \"hi all\"
+  roost send --as alice --to bob --file plan.pdf \"the plan\"
   roost send --as alice --to bob --client-id order-17 -     the text from stdin, stored once")]
 pub struct Send {
     /// The recipient of a direct message
@@ -49,9 +55,12 @@ pub struct Send {
     /// Print the response as one line of JSON
     #[arg(long)]
     json: bool,
+    /// Attach this file; may be repeated. A terminal shows the upload's progress
+    #[arg(long, value_name = "FILE", value_parser = path_parser())]
+    file: Vec<PathBuf>,
     /// The message text; - reads it from stdin
-    #[arg(allow_hyphen_values = true)]
-    text: String,
+    #[arg(allow_hyphen_values = true, required_unless_present = "file")]
+    text: Option<String>,
     #[command(flatten)]
     actor: Actor,
 }
@@ -69,7 +78,8 @@ impl Send {
             None => CompactString::new(format!("cli-{:032x}", rand::random::<u128>())),
         };
         let options = self.actor.caller()?;
-        let body = body(self.text)?;
+        let body = body(self.text.clone().unwrap_or_default())?;
+        let body = body.with_files(self.upload(&client_id).await?);
         let message =
             SendMessage { target: recipient, client_id, body, content_type: None, ttl_ms: None };
         // A repetition stores no second message, since the client id stays.
@@ -84,6 +94,25 @@ impl Send {
             note!("already sent with the same --client-id");
         }
         Ok(())
+    }
+
+    /// Uploads the files. Their client IDs follow from the message's, so a repeated command resumes or finds them.
+    async fn upload(&self, client_id: &str) -> anyhow::Result<Vec<FileRef>> {
+        ensure!(
+            self.file.len() <= MAX_FILES_PER_MESSAGE,
+            "a message has at most {MAX_FILES_PER_MESSAGE} files"
+        );
+        let files =
+            self.file.iter().map(|path| Outgoing::open(path)).collect::<Result<Vec<_>, _>>()?;
+        let mut uploaded = Vec::new();
+        for (place, (file, path)) in files.iter().zip(&self.file).enumerate() {
+            let own_id = HEXLOWER.encode(&Sha256::digest(format!("{place} {client_id}"))[..16]);
+            let id = file.upload(&self.actor.api()?, &own_id).await;
+            uploaded.push(FileRef::uploaded(
+                id.with_context(|| format!("{} was not sent", path.display()))?.to_string(),
+            ));
+        }
+        Ok(uploaded)
     }
 }
 

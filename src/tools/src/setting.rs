@@ -28,7 +28,7 @@ pub(crate) async fn change<T: Serialize + DeserializeOwned, R: DeserializeOwned>
     loop {
         let read = api.call(0, Method::GET, shown, None, Instant::now() + PATIENCE).await?;
         let wanted = Some(changed(&read.body, &change)?);
-        let api = api.if_match(read.tag);
+        let api = api.if_match(read.headers.get(reqwest::header::ETAG).cloned());
         match api.call(read.node, Method::PUT, set, wanted, Instant::now() + PATIENCE).await {
             Err(ApiError::Changed) if Instant::now() < deadline => {}
             Err(ApiError::Changed) => {

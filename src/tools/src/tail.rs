@@ -418,10 +418,20 @@ pub(crate) fn said(message: &Message) -> String {
 
 /// A body as part of a line.
 fn body(message: &Message) -> String {
-    match message.body.text() {
+    let body = match message.body.text() {
         Some(body) => text(body).into_owned(),
         None => format!("({} bytes)", message.body.len()),
-    }
+    };
+    let files = message
+        .files()
+        .iter()
+        .map(|it| format!("[file {} {}, {} bytes]", name(&it.id), name(&it.name), it.size));
+    Some(body)
+        .filter(|body| !body.is_empty())
+        .into_iter()
+        .chain(files)
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 #[cfg(test)]

@@ -164,6 +164,12 @@ impl Actor {
         self.target.client_options(&self.link, &user, device)
     }
 
+    /// The HTTP API, with the user's own token.
+    pub(crate) fn api(&self) -> anyhow::Result<Api> {
+        let token = self.target.user_token(&self.target.user(self.user.as_ref())?, None)?;
+        Api::new(&self.target.addresses()?, &Access { token: token.into(), ..self.target.guest() })
+    }
+
     /// How to connect for calls alone, without the queue. The device is not that of `roost tail`, which would lose its
     /// connection to them.
     pub(crate) fn caller(&self) -> anyhow::Result<ClientOptions> {

@@ -1,5 +1,6 @@
 //! `roost user`: accounts that are signed out, suspended or deleted, and what they leave.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
@@ -11,6 +12,7 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::api::path_segment;
+use super::files;
 use super::output::{json_line, name, note, say};
 use super::target::Target;
 use super::webhook::ask;
@@ -111,6 +113,9 @@ struct Restore {
 struct Export {
     /// The user ID
     user: UserId,
+    /// Also save the files of the user's messages and profile in this directory, each as ID-NAME
+    #[arg(long, value_name = "DIR", value_parser = roost_config::path_parser())]
+    files: Option<std::path::PathBuf>,
     #[command(flatten)]
     target: Target,
 }
@@ -196,19 +201,28 @@ impl Restore {
 impl Export {
     async fn run(self) -> anyhow::Result<()> {
         let path = format!("{}/export", path(&self.user));
-        let mut is_whole = false;
-        self.target
-            .api()?
-            .each_line(&path, |line| {
-                // Untyped, so that fields of newer nodes are exported too.
-                let line: Value =
-                    serde_json::from_str(line).context("invalid response from the node")?;
-                is_whole = line["kind"] == "end";
-                if is_whole { Ok(()) } else { json_line(&line) }
-            })
-            .await?;
+        let (api, mut is_whole, mut files) = (self.target.api()?, false, BTreeMap::new());
+        api.each_line(&path, |line| {
+            // Untyped, so that fields of newer nodes are exported too.
+            let line: Value =
+                serde_json::from_str(line).context("invalid response from the node")?;
+            is_whole = line["kind"] == "end";
+            if self.files.is_some() {
+                files.extend(files::named_in(&line)?);
+            }
+            if is_whole { Ok(()) } else { json_line(&line) }
+        })
+        .await?;
         if !is_whole {
             bail!("the export is incomplete: the node did not finish it");
+        }
+        let Some(folder) = &self.files else { return Ok(()) };
+        std::fs::create_dir_all(folder)
+            .with_context(|| format!("cannot create {}", folder.display()))?;
+        for (id, name) in files {
+            if !files::save(&api, (id, &name), folder).await? {
+                note!("file {id} was deleted meanwhile");
+            }
         }
         Ok(())
     }

@@ -42,7 +42,7 @@ use self::file::{FileKind, Head, Reader};
 pub(crate) use self::moment::Pairs;
 use self::snapshot::ExportedSnapshot;
 pub use self::snapshot::INCOMING_PREFIX;
-pub(crate) use self::snapshot::check_file;
+pub(crate) use self::snapshot::{check_file, each_pair_of_file};
 pub(crate) use self::stream::Stream;
 use self::writer::Writer;
 use crate::Fault;

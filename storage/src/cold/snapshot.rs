@@ -29,7 +29,7 @@ use super::stream::{self, Stream};
 use super::writer::Writer;
 use super::{Cold, JOURNAL_DRAFT, Work, key};
 use crate::Fault;
-use crate::engine::{Change, Direction};
+use crate::engine::{Change, ChangeRef, Direction};
 use crate::fs::{Disk, OpenMode};
 use crate::model::ShardId;
 
@@ -59,6 +59,24 @@ pub(crate) struct ExportedSnapshot {
 /// What is wrong with it.
 pub(crate) fn check_file(disk: &dyn Disk, path: &Path, shard: ShardId) -> Result<Vec<u8>, Fault> {
     file::verify(disk, path, FileKind::Snapshot, shard).map(|(head, _)| head.meta)
+}
+
+/// Visits each key of a snapshot file with its value.
+///
+/// # Errors
+/// What is wrong with the file, and what `visit` says.
+pub(crate) fn each_pair_of_file(
+    disk: &dyn Disk,
+    path: &Path,
+    shard: ShardId,
+    mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), Fault>,
+) -> Result<(), Fault> {
+    let mut reader = file::Reader::open(disk, path, FileKind::Snapshot, shard)?;
+    while reader.next(&mut |change| match change {
+        ChangeRef::Put(key, value) => visit(key, value),
+        ChangeRef::Delete(_) => Ok(()),
+    })? {}
+    Ok(())
 }
 
 impl Cold {

@@ -4,7 +4,7 @@ use super::{Command, Condition, Fingerprint, Revision, Target, Wanted};
 use crate::codec;
 use crate::feed::{Answer, FullAnswer};
 use crate::limits::{ERASE_WORK, MAX_FAN_OUT, MAX_MEMBERS_TOLD_OF_READS, MEMBERS_PER_STEP};
-use crate::model::{ConversationId, Retention};
+use crate::model::{ConversationId, FileId, Files, Retention};
 use crate::note::About;
 use crate::store::{revision_fingerprint, send_fingerprint};
 
@@ -34,6 +34,13 @@ impl Command {
         match self {
             Self::If { condition: Condition::Grounds { .. }, then } => then.as_ref().rules().max(7),
             Self::If { then, .. } => then.as_ref().rules().max(6),
+            Self::BeginFile { .. }
+            | Self::AddParts { .. }
+            | Self::CancelFile { .. }
+            | Self::SetProfile { .. }
+            | Self::EndDelivered { .. }
+            | Self::DropFiles { .. } => 9,
+            _ if self.names_files() => 9,
             Self::Convert { .. }
             | Self::ClearDeleted { .. }
             | Self::TrimStream { .. }
@@ -75,6 +82,22 @@ impl Command {
             | Self::SetEviction { .. }
             | Self::Evict { .. } => 6,
             _ => 1,
+        }
+    }
+
+    /// Whether it is a send with files, or makes one a conversation's picture.
+    fn names_files(&self) -> bool {
+        match self {
+            Self::Post { wanted: Wanted::Message { extras, .. }, .. } => {
+                extras.files != Files::None
+            }
+            Self::DeliverFull { answers, .. } => {
+                answers.iter().any(|answer| answer.extras.files != Files::None)
+            }
+            Self::Describe { wanted, .. } => {
+                wanted.picture.as_deref().and_then(FileId::of_picture).is_some()
+            }
+            _ => false,
         }
     }
 
@@ -136,6 +159,12 @@ impl Command {
             | Self::DeleteUser { .. }
             | Self::RestoreUser { .. } => Reach::Users(0),
             Self::IndexUsers { .. } | Self::TrimStream { .. } => Reach::Users(0),
+            Self::BeginFile { .. }
+            | Self::AddParts { .. }
+            | Self::CancelFile { .. }
+            | Self::SetProfile { .. } => Reach::Users(0),
+            // Each changes some notes for each file or part, at a similar cost.
+            Self::EndDelivered { .. } | Self::DropFiles { .. } => Reach::Users(ERASE_WORK as usize),
             Self::Convert { .. } | Self::ClearDeleted { .. } => Reach::Users(MEMBERS_PER_STEP as usize),
             // The last step may recall a message in the largest of conversations.
             Self::Erase { .. } | Self::EraseSteps { .. } => {
@@ -155,6 +184,7 @@ impl Command {
                 | Self::React { on: true, .. }
                 | Self::CreateConversation { .. }
                 | Self::AddMembers { .. }
+                | Self::BeginFile { .. }
         )
     }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{ConversationId, DeviceId, UserId};
+use crate::model::{ConversationId, DeviceId, FileId, UserId};
 use crate::note::About;
 
 /// What an accepted command answers.
@@ -62,6 +62,13 @@ pub enum Reply {
         version: u64,
         /// Whether it was changed: another version than the asker's is left as it is.
         done: bool,
+    },
+    /// To `Command::BeginFile` and `Command::AddParts`.
+    File {
+        /// The file; an earlier one, if the client ID named it.
+        id: FileId,
+        /// How many of its bytes are stored.
+        received: u64,
     },
 }
 
@@ -155,6 +162,11 @@ pub enum Effect {
     },
     /// A large conversation was deleted. All its memberships have ended, and [`Effect::Parted`] follows for each only later.
     AllParted,
+    /// A file has other parts than before, or was deleted.
+    FileChanged {
+        /// Which.
+        id: FileId,
+    },
     /// A note was set or removed.
     Noted {
         /// What it is about.

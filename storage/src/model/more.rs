@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::UserId;
+use super::{Attachment, FileRef, Files, UserId};
 use crate::codec;
 
 /// What a sender may say of a message besides its content.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Extras {
     /// The message of the same conversation that it answers.
     pub reply_to: Option<u64>,
@@ -19,6 +19,46 @@ pub struct Extras {
     pub data: BTreeMap<CompactString, CompactString>,
     /// How much it asks for attention.
     pub tone: Tone,
+    /// Its files.
+    pub files: Files,
+}
+
+/// The last field of encoded [`Extras`]. Fields are encoded by position, so what came later is in further variants of it.
+#[derive(Serialize, Deserialize)]
+enum Ending<R, A> {
+    Normal,
+    Silent,
+    System,
+    Asked(Tone, R),
+    Attached(Tone, A),
+}
+
+impl Serialize for Extras {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let ending = match (&self.files, self.tone) {
+            (Files::None, Tone::Normal) => Ending::Normal,
+            (Files::None, Tone::Silent) => Ending::Silent,
+            (Files::None, Tone::System) => Ending::System,
+            (Files::Asked(files), tone) => Ending::Asked(tone, files),
+            (Files::Attached(files), tone) => Ending::Attached(tone, files),
+        };
+        (self.reply_to, &self.mentions, &self.data, ending).serialize(to)
+    }
+}
+
+impl<'de> Deserialize<'de> for Extras {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let (reply_to, mentions, data, ending): (_, _, _, Ending<Vec<FileRef>, Vec<Attachment>>) =
+            Deserialize::deserialize(from)?;
+        let (tone, files) = match ending {
+            Ending::Normal => (Tone::Normal, Files::None),
+            Ending::Silent => (Tone::Silent, Files::None),
+            Ending::System => (Tone::System, Files::None),
+            Ending::Asked(tone, files) => (tone, Files::Asked(files)),
+            Ending::Attached(tone, files) => (tone, Files::Attached(files)),
+        };
+        Ok(Self { reply_to, mentions, data, tone, files })
+    }
 }
 
 /// How much a message asks for attention.
@@ -49,10 +89,11 @@ impl More {
     pub(crate) fn memory(&self) -> usize {
         // A node of a map has eleven places for names and as many for texts, and is at least half full.
         const NODE_BYTES: usize = 24 * size_of::<CompactString>();
-        let Extras { mentions, data, .. } = &self.extras;
+        let Extras { mentions, data, files, .. } = &self.extras;
         size_of::<Self>()
             + codec::encoded_len(self)
             + size_of_val(mentions.as_slice())
+            + size_of_val(files.attached())
             + size_of_val(self.reactions.as_slice())
             + data.len().div_ceil(5) * NODE_BYTES
     }

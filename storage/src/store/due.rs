@@ -67,10 +67,10 @@ impl<'a, L: Lookup> Due<'a, L> {
         reasons: Reasons,
         now_ms: u64,
     ) -> Result<Self, Fault> {
-        let mut evicted_to_ms = None;
-        if reasons != Reasons::Settings && store.oldest()?.goes {
-            evicted_to_ms = store.eviction()?.covers_to_ms(state.now_ms, now_ms);
-        }
+        let evicted_to_ms = match reasons {
+            Reasons::Settings => None,
+            Reasons::Eviction | Reasons::All => store.evicted_to_ms(state.now_ms, now_ms)?,
+        };
         Ok(Self { store, state, now_ms, by_settings: reasons != Reasons::Eviction, evicted_to_ms })
     }
 

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use super::files::{self, Filed as _};
 use super::lookup::{self, Lookup};
 use super::query::View;
 use super::query::notes::Noted;
 use super::{keys, records};
 use crate::Fault;
 use crate::eviction::Eviction;
-use crate::limits::EXPIRY_STEP_SEGMENTS;
-use crate::model::{ConversationId, UserId};
+use crate::limits::{EXPIRY_STEP_SEGMENTS, FILES_PER_STEP};
+use crate::model::{ConversationId, Delivered, FileId, FileRecord, Keeping, Message, UserId};
 use crate::note::{About, Oldest};
 
 /// Most time buckets of a survey. With more, they become twice as wide.
@@ -30,6 +31,14 @@ pub(super) trait Evictions: Noted {
     fn eviction(&self) -> Result<Eviction, Fault> {
         self.noted("the state of eviction", &key())
     }
+
+    /// The newest send time that the running round covers, where the newest stamp is `stamped_ms`.
+    fn evicted_to_ms(&self, stamped_ms: u64, now_ms: u64) -> Result<Option<u64>, Fault> {
+        match self.oldest()?.goes {
+            true => Ok(self.eviction()?.covers_to_ms(stamped_ms, now_ms)),
+            false => Ok(None),
+        }
+    }
 }
 
 impl<L: Lookup> Evictions for L {}
@@ -45,7 +54,7 @@ pub struct EvictionPlan {
     pub bytes: u64,
 }
 
-/// Adds up the disk space of the oldest checkpointed messages and their queue items, by their send time.
+/// Adds up the disk space of the oldest checkpointed messages, their queue items and their files, by their send time.
 #[derive(Debug)]
 pub struct EvictionSurvey {
     /// Newer messages are left out once older ones take this many bytes.
@@ -55,6 +64,7 @@ pub struct EvictionSurvey {
     /// The bytes of the queues seen so far. They are read first, and shared evenly among all messages.
     queue_bytes: u64,
     has_read_queues: bool,
+    has_read_messages: bool,
     /// The key to go on at.
     next: Option<Vec<u8>>,
     /// The current conversation, with the highest stamp seen in it: a message goes only with all before it.
@@ -74,6 +84,7 @@ impl EvictionSurvey {
             newest_ms,
             queue_bytes: 0,
             has_read_queues: false,
+            has_read_messages: false,
             next: None,
             current: None,
             buckets: BTreeMap::new(),
@@ -145,11 +156,47 @@ impl View<'_> {
         Evictions::eviction(self)
     }
 
+    /// A message's share of the space that its files take.
+    fn freed_by(&self, message: &Message) -> Result<u64, Fault> {
+        message.files().iter().map(|file| self.share_of(file.id)).sum()
+    }
+
+    /// One holder's share of a file's length.
+    fn share_of(&self, id: FileId) -> Result<u64, Fault> {
+        Ok(match self.any_file(id)? {
+            Some(FileRecord { keeping: Keeping::Held(holders), received, .. }) => {
+                received / holders
+            }
+            _ => 0,
+        })
+    }
+
+    /// Takes the files of the next delivered messages into a survey.
+    fn survey_delivered(&self, survey: &mut EvictionSurvey) -> Result<(), Fault> {
+        let after = survey.next.take().unwrap_or_default();
+        let notes = self.notes_after(keys::all_delivered(), &after, FILES_PER_STEP)?;
+        survey.ended = notes.len() < FILES_PER_STEP;
+        for (key, note) in notes {
+            let Delivered { files, at_ms, .. } = files::decode(&note)?;
+            if at_ms <= survey.newest_ms {
+                survey.add(
+                    at_ms,
+                    files.into_iter().map(|id| self.share_of(id)).sum::<Result<_, _>>()?,
+                );
+            }
+            survey.next = Some(key);
+        }
+        Ok(())
+    }
+
     /// Takes the next stored segments into a survey.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn survey(&self, survey: &mut EvictionSurvey) -> Result<(), Fault> {
+        if survey.has_read_messages {
+            return self.survey_delivered(survey);
+        }
         let table = if survey.has_read_queues { keys::Table::Messages } else { keys::Table::Queue };
         let (first, end) = keys::table(table);
         let start = survey.next.take().unwrap_or(first);
@@ -165,7 +212,6 @@ impl View<'_> {
             survey.next = segments.pop().filter(|_| !is_last).map(|(key, _)| keys::after(key));
             return Ok(());
         }
-        survey.ended = is_last;
         let in_queues = survey.queue_bytes / self.in_hot(|hot| hot.state.counts.messages).max(1);
         for (key, value) in segments {
             let mut parts = keys::Parts::of(&key)?;
@@ -190,13 +236,18 @@ impl View<'_> {
                         true => self.cold().stored_bytes(&crate::codec::encode(message)),
                         false => 0,
                     };
-                    survey.add(at_ms, (share + beside) as u64 + in_queues);
+                    survey
+                        .add(at_ms, (share + beside) as u64 + in_queues + self.freed_by(message)?);
                 }
             }
             let is_done = at_ms > survey.newest_ms;
             survey.next =
                 Some(keys::after(if is_done { keys::messages(&id, u64::MAX) } else { key }));
             survey.current = Some((id, at_ms));
+        }
+        if is_last {
+            (survey.has_read_messages, survey.next) = (true, None);
+            self.survey_delivered(survey)?;
         }
         Ok(())
     }

@@ -9,9 +9,15 @@
 //! them, so a reader that meets a half-written checkpoint finds a record's older value or the whole
 //! of what the newer one promises.
 
+mod files;
 mod reach;
 mod streams;
 
+pub(super) use self::files::{
+    all_delivered, all_files, all_parts, all_pictures, all_unheld, conversation_picture, delivered,
+    delivered_message, delivered_of, file, file_usage, last_file, named_upload, owned, owned_by,
+    part, part_of, parts_of, profile_picture, sent_delivered, unheld,
+};
 pub(super) use self::reach::{
     access, all_badges, answered, answered_by, badges_of, badges_on, mentions_only, push_owner,
     signed_out, signed_out_of,

@@ -21,8 +21,10 @@ use crate::{Fault, codec};
 
 /// The version of the tables: which keys there are, and what their values mean. It stands before the
 /// checkpoint's state, so that nobody reads the tables of another one.
-const LAYOUT: u8 = 10;
-/// The layout under the seventh rules: this one, without streams.
+const LAYOUT: u8 = 11;
+/// The layout under the eighth rules: this one, without files.
+const LAYOUT_OF_EIGHTH_RULES: u8 = 10;
+/// The layout under the seventh rules: that one, without streams.
 const LAYOUT_OF_SEVENTH_RULES: u8 = 9;
 /// The layout under the sixth rules: that one, without the notes that came with the seventh.
 const LAYOUT_OF_SIXTH_RULES: u8 = 8;
@@ -134,7 +136,8 @@ impl State {
             5 => LAYOUT_OF_FIFTH_RULES,
             6 => LAYOUT_OF_SIXTH_RULES,
             7 => LAYOUT_OF_SEVENTH_RULES,
-            8.. => LAYOUT,
+            8 => LAYOUT_OF_EIGHTH_RULES,
+            9.. => LAYOUT,
         };
         let mut bytes = vec![layout];
         codec::encode_into(self, &mut bytes);
@@ -160,7 +163,7 @@ impl State {
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, Fault> {
         let what = "the layout of the stored state";
         match bytes.split_first() {
-            Some((&LAYOUT, body)) => {
+            Some((&(LAYOUT_OF_EIGHTH_RULES | LAYOUT), body)) => {
                 let (state, rules, feed, settings_version, turn): (Self, _, Feed, _, _) =
                     codec::decode_bare(what, body, MAX_VALUE_BYTES)?;
                 Ok(Self { rules, feed: Arc::new(feed), settings_version, turn, ..state })
@@ -324,7 +327,7 @@ mod tests {
         bytes[0] = LAYOUT + 1;
         let found = State::decode(&bytes);
         assert!(
-            matches!(found, Err(Fault::Version { found: 11, supported: LAYOUT, .. })),
+            matches!(found, Err(Fault::Version { found: 12, supported: LAYOUT, .. })),
             "{found:?}"
         );
     }
@@ -353,6 +356,15 @@ mod tests {
         let mut state = State { settings_version: 300, turn: 9, ..state_with_feed() };
         state.raise_rules(8, 5);
         let golden = "0a0102fb2c0101010001aa05010203040600000000000805000000000000000106070108090000fb2c0109";
+        assert_eq!(hex(&state.encode()), golden);
+        assert_eq!(State::decode(&state.encode()).unwrap(), state);
+    }
+
+    #[test]
+    fn the_state_of_the_ninth_rules_differs_only_in_its_numbers() {
+        let mut state = State { settings_version: 300, turn: 9, ..state_with_feed() };
+        state.raise_rules(9, 5);
+        let golden = "0b0102fb2c0101010001aa05010203040600000000000905000000000000000106070108090000fb2c0109";
         assert_eq!(hex(&state.encode()), golden);
         assert_eq!(State::decode(&state.encode()).unwrap(), state);
     }

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use super::crowd::Crowd;
 use super::digest::{self, SetDigest};
 use super::endings::{self, Endings};
+use super::files::check::FileCheck;
 use super::keys::{self, Parts, Table};
 use super::records::{self, State, StoredCounts};
 use super::reference::SpanContent;
@@ -51,8 +52,8 @@ pub(super) fn each_pair(
 /// Scans the cold tier, whose state is `state`.
 pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, StoredCounts), Fault> {
     let streams = StreamCheck::new(cold)?;
-    let mut scan =
-        Scan { cold, sum: SetDigest::default(), counts: StoredCounts::default(), streams };
+    let (sum, counts, files) = Default::default();
+    let mut scan = Scan { cold, sum, counts, streams, files };
     let ends = scan.conversations()?;
     scan.members()?;
     scan.messages(&ends)?;
@@ -64,6 +65,7 @@ pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, Sto
     scan.departures()?;
     scan.notes()?;
     scan.streams.finish(cold, state.turn, |id| ends.get(id).map(|(_, tail)| *tail))?;
+    scan.files.finish(cold)?;
     Ok((scan.sum, scan.counts))
 }
 
@@ -94,6 +96,7 @@ struct Scan<'a> {
     sum: SetDigest,
     counts: StoredCounts,
     streams: StreamCheck,
+    files: FileCheck,
 }
 
 /// The first and the last message of each conversation.
@@ -222,6 +225,7 @@ impl Scan<'_> {
             for message in kept.filter(|message| message.seq >= head) {
                 let now = revised.remove(&(id.clone(), message.seq)).unwrap_or(message);
                 scan.sum.add(digest::message(hash, &now));
+                scan.files.message(&now);
                 scan.counts.messages += 1;
                 *due += 1;
             }

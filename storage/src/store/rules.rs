@@ -16,6 +16,7 @@
 //! | 6 | whatever deletes checks its reason when it is applied; settings change by compare-and-set; a reused user name starts afresh |
 //! | 7 | one table of permissions holds for every command; devices are signed out and users suspended; bots reply with all fields of a send |
 //! | 8 | large conversations have [streams](super::streams), are deleted in steps and have more members; a silent message's end is noted |
+//! | 9 | messages, profiles and conversations hold [files](super::files) |
 
 use std::sync::Arc;
 
@@ -30,7 +31,7 @@ use crate::limits::{MAX_LIVES, MAX_RETIRED_NODES};
 /// The rules of a store that no entry has given others.
 pub const FIRST_RULES: u32 = 1;
 /// The newest rules that this build knows.
-pub const NEWEST_RULES: u32 = 8;
+pub const NEWEST_RULES: u32 = 9;
 
 /// The rules in force, with what the state has since the second ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,6 +4,7 @@
 //! version. Each list below is checked by the compiler to name every variant of its enum: a new one
 //! does not build without a vector.
 
+mod files;
 mod records;
 
 use std::fmt::Debug;
@@ -237,6 +238,25 @@ fn commands(vectors: &mut Vectors) {
                 conversation: group(),
                 seq: 41
             },
+            BeginFile: Command::BeginFile {
+                owner: user("bob"),
+                upload: Box::new(files::upload()),
+                quota: 1 << 30
+            },
+            AddParts: Command::AddParts {
+                id: files::ID,
+                offset: 70_000,
+                first: 0,
+                parts: vec![files::PART]
+            },
+            CancelFile: Command::CancelFile { owner: user("bob"), id: files::ID },
+            SetProfile: Command::SetProfile {
+                user: user("bob"),
+                profile: Bytes::from_static(b"ho"),
+                picture: files::ID
+            },
+            EndDelivered: Command::EndDelivered { messages: vec![(group(), 300)] },
+            DropFiles: Command::DropFiles { files: vec![files::ID] },
         }
     );
     variants!(
@@ -281,6 +301,7 @@ fn commands(vectors: &mut Vectors) {
                     mentions: members(),
                     data: [("color".into(), "red".into())].into(),
                     tone: Tone::Silent,
+                    ..Extras::default()
                 },
             },
             Edit: Wanted::Edit { conversation: group(), seq: 7, body: Bytes::new() },
@@ -348,6 +369,7 @@ fn outcomes(vectors: &mut Vectors) {
             Done: Reply::Done,
             Refused: Reply::Refused(vec![Rejection::NotAMember]),
             Described: Reply::Described { version: 3, done: true },
+            File: Reply::File { id: files::ID, received: 70_000 },
         }
     );
     variants!(
@@ -442,6 +464,7 @@ fn every_stored_or_sent_type_keeps_its_bytes() {
     outcomes(&mut vectors);
     small_enums(&mut vectors);
     records::records(&mut vectors);
+    files::files(&mut vectors);
     let found = concat!(env!("CARGO_TARGET_TMPDIR"), "/codec.hex");
     std::fs::write(found, &vectors.0).unwrap();
     for (found, golden) in vectors.0.lines().zip(GOLDEN.lines()) {

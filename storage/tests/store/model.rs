@@ -13,12 +13,14 @@ mod devices;
 mod due;
 mod erasing;
 mod feed;
+mod files;
 mod members;
 mod messages;
 mod notes;
 mod people;
 mod queries;
 mod reach;
+mod rejections;
 mod releasing;
 mod retries;
 mod rights;
@@ -32,6 +34,8 @@ use self::erasing::Deletions;
 use self::feed::{Event, Feed};
 use self::messages::Said;
 use self::notes::Notes;
+pub(crate) use self::rejections::kind;
+use self::rejections::{bad, forbidden, no_conversation, not_yet, too_large};
 use self::retries::{Remembered, Request};
 use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply, Revision, Wanted};
 use roost_storage::limits::{MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES, MAX_TTL_MS, TRIM_STEP};
@@ -160,6 +164,7 @@ pub(crate) struct Model {
     due: due::Due,
     reach: reach::Reach,
     large: deleting::Large,
+    uploads: files::Uploads,
 }
 
 /// One conversation in a list, as the model knows it.
@@ -173,41 +178,6 @@ pub(crate) struct Listed {
     pub(crate) last: Option<Message>,
 }
 
-fn no_conversation() -> Rejection {
-    Rejection::NotFound("conversation".to_owned())
-}
-
-/// Rejections are compared by kind; the texts are for people.
-pub(crate) fn kind(outcome: &Outcome) -> Outcome {
-    let plain = |rejection| match rejection {
-        Rejection::BadRequest(_) => bad(),
-        Rejection::Forbidden(_) => forbidden(),
-        Rejection::TooLarge(_) => too_large(),
-        Rejection::NotYet(_) => not_yet(),
-        other => other,
-    };
-    match outcome.clone() {
-        Ok(Reply::Refused(all)) => Ok(Reply::Refused(all.into_iter().map(plain).collect())),
-        other => other.map_err(plain),
-    }
-}
-
-fn bad() -> Rejection {
-    Rejection::BadRequest(String::new())
-}
-
-fn forbidden() -> Rejection {
-    Rejection::Forbidden(String::new())
-}
-
-fn not_yet() -> Rejection {
-    Rejection::NotYet(0)
-}
-
-fn too_large() -> Rejection {
-    Rejection::TooLarge(String::new())
-}
-
 impl Model {
     pub(crate) fn apply(&mut self, batch: Batch) -> Vec<Outcome> {
         self.stamp(batch.at_ms);
@@ -216,6 +186,7 @@ impl Model {
             self.end_events();
             self.forget_notes();
             self.forget_reach();
+            self.settle_files();
             self.clocks.begun(self.now_ms);
             outcome
         };
@@ -365,6 +336,7 @@ impl Model {
                 self.checks_all_rights |= version >= 7;
                 self.due.is_known |= version >= 6;
                 self.large.is_known |= version >= 8;
+                self.uploads.is_known |= version >= 9;
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);
                 if version >= 2 { self.second_rules() } else { Ok(Reply::Done) }
@@ -413,6 +385,16 @@ impl Model {
             Command::ClearDeleted { conversation, members } => {
                 self.clear_deleted(&conversation, members)
             }
+            Command::BeginFile { owner, upload, quota } => self.begin_file(owner, *upload, quota),
+            Command::AddParts { id, offset, first, parts } => {
+                self.add_parts(id, (offset, first), &parts)
+            }
+            Command::CancelFile { owner, id } => self.cancel_file(&owner, id),
+            Command::SetProfile { user, profile, picture } => {
+                self.set_profile(user, profile, picture)
+            }
+            Command::EndDelivered { messages } => self.end_delivered(messages),
+            Command::DropFiles { files } => self.drop_files(&files),
             Command::IndexUsers { found, done } => self.index_users(found, done),
         }
     }

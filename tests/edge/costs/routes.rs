@@ -24,6 +24,7 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
     ("POST /v1/dev/kill", DEV),
     ("GET /v1/backup", EVERYTHING),
     ("GET /v1/check", EVERYTHING),
+    ("GET /v1/backup/parts/{name}", "it reads a part from the disk, and no record"),
     ("POST /v1/join", NODES),
     ("POST /v1/cluster/nodes", NODES),
     ("PUT /v1/cluster/nodes/{id}", NODES),
@@ -38,7 +39,7 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
 ];
 
 pub(super) fn all() -> Vec<Case> {
-    [conversations(), users(), receivers(), settings()].concat()
+    [conversations(), users(), receivers(), settings(), files()].concat()
 }
 
 fn page(route: &str) -> Case {
@@ -138,6 +139,38 @@ fn users() -> Vec<Case> {
         ),
     ];
     cases.extend(pairs.into_iter().flat_map(|(on, off)| both_ways(on.constant(), off.constant())));
+    cases
+}
+
+/// Uploads and downloads. Every file is empty, and is deleted again.
+fn files() -> Vec<Case> {
+    let (upload, cancel) =
+        (|| http("POST /v1/files?user=ann&size=0"), || http("DELETE /v1/uploads/$file"));
+    let place = json!({ "id": "$file", "conversation": "$group", "seq": "$seq", "user": "ann" });
+    let message = json!({ "sender": "ann", "client_id": "file-$n", "files": [{ "id": "$file" }] });
+    let (send, sign) = (
+        || http_with("POST /v1/conversations/$group/messages", message.clone()),
+        || http_with("POST /v1/file-urls", json!({ "files": [place] })),
+    );
+    let mut cases = vec![
+        upload().constant().then(cancel()),
+        http("POST /v1/uploads").constant().then(cancel()),
+        cancel().constant().given(upload()),
+        http("GET /v1/files/$file?conversation=$group&seq=$seq&user=ann")
+            .constant()
+            .given(upload())
+            .given(send()),
+        sign().constant().given(upload()).given(send()),
+        http("GET /v1/files/$file/signed?grant=$grant")
+            .constant()
+            .given(upload())
+            .given(send())
+            .given(sign()),
+    ];
+    let of_upload = |method| {
+        http(&format!("{method} /v1/uploads/$file")).constant().given(upload()).then(cancel())
+    };
+    cases.extend(["HEAD", "PATCH", "POST"].map(of_upload));
     cases
 }
 

@@ -18,6 +18,16 @@ use crate::support::{JsonClient, NEVER, PATIENCE, TestNode, eventually};
 /// Records read by a request right after a change, and by its repetition.
 pub(super) type Cost = [u64; 2];
 
+/// The headers of any request for an empty upload of Ann's.
+const TUS: [(&str, &str); 6] = [
+    ("tus-resumable", "1.0.0"),
+    ("upload-length", "0"),
+    ("upload-offset", "0"),
+    ("upload-metadata", "user YW5u"),
+    ("content-type", "application/offset+octet-stream"),
+    ("x-http-method-override", "PATCH"),
+];
+
 pub(super) fn user(name: &str) -> UserId {
     name.parse().unwrap()
 }
@@ -46,7 +56,7 @@ async fn connect(node: &TestNode, device: &str) -> (JsonClient, Value) {
 pub(super) struct World {
     pub(super) node: TestNode,
     /// What `$name` stands for in a request. Beside those of the [data](data::fill), `n` is new in each measurement,
-    /// `tail` and `recent_item` are places in Ann's queue, and `seq`, `conversation`, `next` and `secret` are from the
+    /// `tail` and `recent_item` are places in Ann's queue, and `seq`, `conversation`, `next`, `file`, `grant` and `secret` are from the
     /// last answer that had one.
     pub(super) variables: BTreeMap<&'static str, Value>,
     session: JsonClient,
@@ -128,7 +138,17 @@ impl World {
                 if let Some(body) = body {
                     request = request.json(&expanded(body));
                 }
+                if path.starts_with("/v1/uploads") {
+                    request = TUS
+                        .into_iter()
+                        .fold(request, |request, (name, value)| request.header(name, value));
+                }
                 let response = request.bearer_auth(&self.token).send().await.unwrap();
+                let upload = response
+                    .headers()
+                    .get("location")
+                    .and_then(|it| it.to_str().ok()?.rsplit('/').next());
+                self.variables.extend(upload.map(|id| ("file", id.into())));
                 let (status, bytes) = (response.status(), response.bytes().await.unwrap());
                 assert!(status.is_success(), "{route}: {status} {bytes:?}");
                 // The description is long, and has nothing for a later request.
@@ -162,6 +182,12 @@ impl World {
         }
         for name in ["seq", "conversation", "next"] {
             self.variables.extend(answer.get(name).map(|value| (name, value.clone())));
+        }
+        self.variables.extend(answer["file"].get("id").map(|id| ("file", id.clone())));
+        if let Some((_, grant)) =
+            answer["urls"][0].as_str().and_then(|url| url.split_once("grant="))
+        {
+            self.variables.insert("grant", grant.into());
         }
         if let Some((_, secret)) = answer["url"].as_str().and_then(|url| url.split_once("#k=")) {
             self.variables.insert("secret", secret.into());

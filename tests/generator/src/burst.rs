@@ -10,7 +10,7 @@ use roost_storage::limits::{
     SEGMENT_CACHE_BYTES, TRIM_STEP, TRIM_STEP_USERS,
 };
 use roost_storage::model::{
-    ConversationId, ConversationKind, DeviceKind, Extras, Retention, Tone, UserId,
+    ConversationId, ConversationKind, DeviceKind, Extras, Retention, UserId,
 };
 use roost_storage::note::About;
 
@@ -347,7 +347,7 @@ impl Generator {
                 reply_to: None,
                 mentions: self.mentions_of(MAX_MENTIONS),
                 data: self.data_of(MAX_DATA_BYTES),
-                tone: Tone::Normal,
+                ..Extras::default()
             },
         };
         let (user, client_id) = (sender.clone(), self.fresh("c"));

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use roost_storage::command::{
-    Command, Condition, Description, Ground, Relating, Restraint, Revision, Wanted, Wanting,
+    Actor, Command, Condition, Description, Ground, Relating, Restraint, Revision, Wanted, Wanting,
 };
 use roost_storage::eviction::EvictStep;
 use roost_storage::feed::{FeedKept, WebhookSettings};
@@ -59,6 +59,12 @@ impl Generator {
                 }
             }
             Kind::Post => self.post(),
+            Kind::BeginFile => self.begin_file(),
+            Kind::AddParts => self.add_parts(),
+            Kind::CancelFile => self.cancel_file(),
+            Kind::SetProfile => self.set_profile(),
+            Kind::EndDelivered => self.end_delivered(),
+            Kind::DropFiles => self.drop_files(),
             Kind::Revise => {
                 let (conversation, seq, user) = self.message();
                 let body = self.maybe(70, Self::body);
@@ -289,10 +295,8 @@ impl Generator {
         } else {
             let (user, target, tail) = self.route();
             let (body, content_type, ttl_ms) = (self.body(), self.content_type(), self.ttl_ms());
-            (
-                user,
-                Wanted::Message { target, body, content_type, ttl_ms, extras: self.extras(tail) },
-            )
+            let extras = self.extras(&user, tail);
+            (user, Wanted::Message { target, body, content_type, ttl_ms, extras })
         };
         let asked = self.maybe(20, |this| u128::from(this.rng.number()).to_be_bytes());
         Command::Post { user, client_id: self.client_id(), attempt: self.attempt(), asked, wanted }
@@ -325,14 +329,19 @@ impl Generator {
         let mut who =
             || self.rng.weighted(&[(6, None), (2, Some(Who::Members)), (1, Some(Who::Admins))]);
         let terms = Terms { write: who(), add: who(), change: who(), hides_past: self.flag() };
+        let actor = self.actor(&conversation);
+        let user = if let Actor::User(user) = &actor { user.clone() } else { self.user() };
         let wanted = Description {
             name: self.maybe_text(MAX_NAME_BYTES),
-            picture: self.maybe_text(MAX_PICTURE_BYTES),
+            picture: self
+                .picture_file(&user)
+                .map(Into::into)
+                .or_else(|| self.maybe_text(MAX_PICTURE_BYTES)),
             data: self.maybe(40, Self::data),
             terms,
         };
         let version = self.maybe(40, |this| this.place(known));
-        Command::Describe { actor: self.actor(&conversation), conversation, version, wanted }
+        Command::Describe { actor, conversation, version, wanted }
     }
 
     pub(crate) fn webhook_settings(&mut self) -> WebhookSettings {

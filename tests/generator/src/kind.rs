@@ -99,6 +99,12 @@ kinds! {
     Convert: Node, 6;
     ClearDeleted: Node, 4;
     TrimStream: Node, 4;
+    BeginFile: User, 36;
+    AddParts: Node, 16;
+    CancelFile: User, 3;
+    SetProfile: User, 4;
+    EndDelivered: Node, 3;
+    DropFiles: Node, 5;
 }
 
 impl Kind {

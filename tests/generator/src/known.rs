@@ -10,6 +10,8 @@ use roost_storage::model::{ConversationId, ConversationKind, DeviceId, Role, Use
 use roost_storage::note::About;
 use roost_storage::store::Store;
 
+use crate::files::KnownFiles;
+
 /// Conversations that get most of the commands.
 const BUSY: usize = 6;
 
@@ -49,6 +51,7 @@ pub(crate) struct Known {
     pub(crate) tails: BTreeMap<UserId, u64>,
     pub(crate) webhooks: BTreeMap<WebhookId, Hook>,
     pub(crate) feed: Option<FeedKept>,
+    pub(crate) files: KnownFiles,
     pub(crate) notes: BTreeMap<About, Bytes>,
     pub(crate) settings_version: u64,
     pub(crate) eviction_version: u64,
@@ -100,6 +103,7 @@ impl Known {
             Err(Rejection::NotYet(version)) => return self.rules = version.saturating_sub(1),
             Err(_) => return,
         };
+        self.files.learn(command.unguarded(), reply);
         match (command.unguarded(), reply) {
             (
                 Command::Send { sender, target, .. }

@@ -7,7 +7,7 @@
 //! A new command does not compile until it has a [`Kind`] and an arm in `commands`, and a new field until it is drawn
 //! there. `tests/coverage` then checks that it takes all of its values.
 //!
-//! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `reach`, `burst`.
+//! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `reach`, `files`, `burst`.
 
 mod rng;
 mod kind;
@@ -15,6 +15,7 @@ mod known;
 mod values;
 mod commands;
 mod reach;
+mod files;
 mod burst;
 
 use std::collections::VecDeque;
@@ -128,7 +129,15 @@ impl Generator {
             return retry;
         }
         let command = self.command(kind, now_ms);
-        if matches!(kind, Kind::Send | Kind::Post | Kind::Revise | Kind::CreateConversation) {
+        if matches!(
+            kind,
+            Kind::BeginFile
+                | Kind::AddParts
+                | Kind::Send
+                | Kind::Post
+                | Kind::Revise
+                | Kind::CreateConversation
+        ) {
             self.requests.truncate(31);
             self.requests.push_front(command.clone());
         }

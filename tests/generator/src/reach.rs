@@ -15,7 +15,9 @@ impl Generator {
 
     pub(crate) fn full_delivery(&mut self) -> Command {
         let (id, taken, next, answers) = self.delivered();
-        let full = answers.into_iter().map(|answer| FullAnswer { answer, extras: self.extras(2) });
+        let bot = self.user();
+        let full =
+            answers.into_iter().map(|answer| FullAnswer { answer, extras: self.extras(&bot, 2) });
         Command::DeliverFull { id, taken, next, answers: full.collect() }
     }
 

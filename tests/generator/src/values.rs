@@ -183,13 +183,14 @@ impl Generator {
         (0..count).map(mention).collect()
     }
 
-    pub(crate) fn extras(&mut self, tail: u64) -> Extras {
+    pub(crate) fn extras(&mut self, sender: &UserId, tail: u64) -> Extras {
         let mentions = self.maybe(50, |this| this.length(3, MAX_MENTIONS));
         Extras {
             reply_to: self.maybe(if tail > 0 { 25 } else { 2 }, |this| this.place(tail)),
             mentions: self.mentions_of(mentions.unwrap_or(0)),
             data: self.maybe(60, Self::data).unwrap_or_default(),
             tone: self.rng.weighted(&[(4, Tone::Normal), (1, Tone::Silent), (1, Tone::System)]),
+            files: self.files(sender),
         }
     }
 

@@ -13,7 +13,7 @@ use rand::rngs::StdRng;
 use roost_checker::{Verdict, check, svg};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::clients::Clients;
+use crate::clients::{Clients, uploader};
 use crate::cluster::Cluster;
 use crate::links::Links;
 use crate::nemesis::{self, Figures, Kind};
@@ -125,6 +125,13 @@ async fn live(
     match cluster.restored(&everybody, &members, &recorder).await {
         Ok(lacks) => wrong.extend(lacks),
         Err(error) => wrong.push(format!("the last backup cannot be restored: {error:#}")),
+    }
+    wrong.extend(uploader::finish(&shared).await);
+    if options.kinds().contains(&Kind::Replace) && wrong.is_empty() {
+        match cluster.replace_all(&mut rng).await {
+            Ok(()) => wrong.extend(uploader::finish(&shared).await),
+            Err(error) => wrong.push(format!("not every node was replaced: {error:#}")),
+        }
     }
     wrong.extend(cluster.take_ends());
 

@@ -14,15 +14,18 @@ pub(crate) const DELETE_USER_AND_MESSAGES: &str = "delete a user and its message
 pub(crate) const LIMIT_QUEUE_ITEMS: &str = "limit a queue by items";
 pub(crate) const LIMIT_QUEUE_TIME: &str = "limit a queue by time";
 pub(crate) const FOLLOW: &str = "follow the feed";
+pub(crate) const UPLOAD: &str = "upload a file";
 
 /// What back ends and operators can do. No client of this runner does those that have no constant.
-const BACK_END: [&str; 13] = [
+const BACK_END: [&str; 15] = [
     DELETE_CONVERSATION,
     DELETE_USER,
     DELETE_USER_AND_MESSAGES,
     LIMIT_QUEUE_ITEMS,
     LIMIT_QUEUE_TIME,
     FOLLOW,
+    UPLOAD,
+    "send a file",
     "send over HTTP",
     "reuse a deleted user's name",
     "remove a device",

@@ -1,12 +1,13 @@
 //! An application's back end: it hands commands to any node, as the HTTP API does.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_checker::history::{Answer, Op};
-use roost_cluster::{Committed, SubmitError};
+use roost_cluster::{Cluster, Committed, SubmitError};
 use roost_storage::command::{Command, Rejection};
 use roost_storage::store::{NEWEST_RULES, Store};
 use tokio::sync::oneshot;
@@ -30,11 +31,14 @@ pub(crate) type Submitted = Result<Committed, SubmitError>;
 
 /// A command on its way to a node, and who waits for its outcome.
 type Request = (Command, oneshot::Sender<Submitted>);
+/// Other work for a node.
+type Task = Box<dyn FnOnce(Cluster) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>;
 
 /// The back end. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Backend {
     outbox: Arc<Mutex<Vec<Request>>>,
+    tasks: Arc<Mutex<Vec<Task>>>,
     /// The [reference store](crate::reference), which has all that is committed.
     pub(crate) store: Arc<Store>,
     stop: Arc<AtomicBool>,
@@ -44,7 +48,7 @@ pub(crate) struct Backend {
 impl Backend {
     /// One whose tasks end once `stop` is set.
     pub(crate) fn new(store: Arc<Store>, stop: Arc<AtomicBool>, history: Record) -> Self {
-        Self { outbox: Arc::default(), store, stop, history }
+        Self { outbox: Arc::default(), tasks: Arc::default(), store, stop, history }
     }
 
     /// Whether the faults have ended.
@@ -107,6 +111,18 @@ impl Backend {
         self.submit_all(vec![command]).await.pop().expect("one command, one outcome")
     }
 
+    /// Has any node do something; `None` if no result comes in time.
+    pub(crate) async fn at_a_node<T: Send + 'static, F: Future<Output = T> + Send>(
+        &self,
+        work: impl FnOnce(Cluster) -> F + Send + 'static,
+    ) -> Option<T> {
+        let (sender, receiver) = oneshot::channel();
+        self.tasks
+            .lock()
+            .push(Box::new(|cluster| Box::pin(async { drop(sender.send(work(cluster).await)) })));
+        timeout(PATIENCE, receiver).await.ok()?.ok()
+    }
+
     /// Repeats a command until the store has accepted or rejected it.
     pub(crate) async fn settle(&self, command: Command) -> Result<Committed, Rejection> {
         loop {
@@ -125,7 +141,8 @@ impl World {
     /// Hands what the back end submitted in this turn to a member that runs.
     pub(crate) fn deliver_commands(&mut self) {
         let requests = std::mem::take(&mut *self.backend.outbox.lock());
-        if requests.is_empty() {
+        let tasks = std::mem::take(&mut *self.backend.tasks.lock());
+        if requests.is_empty() && tasks.is_empty() {
             return;
         }
         let mut members = self.members();
@@ -139,6 +156,9 @@ impl World {
             self.reference.causes.note_request(command);
         }
         let Some(running) = self.running(id) else { return };
+        for task in tasks {
+            running.runtime.spawn(task(running.cluster.clone()));
+        }
         for (command, sender) in requests {
             let cluster = running.cluster.clone();
             running.runtime.spawn(async move {

@@ -32,6 +32,8 @@ const TRIM_MS: u64 = 40_000;
 const TRIM_EACH_MS: u64 = 1_000;
 /// By when webhooks must have taken all, in milliseconds: their pauses grow while the receiver is down.
 const WEBHOOK_MS: u64 = 120_000;
+/// By when all nodes must have exactly the parts of files that the state names, in milliseconds.
+const FILES_MS: u64 = 60_000;
 /// By when all nodes must have the same state, in milliseconds.
 const AGREE_MS: u64 = 20_000;
 /// By when what was sent must be pushed.
@@ -75,6 +77,9 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
     if world.trace.violation().is_none() {
         catch_up_webhooks(world);
     }
+    if world.trace.violation().is_none() && world.plan.work.has_files {
+        settle_files(world);
+    }
     if world.trace.violation().is_none() {
         wait(world, AGREE_MS, "nodes did not agree", World::nodes_agree);
     }
@@ -95,6 +100,22 @@ fn catch_up_webhooks(world: &mut World) {
     });
     if let Err(what) = world.surroundings.receiver.check_replies(&world.reference.store) {
         world.trace.violate("webhooks", what);
+    }
+}
+
+/// Nodes must fetch the parts that they lack or find corrupt, and remove those that nothing needs.
+fn settle_files(world: &mut World) {
+    const LOOK_EVERY_MS: u64 = 1_000;
+    let until = world.now_ms + world.plan.slowness.scale(FILES_MS);
+    while let Err(what) = world.check_files()
+        && world.trace.violation().is_none()
+    {
+        if world.now_ms >= until {
+            return world.trace.violate("files", what.to_string());
+        }
+        world.scrub_parts();
+        let next = world.now_ms + LOOK_EVERY_MS;
+        wait(world, 2 * LOOK_EVERY_MS, "time stood still", |world| world.now_ms >= next);
     }
 }
 

@@ -41,6 +41,7 @@ mod client;
 mod backend;
 mod generated;
 mod delivery;
+mod files;
 mod clocks;
 
 mod invariants;

@@ -429,9 +429,12 @@ impl Node {
 
     /// For how long it has run on a disk or an engine that failed, in milliseconds.
     pub(crate) fn failed_for_ms(&mut self, now_ms: u64) -> u64 {
+        // A part of a file that cannot be written is only refused.
+        let was_a_part =
+            self.running.as_ref().is_some_and(|it| it.cluster.file_status().failed > 0);
         let failed = self.running.is_some()
             && self.paused_until.is_none()
-            && (self.engine.has_failed() || self.disk.has_failed());
+            && (self.engine.has_failed() || self.disk.has_failed() && !was_a_part);
         if !failed {
             self.failed_ms = None;
             return 0;

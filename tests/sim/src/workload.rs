@@ -1,9 +1,11 @@
 //! What goes on in a run besides plain chat: what a seed decides about it, and how it is started.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
 use crate::client::{Client, Clients, Editor, GUEST, HOST, Leaver, Leaving};
+use crate::files::Uploader;
 use crate::generated::Generated;
 use crate::plan::CALM_MS;
 use crate::random::Random;
@@ -27,6 +29,8 @@ pub(crate) struct Workload {
     has_editor: bool,
     /// Whether two users write in many `until_delivered` groups.
     has_delivery: bool,
+    /// Whether a user uploads and sends files.
+    pub(crate) has_files: bool,
     generated: Option<Generated>,
     webhooks: Option<Webhooks>,
     leaving: Option<Leaving>,
@@ -50,6 +54,7 @@ impl Workload {
             shortage,
             has_editor,
             has_delivery: random.percent(20),
+            has_files: Random::new(seed).fork("files").percent(35),
             generated: random.percent(40).then(|| Generated::new(random, end_ms)),
             webhooks: random.percent(25).then(|| Webhooks {
                 at_ms: random.within(0, 2 * CALM_MS),
@@ -105,6 +110,12 @@ impl World {
         }
         if has_delivery {
             self.start(delivery::run(backend.clone(), random.fork("delivery")));
+        }
+        if self.plan.work.has_files {
+            self.start(
+                Uploader::new(backend.clone(), random.fork("files"), self.trace.clone()).live(),
+            );
+            self.part_flips = Some((random.fork("part flips"), BTreeSet::new()));
         }
         if let Some(generated) = generated {
             self.start(generated.run(backend, random.fork("generated")));

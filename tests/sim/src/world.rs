@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use roost_storage::fs::sim::Trouble;
+use roost_storage::parts::PartName;
 use roost_storage::store::Store;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
@@ -71,6 +72,8 @@ pub(crate) struct World {
     pub(crate) roster: Roster,
     pub(crate) random: Random,
     pub(crate) elections: Elections,
+    /// In a run with files: what decides where bits flip, and the parts in which one has.
+    pub(crate) part_flips: Option<(Random, BTreeSet<PartName>)>,
     invariants: Invariants,
     /// Faults that have begun, with their end.
     active: Vec<(u64, Fault)>,
@@ -117,6 +120,7 @@ impl World {
         let mut world = Self {
             random: random.fork("world"),
             roster: Roster::default(),
+            part_flips: None,
             invariants: Invariants::default(),
             elections: Elections::default(),
             active: Vec::new(),
@@ -158,6 +162,7 @@ impl World {
             self.net.set_calm(self.now_ms < CALM_MS);
             self.end_faults();
             self.begin_faults();
+            self.flip_in_a_part();
             self.record.coverage.count(!self.active.is_empty());
             self.turn();
         }

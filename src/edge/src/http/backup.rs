@@ -7,12 +7,12 @@ use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
 use roost_api::backups::{BackupRange, BackupSchedule, Backups};
+use roost_api::files::PartChecksum;
 use roost_service::Admin;
-use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, SchemaFormat, Type};
 
 use super::ApiError;
-use super::input::{By, JsonBody, Params};
-use super::route::{Route, Shape, get, group, put};
+use super::input::{By, JsonBody, Params, Path};
+use super::route::{Route, Shape, binary, get, group, put};
 use super::tags::{IfMatch, WithETag};
 use crate::Context;
 
@@ -21,8 +21,15 @@ pub(super) fn routes() -> Vec<Route> {
         get("/v1/backup", "backup", download)
             .summary("Download everything that the cluster stores, as a file")
             .details("All that was acknowledged before, at one moment; or, with `after`, only what came since. `roost backup` \
-                 writes and verifies it, and `roost restore` makes a cluster of it.")
+                 writes and verifies it, and `roost restore` makes a cluster of it. It names uploaded files, but omits their bytes (`Roost-Omits: files`): \
+                 `roost backup` copies those part by part.")
             .ok(200, "The file; only a complete one can be restored")
+            .errors(&[404])
+            .with(file),
+        get("/v1/backup/parts/{name}", "backupPart", part)
+            .summary("Download a part of an uploaded file that a backup names")
+            .details("The node keeps the parts of deleted files for two minutes after each request for a backup or a part.")
+            .ok(200, "Its bytes")
             .errors(&[404])
             .with(file),
         get("/v1/backups", "showBackups", schedule)
@@ -41,10 +48,7 @@ pub(super) fn routes() -> Vec<Route> {
 const FILE: &str = "application/octet-stream";
 
 fn file(shape: &mut Shape) {
-    let format = Some(SchemaFormat::KnownFormat(KnownFormat::Binary));
-    shape
-        .content
-        .push((FILE, ObjectBuilder::new().schema_type(Type::String).format(format).into()));
+    shape.content.push((FILE, binary()));
 }
 
 async fn download(
@@ -53,7 +57,18 @@ async fn download(
     Params(range): Params<BackupRange>,
 ) -> Result<Response, ApiError> {
     let file = context.backup(&by, range).await?;
-    Ok(([(CONTENT_TYPE, FILE)], Body::from_stream(file)).into_response())
+    Ok(([(CONTENT_TYPE.as_str(), FILE), ("roost-omits", "files")], Body::from_stream(file))
+        .into_response())
+}
+
+async fn part(
+    State(context): State<Arc<Context>>,
+    By(by): By<Admin>,
+    Path(name): Path<String>,
+    Params(wanted): Params<PartChecksum>,
+) -> Result<Response, ApiError> {
+    Ok(([(CONTENT_TYPE, FILE)], context.backup_part(&by, &name, &wanted.checksum).await?)
+        .into_response())
 }
 
 async fn schedule(

@@ -5,9 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::{MatchedPath, Request, State};
-use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, ETAG, IF_MATCH};
+use axum::http::header::{
+    ACCEPT_RANGES, AUTHORIZATION, CONTENT_DISPOSITION, CONTENT_RANGE, CONTENT_TYPE, ETAG, IF_MATCH,
+    IF_NONE_MATCH, IF_RANGE, LOCATION, RANGE, RETRY_AFTER,
+};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use roost_config::auth::Rights;
@@ -19,6 +22,7 @@ use tokio::time::timeout;
 use tower_http::cors::{AllowMethods, AllowOrigin, CorsLayer};
 use tracing::Instrument as _;
 
+use super::files::{is_upload, tus};
 use super::{ApiError, EVENTS_PATH};
 use crate::Context;
 use crate::limits::MAX_REQUEST_ID_BYTES;
@@ -91,20 +95,30 @@ pub(super) fn pages_of_other_nodes(context: &Arc<Context>) -> CorsLayer {
     let context = Arc::clone(context);
     let is_allowed =
         move |_: &HeaderValue, request: &Parts| origin::may_speak(&request.headers, &context);
+    let sent = [AUTHORIZATION, CONTENT_TYPE, IF_MATCH, IF_NONE_MATCH, IF_RANGE, RANGE].into_iter();
+    let read = [ETAG, LOCATION, RETRY_AFTER, ACCEPT_RANGES, CONTENT_RANGE, CONTENT_DISPOSITION]
+        .into_iter();
     CorsLayer::new()
         .allow_origin(AllowOrigin::predicate(is_allowed))
         .allow_methods(AllowMethods::mirror_request())
-        .allow_headers([AUTHORIZATION, CONTENT_TYPE, IF_MATCH])
-        .expose_headers([ETAG])
+        .allow_headers(
+            sent.chain(tus::REQUEST_HEADERS.map(HeaderName::from_static)).collect::<Vec<_>>(),
+        )
+        .expose_headers(
+            read.chain(tus::RESPONSE_HEADERS.map(HeaderName::from_static)).collect::<Vec<_>>(),
+        )
         .max_age(PREFLIGHT)
 }
 
-/// Ends a request that takes too long, its body included.
+/// Ends a request that takes too long, its body included. An upload has deadlines for its progress instead.
 pub(super) async fn in_time(
     State(context): State<Arc<Context>>,
     request: Request,
     next: Next,
 ) -> Response {
+    if is_upload(request.method(), request.uri().path()) {
+        return next.run(request).await;
+    }
     // More than a command's own time, so that its answer comes first.
     let waits = request.uri().path() == EVENTS_PATH;
     let patience =

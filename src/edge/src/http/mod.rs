@@ -22,6 +22,7 @@ mod conversations;
 mod users;
 mod accounts;
 mod access;
+mod files;
 mod feed;
 mod disk;
 mod cluster;
@@ -72,6 +73,7 @@ fn routes() -> Vec<Route> {
         accounts::routes,
         access::routes,
         users::routes,
+        files::routes,
         feed::routes,
         // Operators.
         webhooks::routes,
@@ -114,6 +116,7 @@ fn router(context: &Arc<Context>) -> Router {
         .layer(DefaultBodyLimit::max(MAX_REQUEST_BODY_BYTES))
         .layer(from_fn_with_state(Arc::clone(context), guard::in_time))
         .layer(guard::pages_of_other_nodes(context))
+        .layer(from_fn_with_state(Arc::clone(context), files::tus::versioned))
         .layer(from_fn_with_state(Arc::clone(context), guard::count))
         .with_state(Arc::clone(context))
 }

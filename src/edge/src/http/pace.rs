@@ -7,9 +7,11 @@
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 
 use parking_lot::Mutex;
+use roost_service::limits::MIN_TRANSFER_BYTES;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
@@ -33,12 +35,12 @@ pub(super) enum Phase {
 
 /// The phase, and since when it lasts. Clones share it.
 #[derive(Debug, Clone)]
-pub(super) struct Pace(Arc<Mutex<(Phase, Instant)>>);
+pub(super) struct Pace(Arc<Mutex<(Phase, Instant)>>, Arc<AtomicBool>);
 
 impl Pace {
     /// A new connection's. Proxies and browsers connect ahead of what they will ask.
     pub(super) fn begin() -> Self {
-        Self(Arc::new(Mutex::new((Phase::Idle, Instant::now()))))
+        Self(Arc::new(Mutex::new((Phase::Idle, Instant::now()))), Arc::default())
     }
 
     /// The phase, and since when it lasts.
@@ -49,6 +51,15 @@ impl Pace {
     /// Another phase begins.
     pub(super) fn enter(&self, phase: Phase) {
         *self.0.lock() = (phase, Instant::now());
+    }
+
+    /// Says whether the next answer is a file, for which slower progress is enough.
+    pub(super) fn set_transfer(&self, is_transfer: bool) {
+        self.1.store(is_transfer, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_transfer(&self) -> bool {
+        self.1.load(Ordering::Relaxed)
     }
 
     fn step(&self, from: Phase, to: Phase) {
@@ -74,7 +85,7 @@ impl Paced {
 
     fn wrote(&mut self, bytes: usize) -> usize {
         self.written += bytes;
-        if self.written >= PART_BYTES {
+        if self.written >= if self.pace.is_transfer() { MIN_TRANSFER_BYTES } else { PART_BYTES } {
             self.written = 0;
             self.pace.step(Phase::Answering, Phase::Answering);
         }

@@ -18,6 +18,7 @@ use roost_config::auth::Rights;
 use roost_protocol::schema::{self, Found, Schema};
 use utoipa::openapi::Ref;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
+use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, SchemaFormat, Type};
 use utoipa::{PartialSchema as _, ToSchema};
 
 use super::ApiError;
@@ -31,6 +32,8 @@ pub(crate) struct Shape {
     pub(crate) parameters: Vec<Parameter>,
     /// The JSON request body.
     pub(crate) body: Option<Schema>,
+    /// A request body that is not JSON, with its media type.
+    pub(crate) raw_body: Option<(&'static str, Schema)>,
     /// The body of a successful response, by media type.
     pub(crate) content: Vec<(&'static str, Schema)>,
     /// The headers of a successful response: name and description.
@@ -58,6 +61,12 @@ impl Shape {
         self.parameters
             .push(header.description(Some(description)).schema(Some(String::schema())).build());
     }
+}
+
+/// The schema of any bytes.
+pub(crate) fn binary() -> Schema {
+    let format = Some(SchemaFormat::KnownFormat(KnownFormat::Binary));
+    ObjectBuilder::new().schema_type(Type::String).format(format).into()
 }
 
 /// An argument or the result of a handler, as the description shows it.
@@ -167,7 +176,7 @@ macro_rules! methods {
     )*};
 }
 
-methods! { get: GET, post: POST, put: PUT, patch: PATCH, delete: DELETE }
+methods! { get: GET, head: HEAD, post: POST, put: PUT, patch: PATCH, delete: DELETE }
 
 fn boxed<H: Handler<T, Arc<Context>>, T: 'static>(handler: H) -> Answer {
     Arc::new(move |request, context| Box::pin(handler.clone().call(request, context)))

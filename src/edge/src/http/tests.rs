@@ -95,7 +95,9 @@ fn every_route_has_a_unique_id_a_summary_a_tag_and_a_response() {
         assert!(tags.iter().any(|tag| tag["name"] == route.tag), "{}", route.id);
         assert!(!route.successes.is_empty(), "{}", route.id);
         let operation = &description["paths"][route.path][route.method.as_str().to_lowercase()];
-        for success in route.successes.iter().filter(|success| success.status != 101) {
+        // tus says everything in headers.
+        let has_body = |status| status != 101 && !route.path.starts_with("/v1/uploads");
+        for success in route.successes.iter().filter(|success| has_body(success.status)) {
             let response = &operation["responses"][success.status.to_string()];
             assert!(response["content"].is_object(), "{} has no response type", route.id);
         }
@@ -129,6 +131,11 @@ fn the_cluster_is_for_administrators_and_the_rest_of_v1_for_back_ends() {
             }
             path if ["/v1/cluster", "/v1/token-keys"].iter().any(|own| path.starts_with(own)) => {
                 Some(Rights::Admin)
+            }
+            "/v1/backup/parts/{name}" => Some(Rights::Admin),
+            "/v1/files/{id}/signed" => None,
+            path if ["/v1/file", "/v1/uploads"].iter().any(|own| path.starts_with(own)) => {
+                Some(Rights::User)
             }
             // The pages' own, with their own tokens.
             "/v1/links/phone" | "/v1/dev" | "/v1/dev/kill" => Some(Rights::User),

@@ -20,10 +20,12 @@ use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use roost_protocol::{ErrorBody, ErrorCode, WEBSOCKET_PATH};
+use roost_service::limits::TRANSFER_PATIENCE;
 use tokio::sync::futures::OwnedNotified;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::ApiError;
+use super::files::Transfer;
 use super::pace::{Pace, Phase};
 use crate::Context;
 use crate::bounds::places::{Origin, Place};
@@ -117,6 +119,7 @@ impl Visit {
         if !seated && !response.status().is_informational() {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
+        self.pace.set_transfer(response.extensions().get::<Transfer>().is_some());
         self.pace.enter(Phase::Answering);
         Ok(response)
     }
@@ -144,6 +147,7 @@ impl Visit {
             Phase::Idle => options.http_idle_timeout,
             Phase::Asking => options.connect_timeout,
             Phase::Working => return (None, None),
+            Phase::Answering if self.pace.is_transfer() => TRANSFER_PATIENCE,
             Phase::Answering => options.write_timeout,
         };
         let spare = match phase {

@@ -107,15 +107,16 @@ fn content_type(path: &str) -> &'static str {
 
 /// What a page may do: run and show the node's own files, and speak to the cluster's nodes. No text becomes markup.
 fn policy(context: &Context) -> String {
-    let mut nodes = String::new();
+    let (mut nodes, mut media) = (String::new(), String::new());
     for address in origin::members(context) {
         for scheme in ["http", "https", "ws", "wss"] {
             nodes.push_str(&format!(" {scheme}://{address}"));
         }
+        media.push_str(&format!(" http://{address} https://{address}"));
     }
     format!(
-        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; connect-src 'self'{nodes}; \
-         base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
-         trusted-types 'none'"
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:{media}; \
+         media-src 'self' blob:{media}; connect-src 'self'{nodes}; base-uri 'none'; form-action 'none'; \
+         frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
     )
 }

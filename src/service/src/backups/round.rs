@@ -6,17 +6,20 @@
 
 use std::io::Write as _;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, bail};
+use futures_util::FutureExt as _;
 use roost_backups::{
-    Catalog, DRAFT, Key, Name, Origin, Place, Record, Schedule, Scratch, Source, Tip, Writer,
-    about_schedule, check_backup, check_part, descendant,
+    Catalog, DRAFT, Key, Name, Origin, Place, Record, Schedule, Scratch, Source, Tip, Unsaved,
+    Writer, about_schedule, check_backup, check_part, descendant, name_files, prune_files,
+    save_files,
 };
-use roost_cluster::{host, state_part};
+use roost_cluster::{Cluster, host, state_part};
 use roost_protocol::ErrorBody;
 use roost_storage::model::LogPosition;
-use roost_storage::store::{Lineage, Store};
+use roost_storage::store::Lineage;
 use tokio::time::Instant;
 
 use super::{Service, destination, refused};
@@ -36,7 +39,7 @@ pub(super) struct Saved {
 
 /// A checked file on this node's disk.
 struct Draft {
-    _scratch: Scratch,
+    scratch: Scratch,
     file: PathBuf,
     lineage: Lineage,
 }
@@ -139,7 +142,9 @@ impl<'a> Round<'a> {
         if self.schedule.log_ms.is_some() && self.tip.is_none() {
             self.service.cluster.keep_for_backup(store.lineage().applied.map(|last| last.index));
         }
-        let draft = self.draft(move |file| write_state(&store, file).map(|()| true), check_backup);
+        let cluster = self.service.cluster.clone();
+        let draft =
+            self.draft(move |file| write_state(&cluster, file).map(|()| true), check_backup);
         let full = self.put(&draft.await?.context("nothing was written")?, None).await?;
         // The log goes on from the last part, so that the times before this backup stay restorable.
         let tip = self.tip.as_ref().unwrap_or(&full);
@@ -171,7 +176,7 @@ impl<'a> Round<'a> {
             }
             writer.finish().with_context(failed)?;
             let lineage = check(&Source::new("the new file", &file, || key.context("no key"))?)?;
-            Ok(Some(Draft { _scratch: scratch, file, lineage }))
+            Ok(Some(Draft { scratch, file, lineage }))
         };
         host::background(move || Ok::<_, std::io::Error>(draft())).await?
     }
@@ -188,10 +193,30 @@ impl<'a> Round<'a> {
             Some(_) => None,
         };
         let catalog = fresh.as_ref().unwrap_or(&self.catalog);
-        let name = catalog.next_name(now_ms, origin, self.key.is_some()).text;
+        let name = catalog.next_name(now_ms, origin, self.key.is_some());
         let _uploading = self.service.uploading.lock().await;
+        self.save_files(draft, &name).await?;
+        let name = name.text;
         self.place.put(&draft.file, &name, stopped(self.service)).await?;
         Ok(Tip { name, upto, key: self.key.as_ref().map(Key::fingerprint) })
+    }
+
+    /// Copies the uploaded files that a draft needs.
+    async fn save_files(&self, draft: &Draft, name: &Name) -> anyhow::Result<()> {
+        let (cluster, key) = (&self.service.cluster, self.key.as_ref());
+        let file = Source::new("the new file", &draft.file, || key.cloned().context("no key"))?;
+        let read =
+            |name, part| async move { Ok(cluster.part_for_backup(name, part).await.ok()) }.boxed();
+        let unsaved = Unsaved { file, name, key, scratch: &draft.scratch };
+        let gaps = save_files(&self.place, unsaved, &read, pin!(stopped(self.service))).await?;
+        if !gaps.is_empty() {
+            tracing::warn!(
+                "the backup {} lacks files that no reachable node has any more: {}",
+                name.text,
+                name_files(&gaps)
+            );
+        }
+        Ok(())
     }
 
     /// Removes the cluster's oldest chains, by the schedule and the files as they are now.
@@ -212,10 +237,12 @@ impl<'a> Round<'a> {
             draft.is_some_and(|it| it.cluster() == self.cluster && it.time_ms < new.time_ms)
         });
         let names: Vec<&String> = expired.iter().map(|file| &file.text).chain(drafts).collect();
-        for name in names {
+        for name in &names {
             self.place.remove(name).await?;
         }
-        Ok(())
+        let data = self.service.options.data.as_ref().context("this node has no data folder")?;
+        let names: Vec<&str> = names.into_iter().map(String::as_str).collect();
+        prune_files(&self.place, (&self.cluster, new.time_ms), &names, &data.join(SCRATCH)).await
     }
 }
 
@@ -244,11 +271,12 @@ pub(super) async fn update(service: &Service, edit: impl Fn(&mut Record)) -> any
 }
 
 /// Writes all that the store has. It leaves half of the time to others.
-fn write_state(store: &Store, file: &mut Writer) -> anyhow::Result<()> {
+fn write_state(cluster: &Cluster, file: &mut Writer) -> anyhow::Result<()> {
     let mut snapshot = None;
     loop {
         let began = Instant::now();
-        let (part, further) = state_part(store, snapshot)?;
+        cluster.keep_parts_for_backup();
+        let (part, further) = state_part(cluster.store(), snapshot)?;
         if part.is_empty() {
             return Ok(());
         }

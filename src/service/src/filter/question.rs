@@ -1,12 +1,15 @@
 //! What the filter is told of a command: everything in it that other users will see.
 
 use roost_api::filter::FilterKind as Kind;
+use roost_protocol::{Attachment, ErrorBody};
 use roost_storage::command::{Actor, Command, Description, Relating, Revision, Target, Wanted};
-use roost_storage::model::{Extras, Tone};
+use roost_storage::model::{Extras, Files, Tone};
 use roost_storage::note::About;
 use serde_json::{Value, json};
 
+use crate::Service;
 use crate::convert::body_field;
+use crate::files::attachment_out;
 use crate::notes::decode_profile;
 
 /// The kind of a command that shows something to other users.
@@ -17,7 +20,9 @@ pub(super) fn kind_of(command: &Command) -> Option<Kind> {
         }
         Command::Revise { revision: Revision::Edit { .. }, .. }
         | Command::Post { wanted: Wanted::Edit { .. }, .. } => Kind::Edit,
-        Command::Note { about: About::User(_), value: Some(_) } => Kind::Profile,
+        Command::Note { about: About::User(_), value: Some(_) } | Command::SetProfile { .. } => {
+            Kind::Profile
+        }
         Command::CreateConversation { name: Some(_), .. } => Kind::Conversation,
         Command::Describe { wanted: Description { name, picture, data, terms: _ }, .. }
             if name.is_some() || picture.is_some() || data.is_some() =>
@@ -30,8 +35,28 @@ pub(super) fn kind_of(command: &Command) -> Option<Kind> {
     })
 }
 
-/// The question about a command of this kind.
-pub(super) fn question(kind: Kind, command: &Command) -> Value {
+/// The files that a command attaches, as far as they exist. They may have been uploaded at another node a moment ago.
+pub(super) async fn files_of(
+    service: &Service,
+    command: &Command,
+) -> Result<Vec<Attachment>, ErrorBody> {
+    let Command::Post {
+        wanted: Wanted::Message { extras: Extras { files: Files::Asked(files), .. }, .. },
+        ..
+    } = command
+    else {
+        return Ok(Vec::new());
+    };
+    service.refreshed(false).await?;
+    let files = files.clone();
+    let records =
+        service.reads.view(move |view| files.iter().map(|file| view.file(file.id)).collect());
+    let records: Vec<_> = records.await?;
+    Ok(records.iter().flatten().map(|record| attachment_out(&record.upload.file)).collect())
+}
+
+/// The question about a command of this kind, which attaches these files.
+pub(super) fn question(kind: Kind, command: &Command, files: &[Attachment]) -> Value {
     let mut told = match command {
         Command::Send { sender, target, client_id, body, content_type, ttl_ms, .. }
         | Command::Post {
@@ -67,7 +92,8 @@ pub(super) fn question(kind: Kind, command: &Command) -> Value {
                 field: body,
             })
         }
-        Command::Note { about: About::User(user), value: Some(profile) } => {
+        Command::Note { about: About::User(user), value: Some(profile) }
+        | Command::SetProfile { user, profile, .. } => {
             let mut told = json!(decode_profile(profile).unwrap_or_default());
             told["sender"] = json!(user);
             told
@@ -95,7 +121,8 @@ pub(super) fn question(kind: Kind, command: &Command) -> Value {
         _ => json!({}),
     };
     if let Command::Post { wanted: Wanted::Message { extras, .. }, .. } = command {
-        let Extras { reply_to, mentions, data, tone } = extras;
+        let Extras { reply_to, mentions, data, tone, files: _ } = extras;
+        told["files"] = json!((!files.is_empty()).then_some(files));
         told["reply_to"] = json!(reply_to);
         told["mentions"] = json!((!mentions.is_empty()).then_some(mentions));
         told["data"] = json!((!data.is_empty()).then_some(data));

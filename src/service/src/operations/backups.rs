@@ -35,6 +35,7 @@ impl Service {
     /// All that was acknowledged before, at one moment, or the log after an entry. The node writes its state to disk
     /// first, so that nothing waits for the reader. A file that ends early fails its verification.
     pub async fn backup(&self, _: &Admin, range: BackupRange) -> Result<File, ErrorBody> {
+        self.cluster.keep_parts_for_backup();
         self.refreshed(false).await?;
         if let Some(after) = range.after {
             let entry = after.split_once('-').and_then(|(term, index)| {
@@ -45,9 +46,10 @@ impl Service {
             };
             return log_part(self.cluster.clone(), entry.ok_or_else(invalid)?, range.history).await;
         }
-        let store = Arc::clone(self.cluster.store());
+        let (store, cluster) = (Arc::clone(self.cluster.store()), self.cluster.clone());
         let parts = try_unfold(None::<OutgoingSnapshot>, move |snapshot| {
             let store = Arc::clone(&store);
+            cluster.keep_parts_for_backup();
             async move {
                 let read = host::background(move || state_part(&store, snapshot));
                 let (part, snapshot) = read.await?;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roost_api::files::FileCheck;
 use roost_api::health::{CheckReport, ConversationUsage, KindUsage, UserUsage};
 use roost_cluster::{NodeId, host};
 use roost_protocol::{ErrorBody, ErrorCode};
@@ -36,7 +37,13 @@ impl Service {
         let ended = ended.ok().and_then(|found| found.clone());
         self.check.0.lock().take();
         match ended {
-            Some(Ok(inspection)) => Ok(Some(check_report(self.cluster.node_id(), &inspection))),
+            Some(Ok(inspection)) => {
+                let (mut files, status) = (FileCheck::default(), self.cluster.file_status());
+                files.files = self.reads.view(|view| view.file_usage(None)).await?.files;
+                (files.bytes, files.pending) = (status.bytes, status.pending);
+                (files.corrupt, files.unavailable) = (status.corrupt, status.unavailable);
+                Ok(Some(check_report(self.cluster.node_id(), &inspection, files)))
+            }
             Some(Err(why)) => Err(error(ErrorCode::Internal, why)),
             None => Err(error(ErrorCode::NotAvailable, "this node is shutting down")),
         }
@@ -48,7 +55,10 @@ fn begin(service: &Service) -> watch::Receiver<Found> {
     let store = Arc::clone(service.cluster.store());
     let has_peers = !service.cluster.peers().is_empty();
     let on_passed = service.on_check_passed.get().cloned();
+    let cluster = service.cluster.clone();
     host::spawn(async move {
+        cluster.check_parts().await;
+        drop(cluster);
         let checked = Arc::clone(&store);
         let inspected = host::background(move || checked.inspect()).await;
         let wrong = inspected.as_ref().ok().and_then(|found| found.wrong.clone());
@@ -67,11 +77,12 @@ fn begin(service: &Service) -> watch::Receiver<Found> {
 }
 
 /// What an inspection of a node's store found, as the API reports it.
-fn check_report(node: NodeId, inspection: &Inspection) -> CheckReport {
+fn check_report(node: NodeId, inspection: &Inspection, files: FileCheck) -> CheckReport {
     let Inspection { applied, counts, wrong, kinds, conversations, users } = inspection;
     CheckReport {
         done: true,
         node,
+        files,
         applied: applied.map(|position| position.index),
         wrong: wrong.clone(),
         counts: store_counts(*counts, None),

@@ -229,10 +229,12 @@ impl Service {
         wanted: NewMessage,
     ) -> Result<Sent, ErrorBody> {
         let sender = field("sender", user_id(&wanted.sender))?;
+        let is_files_alone = !wanted.files.is_empty() && wanted.body_base64.is_none();
+        let body = wanted.body.or_else(|| is_files_alone.then(String::new));
         let message = SendMessage {
             target: Target::Conversation(id.into()),
             client_id: wanted.client_id,
-            body: message_body(wanted.body, wanted.body_base64)?,
+            body: message_body(body, wanted.body_base64)?.with_files(wanted.files),
             content_type: wanted.content_type,
             ttl_ms: wanted.ttl_ms,
         };

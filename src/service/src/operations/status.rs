@@ -107,6 +107,7 @@ impl Service {
         // Off the async threads: this reads files.
         let text = host::apart(move || {
             self.metrics.certificate.refresh(&self);
+            self.metrics.files(&self.cluster, self.transfers.taken());
             self.metrics.exposition(&self.cluster, self.hub.devices())
         });
         text.await.unwrap_or_default()

@@ -292,7 +292,7 @@ impl Observer for Hub {
                 }
                 Effect::Parted { user } => self.presence.doubts.add(user),
                 Effect::AllParted => self.presence.doubts.add_all(),
-                Effect::CursorMoved { .. } | Effect::Noted { .. } => {}
+                Effect::CursorMoved { .. } | Effect::Noted { .. } | Effect::FileChanged { .. } => {}
             }
         }
         self.wake(&grown);

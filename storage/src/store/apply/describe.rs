@@ -7,12 +7,12 @@ use compact_str::CompactString;
 use super::members::{forbidden, tell_members};
 use super::permit::{acting, check_visible, permit};
 use super::revise::shown;
-use super::{check_size, note};
+use super::{check_size, holding, note};
 use crate::codec;
 use crate::command::{Actor, Description, Rejection, Reply};
 use crate::limits::{MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_PINNED};
 use crate::model::{
-    Card, ConversationChange, ConversationId, ConversationRecord, Role, Terms, UserId,
+    Card, ConversationChange, ConversationId, ConversationRecord, FileId, Role, Terms, UserId,
 };
 use crate::store::hot::slot;
 use crate::store::keys;
@@ -43,6 +43,9 @@ pub(super) fn describe(
     permit(tx, acting(actor), conversation, act)?;
     let known = tx.card(conversation)?;
     let mut shown = Card { version: known.version + 1, ..known.clone() };
+    let key = keys::conversation_picture(conversation);
+    let file = picture.as_deref().filter(|_| tx.ledger.state.since(9)).map(FileId::of_picture);
+    holding::check_picture(tx, acting(actor), &key, file.flatten())?;
     if let Some(picture) = picture {
         shown.picture = Some(picture).filter(|url| !url.is_empty());
     }
@@ -61,6 +64,7 @@ pub(super) fn describe(
         let done = is_there && version.checked_add(1) == Some(known.version);
         return Ok(Reply::Described { version: known.version, done });
     }
+    file.map_or(Ok(()), |file| holding::set_picture(tx, key, file))?;
     note::put(tx, keys::card(conversation), Some(codec::encode(&shown).into()))?;
     tx.load_members(place)?;
     tx.write(|to| {

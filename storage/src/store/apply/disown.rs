@@ -1,6 +1,6 @@
 //! A deleted user's messages: they lose its name, or are recalled.
 
-use super::note;
+use super::{holding, note};
 use crate::Fault;
 use crate::limits::{ERASE_WORK, ERASED_PER_COMMAND};
 use crate::model::{ConversationId, Deletion, Message, UserId};
@@ -34,6 +34,7 @@ pub(super) fn next_messages(
         let is_gone = new.is_recalled() && !old.is_recalled();
         if is_gone {
             note::forget_reactions(tx, conversation, &old)?;
+            holding::release_all(tx, &old)?;
             tx.load_endings(conversation, old.seq)?;
         }
         // Devices that hold the message learn of it as of any recall.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::describe::tell;
 use super::members::{self, Told, check_told, part};
 use super::relate::{NO_RELATION, relate};
-use super::{access, bots, devices, disown, note, traces, trim};
+use super::{access, bots, devices, disown, holding, note, traces, trim};
 use crate::command::{Rejection, Reply};
 use crate::limits::{ERASE_STEP_WORK, ERASE_WORK, ERASED_RELATIONS, TRIM_STEP};
 use crate::model::{
@@ -94,6 +94,7 @@ pub(super) fn delete(
         note::forget_all(tx, keys::answered_by(user))?;
         access::revoke_everywhere(tx, user, None)?;
     }
+    holding::set_picture(tx, keys::profile_picture(user), None)?;
     let deletion = Deletion { at_ms: tx.now_ms(), keeps_messages, successor };
     let value = codec::encode(&deletion).into();
     for gone in [user, &deletion.successor] {
@@ -144,7 +145,7 @@ pub(super) fn steps(tx: &mut Tx<'_>, user: &UserId, work: u32) -> Result<Reply, 
             Erasing::Leaving(after) => leave(tx, user, &deletion, Some(&after))?,
             Erasing::Messages(conversation, seq) => disown(tx, user, &deletion, conversation, seq)?,
             Erasing::Relations => part_ways(tx, user)?,
-            Erasing::Queue => forget(tx, user)?,
+            Erasing::Queue => forget(tx, user, &deletion)?,
         };
         (next, done) = (after, done + ERASE_STEP_WORK + cost);
         if done >= work.min(ERASE_WORK) as usize {
@@ -263,8 +264,11 @@ fn part_ways(tx: &mut Tx<'_>, user: &UserId) -> Result<Stepped, Refusal> {
     ))
 }
 
-/// Lets go of some of the queue; then of what is noted about the user.
-fn forget(tx: &mut Tx<'_>, user: &UserId) -> Result<Stepped, Fault> {
+/// Lets go of some files, or of some of the queue; then of what is noted about the user.
+fn forget(tx: &mut Tx<'_>, user: &UserId, deletion: &Deletion) -> Result<Stepped, Fault> {
+    if let changed @ 1.. = holding::forget_user(tx, user, deletion.keeps_messages)? {
+        return Ok((Some(Erasing::Queue), changed * ERASE_STEP_WORK));
+    }
     if let Some(record) = tx.user(user)?.filter(|record| record.head <= record.tail) {
         let first = (record.tail + 1).min(record.head + TRIM_STEP);
         trim::let_go(tx, user, record.head, first)?;

@@ -1,6 +1,6 @@
 //! Messages that nobody may be shown any more: their content goes, their places stay.
 
-use super::note;
+use super::{holding, note};
 use crate::command::{Rejection, Reply};
 use crate::limits::MAX_EXPIRED_PER_COMMAND;
 use crate::model::ConversationId;
@@ -33,6 +33,7 @@ pub(super) fn expire(
         let slot = tx.conversation_slot(conversation)?;
         for old in &over {
             note::forget_reactions(tx, conversation, old)?;
+            holding::release_all(tx, old)?;
         }
         let mut early = Vec::new();
         if tx.ledger.state.since(2) {

@@ -16,6 +16,7 @@ mod disown;
 pub(super) mod erase;
 mod evict;
 mod expire;
+mod holding;
 mod members;
 mod note;
 mod permit;
@@ -29,6 +30,7 @@ mod send;
 mod streams;
 mod traces;
 pub(super) mod trim;
+mod uploads;
 mod wish;
 
 use super::feed;
@@ -137,6 +139,16 @@ fn handle(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
             delete::clear(tx, &conversation, members)
         }
         Command::TrimStream { conversation } => streams::trim(tx, &conversation),
+        Command::BeginFile { owner, upload, quota } => uploads::begin(tx, &owner, *upload, quota),
+        Command::AddParts { id, offset, first, parts } => {
+            uploads::add_parts(tx, id, (offset, first), &parts)
+        }
+        Command::CancelFile { owner, id } => uploads::cancel(tx, &owner, id),
+        Command::DropFiles { files } => uploads::drop_files(tx, &files),
+        Command::EndDelivered { messages } => holding::end_delivered(tx, &messages),
+        Command::SetProfile { user, profile, picture } => {
+            holding::set_profile(tx, &user, profile, picture)
+        }
         Command::RegisterDevice { user, device, kind } => {
             devices::register(tx, &user, &device, kind)
         }

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use super::check_size;
 use super::erase::check_there;
+use super::{check_size, holding};
 use crate::command::{Effect, Rejection, Reply};
 use crate::limits::{MAX_NOTE_BYTES, MAX_SETTINGS};
 use crate::model::{ConversationId, Message, Role, Stay, UserId, Wishes};
@@ -16,8 +16,21 @@ use crate::store::rights::Rights as _;
 use crate::store::tx::{Refusal, Tx};
 use crate::{Fault, codec};
 
-/// Sets or removes the note about something that is there.
+/// Sets or removes the note about something that is there. A profile that is set so has no file as its picture.
 pub(super) fn set(tx: &mut Tx<'_>, about: About, value: Option<Bytes>) -> Result<Reply, Refusal> {
+    let picture =
+        if let About::User(user) = &about { Some(keys::profile_picture(user)) } else { None };
+    let reply = set_value(tx, about, value)?;
+    picture.map_or(Ok(()), |key| holding::set_picture(tx, key, None))?;
+    Ok(reply)
+}
+
+/// The same, and nothing else.
+pub(super) fn set_value(
+    tx: &mut Tx<'_>,
+    about: About,
+    value: Option<Bytes>,
+) -> Result<Reply, Refusal> {
     tx.ledger.state.require(4)?;
     check_size("bytes of a note", value.as_ref().map_or(0, Bytes::len), MAX_NOTE_BYTES)?;
     match &about {

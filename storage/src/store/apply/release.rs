@@ -2,7 +2,7 @@
 
 use super::describe::tell;
 use super::permit::{acting, permit};
-use super::{check_size, check_ttl, note};
+use super::{check_size, check_ttl, holding, note};
 use crate::command::{Actor, Rejection, Reply};
 use crate::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, RELEASED_PER_COMMAND};
 use crate::model::{ConversationId, LetGo, Retention};
@@ -108,6 +108,7 @@ pub(super) fn release(
     let newest = if to == head.tail { gone.pop() } else { None };
     for message in gone.iter().chain(&newest) {
         note::forget_reactions(tx, conversation, message)?;
+        holding::release_oldest(tx, (conversation, &head), message)?;
     }
     for seq in [head.first, to] {
         tx.load_endings(conversation, seq)?;

@@ -2,7 +2,7 @@
 //! that in every member's queue.
 
 use super::permit::{check_visible, permit};
-use super::{check_size, note};
+use super::{check_size, holding, note};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply, Revision};
 use crate::limits::MAX_BODY_BYTES;
 use crate::model::{ClientId, ConversationId, Message, UserId};
@@ -72,6 +72,7 @@ pub(super) fn revise(
     }
     if is_taken_back {
         note::forget_reactions(tx, &conversation, &old)?;
+        holding::release_all(tx, &old)?;
     }
     Ok(tx.write(|to| {
         if is_noted {

@@ -7,7 +7,7 @@ use super::create::{self, Wanted};
 use super::describe::check_data;
 use super::permit::moment;
 use super::relate::judged;
-use super::{check_size, check_ttl, erase, note};
+use super::{check_size, check_ttl, erase, holding, note};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply, Target};
 use crate::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_MENTIONS_KEPT};
 use crate::model::{ClientId, ConversationId, Extras, Message, More, Retention, Role, UserId};
@@ -58,6 +58,7 @@ pub(super) fn send(
     if tx.ledger.state.since(6) {
         erase::check_sender(tx, sender, &conversation)?;
     }
+    let files = holding::attached(tx, sender, &content.extras.files)?;
     let answered = content.extras.reply_to;
     let known = tx.known_sender(sender, &conversation);
     // The one whom a muted sender writes to may be somebody else by now.
@@ -81,7 +82,9 @@ pub(super) fn send(
     let same_ms = content
         .ttl_ms
         .filter(|ttl_ms| Some(*ttl_ms) == retention.ttl_ms() && tx.ledger.state.since(6));
-    let Content { body, content_type, extras, .. } = content;
+    files.attached().iter().try_for_each(|file| holding::hold(tx, file.id))?;
+    let Content { body, content_type, mut extras, .. } = content;
+    extras.files = files;
     let more = (extras != Extras::default())
         .then(|| Box::new(More { extras, edited_at_ms: None, reactions: Vec::new() }));
     let message = Message {
@@ -225,7 +228,8 @@ impl Content {
         check_size("bytes of the body", self.body.len(), MAX_BODY_BYTES)?;
         let content_type = self.content_type.as_ref().map_or(0, |text| text.len());
         check_size("bytes of the content type", content_type, MAX_CONTENT_TYPE_BYTES)?;
-        let Extras { mentions, data, .. } = &self.extras;
+        let Extras { mentions, data, files, .. } = &self.extras;
+        holding::check_asked(files)?;
         check_size("mentions", mentions.len(), MAX_MENTIONS)?;
         check_data(data)?;
         check_ttl(self.ttl_ms)

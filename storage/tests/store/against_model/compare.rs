@@ -67,6 +67,7 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
     let users = sample(model.users(), |who| model.tail(who), turn);
     let ids = sample(model.conversation_ids(), |id| model.sent_to(id), turn);
     let now_ms = model.now_ms + turn as u64 % 2 * 1_000;
+    super::files::all(store, model, &users, now_ms);
     let (every_user, every_id) = match depth {
         Depth::Sample => (users.clone(), ids.clone()),
         Depth::All => (model.users().collect(), model.conversation_ids().collect()),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use roost_storage::command::Command;
 use roost_storage::store::{
-    ExpirySearch, ReleaseSearch, Store, StreamSearch, TraceSearch, TrimSearch,
+    ExpirySearch, FileSearch, ReleaseSearch, Store, StreamSearch, TraceSearch, TrimSearch,
 };
 
 /// A background job.
@@ -20,10 +20,12 @@ pub(super) enum Job {
     MessageEviction,
     /// Converts large conversations, clears deleted ones, and removes old events.
     Streams,
+    /// Deletes the files that nothing holds.
+    Files,
 }
 
 impl Job {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Release,
         Self::Expiry,
         Self::Trimming,
@@ -32,6 +34,7 @@ impl Job {
         Self::QueueEviction,
         Self::MessageEviction,
         Self::Streams,
+        Self::Files,
     ];
 }
 
@@ -43,6 +46,7 @@ enum Search {
     Traces(TraceSearch),
     Deleted,
     Streams(StreamSearch),
+    Files(FileSearch),
 }
 
 pub(super) struct Jobs {
@@ -66,6 +70,7 @@ impl Jobs {
             Job::Trimming => Search::Queues(TrimSearch::default()),
             Job::Indexing => Search::Traces(TraceSearch::default()),
             Job::Streams => Search::Streams(StreamSearch::default()),
+            Job::Files => Search::Files(FileSearch::default()),
             Job::Erasure => Search::Deleted,
             Job::QueueEviction => Search::Queues(TrimSearch::for_eviction()),
             Job::MessageEviction => Search::Messages(ReleaseSearch::for_eviction()),
@@ -75,6 +80,7 @@ impl Jobs {
                 Search::Messages(search) => (view.needless(search, now_ms)?, search.has_ended()),
                 Search::Expired(search) => (view.expired(search, now_ms)?, search.has_ended()),
                 Search::Queues(search) => (view.overfull(search, now_ms)?, search.has_ended()),
+                Search::Files(search) => (view.unheld_files(search, now_ms)?, search.has_ended()),
                 Search::Traces(search) => (view.unindexed(search)?, search.has_ended()),
                 Search::Streams(search) => match view.stream_steps() {
                     steps if steps.is_empty() => (view.stream_upkeep(search)?, search.has_ended()),

@@ -134,6 +134,7 @@ impl<'a> Plan<'a> {
             (1, Job::Indexing),
             (2, Job::Erasure),
             (2, Job::Streams),
+            (2, Job::Files),
         ]);
         if self.rng.chance(10) { self.evict() } else { self.run(job) }
     }

@@ -2,7 +2,7 @@
 
 use roost_storage::command::{Actor, Description, Outcome, Rejection, Reply};
 use roost_storage::limits::{MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
-use roost_storage::model::{Card, ConversationId, Role, Terms, UserId};
+use roost_storage::model::{Card, ConversationId, FileId, FileRef, Role, Terms, UserId};
 
 use super::people::lets;
 use super::{Model, Reference, forbidden, too_large};
@@ -33,6 +33,14 @@ impl Model {
         {
             return Err(forbidden());
         }
+        let file = picture.as_deref().filter(|_| self.uploads.is_known).map(FileId::of_picture);
+        if let Some(file) =
+            file.flatten().filter(|file| self.uploads.pictures.get(id) != Some(file))
+        {
+            let user = if let Actor::User(user) = actor { Some(user) } else { None };
+            self.usable(user, &FileRef { id: file, from: None })?;
+        }
+        let conversation = self.live(id)?;
         let old = (conversation.card.clone(), conversation.name.clone(), conversation.terms);
         let (mut card, mut known_name, known) = old.clone();
         if let Some(picture) = picture {
@@ -58,6 +66,11 @@ impl Model {
         (conversation.card, conversation.name, conversation.terms) = new;
         conversation.card.version += 1;
         let version = conversation.card.version;
+        match file {
+            Some(Some(file)) => drop(self.uploads.pictures.insert(id.clone(), file)),
+            Some(None) => drop(self.uploads.pictures.remove(id)),
+            None => {}
+        }
         self.tell_members(id, &Reference::Changed(id.clone()));
         Ok(Reply::Described { version, done: true })
     }

@@ -76,7 +76,7 @@ impl Model {
     }
 
     /// Whether the running round covers what was sent then.
-    fn is_evicted(&self, at_ms: u64) -> bool {
+    pub(super) fn is_evicted(&self, at_ms: u64) -> bool {
         let Eviction { cutoff_ms, min_age_ms, .. } = self.due.eviction;
         let is_old_enough = min_age_ms == 0 || at_ms + min_age_ms <= self.settled_ms();
         self.oldest().goes && at_ms < cutoff_ms && cutoff_ms <= self.now_ms && is_old_enough

@@ -182,6 +182,7 @@ impl Model {
         }
         self.users.get_mut(&user).unwrap().devices.clear();
         self.feed.webhooks.retain(|_, hook| hook.settings.user.as_ref() != Some(&user));
+        self.uploads.profiles.remove(&user);
         self.reach.answered.retain(|(bot, _), _| *bot != user);
         for gone in [&user, &successor] {
             self.deletions.all.insert(gone.clone(), (keeps_messages, successor.clone()));
@@ -232,7 +233,7 @@ impl Model {
                 Erasing::Conversations | Erasing::Leaving(_) => self.leave_next(user, &successor),
                 Erasing::Messages(id, seq) => self.disown(user, &successor, keeps, id, seq),
                 Erasing::Relations => self.part_ways(user),
-                Erasing::Queue => self.forget_user(user),
+                Erasing::Queue => self.forget_user(user, keeps),
             };
             let Some(next) = next else { break };
             self.deletions.under_way.insert(user.clone(), next);
@@ -244,7 +245,10 @@ impl Model {
         Ok(Reply::Deleted)
     }
 
-    fn forget_user(&mut self, user: &UserId) -> (Option<Erasing>, usize) {
+    fn forget_user(&mut self, user: &UserId, keeps: bool) -> (Option<Erasing>, usize) {
+        if let changed @ 1.. = self.forget_files(user, keeps) {
+            return (Some(Erasing::Queue), changed * ERASE_STEP_WORK);
+        }
         let known = self.users.get_mut(user).unwrap();
         let trimmed = (known.queue.len() - known.trimmed).min(TRIM_STEP as usize);
         known.trimmed += trimmed;

@@ -14,6 +14,7 @@ use roost_storage::model::{
 };
 
 use super::feed::Event;
+use super::files::check_asked;
 use super::people::lets;
 use super::releasing::seen;
 use super::retries::Request;
@@ -37,11 +38,15 @@ impl Model {
         said: Said,
         asked: Option<Fingerprint>,
     ) -> Outcome {
-        let Said { target, body, content_type, ttl_ms, extras } = said;
-        let Extras { reply_to: _, mentions, data, tone: _ } = &extras;
+        let Said { target, body, content_type, ttl_ms, mut extras } = said;
+        let Extras { reply_to: _, mentions, data, tone: _, files } = &extras;
         if body.len() > MAX_BODY_BYTES
             || content_type.as_ref().is_some_and(|text| text.len() > MAX_CONTENT_TYPE_BYTES)
-            || mentions.len() > MAX_MENTIONS
+        {
+            return Err(too_large());
+        }
+        check_asked(files)?;
+        if mentions.len() > MAX_MENTIONS
             || data.iter().map(|(name, text)| name.len() + text.len()).sum::<usize>()
                 > MAX_DATA_BYTES
         {
@@ -65,6 +70,7 @@ impl Model {
             Target::User(peer) => self.direct(&sender, peer),
         };
         self.check_sender(&sender, &id)?;
+        extras.files = self.attached(&sender, &extras.files)?;
         if let Target::User(peer) = &target
             && (self.is_free(&id) || self.was_left(&id, &sender, peer))
         {
@@ -99,6 +105,7 @@ impl Model {
         if is_sixth && ttl_ms == Some(kept_ms) {
             conversation.former.get_or_insert((seq - 1, kept_ms));
         }
+        let has_files = !extras.files.attached().is_empty();
         let more = More { extras, ..More::default() };
         conversation.messages.push(Message {
             seq,
@@ -114,6 +121,7 @@ impl Model {
         if lifetime_ms < kept_ms && !is_noted {
             conversation.unnoted.insert(seq as usize - 1);
         }
+        self.uploads.messages.extend(has_files.then(|| (id.clone(), seq as usize - 1)));
         self.tell_members(&id, &Reference::Message(id.clone(), seq as usize - 1));
         let reply = Reply::Sent { conversation: id, seq, at_ms: now_ms, duplicate: false };
         self.remember(sender, client_id, request, attempt, reply)

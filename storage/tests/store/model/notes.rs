@@ -68,6 +68,9 @@ impl Model {
         if matches!(about, About::Setting(_)) && self.notes.all.get(&about) != value.as_ref() {
             self.notes.settings_version = self.notes.settings_version.map(|version| version + 1);
         }
+        if let About::User(user) = &about {
+            self.uploads.profiles.remove(user);
+        }
         match value {
             Some(value) => drop(self.notes.all.insert(about, value)),
             None => drop(self.notes.all.remove(&about)),

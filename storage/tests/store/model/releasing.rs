@@ -86,8 +86,16 @@ impl Model {
         if !there || last - first >= MAX_EXPIRED_PER_COMMAND {
             return Err(bad());
         }
+        let (gone, lifetimes) = (known.gone as u64, known.lifetimes());
         for message in &mut known.messages[first as usize - 1..last as usize] {
             let is_over = |ends_ms| ends_ms + EXPIRED_KEPT_MS <= now_ms;
+            // Only an end of its own counts, since the conversation's retention may become longer.
+            let kept_ms = lifetimes.0.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
+            let own_ms =
+                seen(message, lifetimes).expires_at_ms.filter(|ends_ms| Some(*ends_ms) != kept_ms);
+            if message.seq <= gone || own_ms.is_some_and(is_over) {
+                self.uploads.messages.remove(&(id.clone(), message.seq as usize - 1));
+            }
             if !lets_go && message.expires_at_ms.is_some_and(is_over) {
                 *message = message.emptied();
             }
@@ -105,8 +113,10 @@ impl Model {
         if !self.lets_go {
             return Err(not_yet());
         }
-        let known = self.conversations.get_mut(id).ok_or_else(no_conversation)?;
+        let known = self.conversations.get(id).ok_or_else(no_conversation)?;
         let to = to.min(known.released as u64 + RELEASED_PER_COMMAND);
+        self.release_files(id, to as usize);
+        let known = self.conversations.get_mut(id).unwrap();
         let (to, tail) = (to as usize, known.messages.len());
         known.gone = known.gone.max(to.min(tail));
         // The newest message keeps its place.

@@ -6,17 +6,15 @@ use bytes::Bytes;
 use compact_str::CompactString;
 use roost_generator::Kind;
 use roost_storage::command::{
-    Actor, Attempt, Command, Condition, Description, Ground, Outcome, Rejection, Relating,
-    Restraint, Revision, Target, Wanted, Wanting,
+    Actor, Attempt, Command, Condition, Ground, Outcome, Rejection, Relating, Restraint, Revision,
+    Target, Wanted, Wanting,
 };
 use roost_storage::eviction::EvictStep;
-use roost_storage::feed::{FeedKept, WebhookSettings};
+use roost_storage::feed::FeedKept;
 use roost_storage::limits::*;
 use roost_storage::model::{
-    ConversationId, ConversationKind, DeviceKind, Extras, Retention, Role, Terms, Tone, Trace,
-    UserId, Who,
+    ConversationId, ConversationKind, DeviceKind, Extras, Retention, Role, Tone, Trace, UserId,
 };
-use roost_storage::note::About;
 use roost_storage::store::NEWEST_RULES;
 
 const CONTENT: [&str; 3] = ["body", "content_type", "ttl_ms"];
@@ -48,7 +46,9 @@ macro_rules! variant {
     }};
 }
 
+mod files;
 mod reach;
+mod settings;
 
 impl Seen {
     pub(crate) fn missing(&self) -> Vec<String> {
@@ -169,7 +169,8 @@ impl Seen {
             Wanted::Message { target, body, content_type, ttl_ms, extras } => {
                 self.target(target);
                 self.content(CONTENT, body, content_type.as_ref(), *ttl_ms);
-                let Extras { reply_to, mentions, data, tone } = extras;
+                let Extras { reply_to, mentions, data, tone, files } = extras;
+                self.files(files);
                 self.maybe_number("reply_to", *reply_to);
                 self.size("mentions", mentions.len(), MAX_MENTIONS);
                 self.data(data);
@@ -180,45 +181,6 @@ impl Seen {
                 self.number("edit.seq", *seq);
                 self.size("edit.body", body.len(), MAX_BODY_BYTES);
             },
-        );
-    }
-
-    fn description(&mut self, Description { name, picture, data, terms }: &Description) {
-        self.text("name", name.as_ref(), MAX_NAME_BYTES);
-        self.text("picture", picture.as_ref(), MAX_PICTURE_BYTES);
-        variant!(self, "has data", data, None, Some(data) => self.data(data));
-        let Terms { write, add, change, hides_past } = *terms;
-        for (name, who) in [("write", write), ("add", add), ("change", change)] {
-            variant!(self, name, who, None, Some(Who::Members), Some(Who::Admins));
-        }
-        self.maybe_flag("hides_past", hides_past);
-    }
-
-    fn webhook(&mut self, WebhookSettings { user, url, secrets, kinds, paused }: &WebhookSettings) {
-        variant!(self, "has a user", user, None, Some(user) => self.user("user", user));
-        self.size("url", url.len(), MAX_URL_BYTES);
-        self.size("secrets", secrets.len(), MAX_WEBHOOK_SECRETS);
-        self.size("kinds", kinds.len(), MAX_WEBHOOK_KINDS);
-        self.text("secret", secrets.first(), 256);
-        self.text("kind", kinds.first(), 256);
-        self.text("paused", paused.as_ref(), 256);
-    }
-
-    fn about(&mut self, about: &About) {
-        variant!(self, "about", about,
-            About::Setting(id) => self.id("setting", id.as_str()),
-            About::Device(user, device) => {
-                self.user("device.user", user);
-                self.id("device", device.as_str());
-            },
-            About::User(user) => self.user("user", user),
-            About::Queues,
-            About::Queue(user) => self.user("queue", user),
-            About::Oldest,
-            About::Webhook(_),
-            About::WebhookDrops(_),
-            About::WebhookBacklog(_),
-            About::Badge(..),
         );
     }
 
@@ -488,6 +450,25 @@ impl Seen {
                 self.conversation(conversation);
                 self.size("step", *members as usize, MEMBERS_PER_STEP as usize);
             }
+            Command::BeginFile { owner, upload, quota } => {
+                self.user("owner", owner);
+                self.upload(upload);
+                self.flag("has a quota", *quota < u64::MAX);
+            }
+            Command::AddParts { id: _, offset, first, parts } => {
+                self.number("offset", *offset);
+                self.flag("begins the file", *first == 0);
+                self.size("parts", parts.len(), MAX_PARTS_PER_COMMAND);
+            }
+            Command::CancelFile { owner, id: _ } => self.user("owner", owner),
+            Command::SetProfile { user, profile, picture: _ } => {
+                self.user("user", user);
+                self.size("profile", profile.len(), MAX_NOTE_BYTES);
+            }
+            Command::EndDelivered { messages } => {
+                self.size("messages", messages.len(), FILES_PER_STEP);
+            }
+            Command::DropFiles { files } => self.size("files", files.len(), FILES_PER_STEP),
             Command::TrimStream { conversation } => self.conversation(conversation),
             Command::RestoreUser { user } | Command::Erase { user } => self.user("user", user),
         }

@@ -1,6 +1,7 @@
 //! The clients: writers that send and read, listeners that are pushed to and acknowledge, a back end that
 //! follows the feed, probes that find out when a node can write again. The writers' groups never change and keep all
-//! messages. Beside them, members issue every operation, and an operator limits and deletes what is theirs.
+//! messages. Beside them, members issue every operation, an operator limits and deletes what is theirs, and an uploader
+//! stores files.
 
 pub(crate) mod follower;
 mod listener;
@@ -9,6 +10,7 @@ pub(crate) mod operator;
 mod probe;
 mod requests;
 mod session;
+pub(crate) mod uploader;
 mod writer;
 
 use std::sync::Arc;
@@ -54,6 +56,7 @@ pub(crate) struct Shared {
     /// Up to where the back end has the feed.
     pub(crate) place: Mutex<Option<String>>,
     pub(crate) community: Mutex<member::Community>,
+    pub(crate) uploads: Mutex<uploader::Uploads>,
     pub(crate) tried: Tried,
 }
 
@@ -117,6 +120,7 @@ impl Clients {
             users,
             place: Mutex::default(),
             community: Mutex::default(),
+            uploads: Mutex::default(),
             tried: Tried::default(),
         };
         shared.groups = make_groups(&shared).await?;
@@ -143,6 +147,7 @@ impl Clients {
             let listener = listener::run(shared.clone(), user, process + 1, rng(process + 1));
             clients.tasks.push(tokio::spawn(listener));
         }
+        clients.tasks.push(tokio::spawn(uploader::run(shared.clone(), rng(997))));
         clients.tasks.push(tokio::spawn(operator::run(shared.clone(), rng(998))));
         clients.tasks.push(tokio::spawn(operator::host_guests(shared.clone(), rng(999))));
         let rng = StdRng::seed_from_u64(seed.wrapping_add(3));

@@ -1,12 +1,17 @@
 //! Requests to the HTTP API whose refusals matter.
 
-use reqwest::{Method, StatusCode};
+use reqwest::{Method, RequestBuilder, StatusCode};
 use serde_json::Value;
 
 use super::Cluster;
 use crate::network::{self, CLIENT_PORT};
 
 impl Cluster {
+    /// Begins a request that has no token yet.
+    pub(crate) fn raw_request(&self, node: u64, method: Method, path: &str) -> RequestBuilder {
+        self.http.request(method, format!("http://{}:{CLIENT_PORT}{path}", network::address(node)))
+    }
+
     /// Makes a request as the administrator; gives the answer's status and body.
     pub(crate) async fn request(
         &self,
@@ -15,8 +20,7 @@ impl Cluster {
         path: &str,
         body: Option<Value>,
     ) -> anyhow::Result<(StatusCode, Value)> {
-        let url = format!("http://{}:{CLIENT_PORT}{path}", network::address(node));
-        let mut request = self.http.request(method, url).bearer_auth(&self.admin);
+        let mut request = self.raw_request(node, method, path).bearer_auth(&self.admin);
         if let Some(body) = &body {
             request = request.json(body);
         }

@@ -9,6 +9,7 @@ use anyhow::Context as _;
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
+use roost_storage::parts;
 
 use super::{Cluster, PATIENCE};
 
@@ -106,6 +107,12 @@ impl Cluster {
         self.may_end(node, true);
         self.hold_down(node).await?;
         let victim = damage.happen(&self.data(node).join("shards/0"), &mut rng)?;
+        // And a bit of an uploaded file, if it has one.
+        if let Some(part) =
+            files(&self.data(node).join(parts::FOLDER)).unwrap_or_default().choose(&mut rng)
+        {
+            flip(part, 0, &mut rng)?;
+        }
         // A node stops when a fault returns after a repair. This one is new, which an operator would tell it in this way.
         fs::remove_file(self.data(node).join("repairs.toml")).ok();
         self.release(node)?;
@@ -126,6 +133,10 @@ impl Cluster {
             return false;
         }
         let found = self.get(node, "/v1/check").await;
-        found.is_ok_and(|found| found["done"] == true && found["wrong"].is_null())
+        found.is_ok_and(|found| {
+            found["done"] == true
+                && found["wrong"].is_null()
+                && found["files"]["pending"].as_u64().unwrap_or(0) == 0
+        })
     }
 }

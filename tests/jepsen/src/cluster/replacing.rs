@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
 use reqwest::StatusCode;
 use tokio::time::{Instant, sleep};
 
@@ -13,7 +14,7 @@ use super::{Cluster, PATIENCE, POLL};
 use crate::network::{self, CLIENT_PORT};
 use crate::shell::sh;
 
-/// The node at which others are invited, so nobody takes its place.
+/// The node at which others are invited, so nobody takes its place while faults go on.
 const OFFICE: u64 = 1;
 /// For how long a node that lost its disk tries to be the old one.
 const PRETENDS: Duration = Duration::from_secs(2);
@@ -56,7 +57,8 @@ impl Cluster {
         self.remove(node).await?;
         self.hold_down(node).await?;
         self.empty(node)?;
-        let invitation = self.invite().await? + role;
+        let invitation =
+            self.invite(if node == OFFICE { OFFICE + 1 } else { OFFICE }).await? + role;
         self.node(node).lock().invitation = Some(invitation);
         self.release(node)?;
         self.perhaps_kill(node, &mut rng).await?;
@@ -66,6 +68,15 @@ impl Cluster {
         has_joined
             .await
             .with_context(|| format!("the new node in the place of {node} does not join"))
+    }
+
+    /// Replaces every node in turn, so that no disk is left that the faults have met.
+    pub(crate) async fn replace_all(&self, rng: &mut StdRng) -> anyhow::Result<()> {
+        for node in self.numbers() {
+            self.replace(node, Gone::Dead, StdRng::seed_from_u64(rng.random())).await?;
+            self.await_ready(node).await?;
+        }
+        Ok(())
     }
 
     /// Takes the member out that is, or was, in this place.
@@ -97,9 +108,9 @@ impl Cluster {
     }
 
     /// What a new node joins with.
-    async fn invite(&self) -> anyhow::Result<String> {
+    async fn invite(&self, office: u64) -> anyhow::Result<String> {
         let (roost, keys) = (self.binary.display(), self.keys());
-        let address = format!("{}:{CLIENT_PORT}", network::address(OFFICE));
+        let address = format!("{}:{CLIENT_PORT}", network::address(office));
         let invite = format!("{roost} node invite --addr {address} --keys {}", keys.display());
         let deadline = Instant::now() + PATIENCE;
         loop {

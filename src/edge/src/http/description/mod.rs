@@ -26,19 +26,20 @@ const OVERVIEW: &str = "Any node takes any request, and forwards what must reach
     same request may succeed later. Unknown fields and parameters, such as misspelt ones, are ignored, and the response \
     names them in `warnings`. Clients use the protocol on `/v1/ws` or QUIC instead.";
 
-const TAGS: [(&str, &str); 8] = [
+const TAGS: [(&str, &str); 9] = [
     ("node", "Health and description of this node"),
     ("clients", "The client protocol"),
     ("tokens", "Tokens"),
     ("pages", "Browsers: links that sign in"),
     ("conversations", "Conversations, members, messages"),
     ("users", "Queues and devices"),
+    ("files", "Uploads and downloads"),
     ("events", "The event feed, webhooks and the message filter"),
     ("cluster", "Nodes and positions"),
 ];
 
 /// The error responses: status, name and meaning.
-const ERRORS: [(u16, &str, &str); 11] = [
+const ERRORS: [(u16, &str, &str); 13] = [
     (
         400,
         "BadRequest",
@@ -47,18 +48,24 @@ const ERRORS: [(u16, &str, &str); 11] = [
     (401, "Unauthorized", "The token is missing, invalid or expired (`unauthorized`)"),
     (403, "Forbidden", "The token or the user may not do this (`forbidden`, `not_a_member`)"),
     (404, "NotFound", "The object does not exist (`not_found`)"),
-    (409, "Conflict", "The `client_id` was used for another request (`client_id_reused`)"),
+    (
+        409,
+        "Conflict",
+        "The `client_id` was used for another request (`client_id_reused`), or an upload is at another offset",
+    ),
     (
         412,
         "Changed",
-        "The setting has changed since the read that gave the `If-Match` value; nothing was done",
+        "The setting has changed since the read that gave the `If-Match` value, or `Tus-Resumable` is not 1.0.0; nothing was done",
     ),
     (413, "TooLarge", "A limit would be exceeded (`too_large`)"),
+    (415, "UnsupportedType", "The body has the wrong `Content-Type` (`bad_request`)"),
+    (416, "BadRange", "The range begins after the end of the file (`bad_request`)"),
     (426, "UpgradeRequired", "This is not a WebSocket handshake (`bad_request`)"),
     (
         429,
         "RateLimited",
-        "Too many writes to many queues are in progress for this user, or for no user; nothing was done. Retry after \
+        "Too many transfers, or writes to many queues, are in progress for this user, or for no user; nothing was done. Retry after \
          `retry_after_ms`",
     ),
     (
@@ -97,6 +104,7 @@ pub(super) fn generate(routes: &[Route]) -> String {
     for route in routes {
         let method = match route.method.as_str() {
             "GET" => HttpMethod::Get,
+            "HEAD" => HttpMethod::Head,
             "POST" => HttpMethod::Post,
             "PUT" => HttpMethod::Put,
             "PATCH" => HttpMethod::Patch,
@@ -176,10 +184,11 @@ fn operation(route: &Route, found: &mut Found) -> Operation {
         operation = operation.response(status.to_string(), Ref::from_response_name(*name));
     }
     found.append(&mut shape.schemas);
-    let body = shape.body.map(|schema| {
-        let body = RequestBodyBuilder::new().required(Some(Required::True));
-        body.content(JSON, Content::new(Some(schema))).build()
-    });
+    let body =
+        shape.body.map(|schema| (JSON, schema)).or(shape.raw_body).map(|(media_type, schema)| {
+            let body = RequestBodyBuilder::new().required(Some(Required::True));
+            body.content(media_type, Content::new(Some(schema))).build()
+        });
     let parameters = Some(shape.parameters).filter(|all| !all.is_empty());
     operation.parameters(parameters).request_body(body).build()
 }
@@ -197,6 +206,8 @@ fn path_parameters(path: &str) -> Vec<Parameter> {
             "webhooks" => ("The webhook", id()),
             "messages" => ("The message's sequence in the conversation", Seq::schema()),
             "nodes" => ("The node's ID", Seq::schema()),
+            "files" | "uploads" => ("The file's ID", String::schema()),
+            "parts" => ("The part's name", String::schema()),
             "token-keys" => ("The key's ID", String::schema()),
             _ => panic!("{path}: the members of `{collection}` are not described"),
         };

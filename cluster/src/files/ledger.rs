@@ -1,0 +1,232 @@
+//! Which files this node has yet to compare with its disk, and what it found there. All of it is in memory: after a start,
+//! every file is compared.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roost_storage::command::Effect;
+use roost_storage::model::FileId;
+use roost_storage::parts::PartName;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use super::FileStatus;
+
+/// A changed file is compared after this time: its parts are usually still on their way here.
+const SETTLE: Duration = Duration::from_secs(1);
+/// The longest that a deleted file's parts wait for a backup.
+const MAX_KEPT: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// A file that is to be compared.
+#[derive(Debug, Clone, Copy)]
+struct Due {
+    at: Instant,
+    /// The first log entry whose parts may be missing here; `u64::MAX` if none are.
+    from: u64,
+}
+
+/// What a comparison left to do.
+#[derive(Debug, Default)]
+pub(super) struct Left {
+    /// When to compare again, if at all.
+    pub(super) retry_in: Option<Duration>,
+    /// Whether parts are missing that a peer may have.
+    pub(super) is_missing: bool,
+    /// How many parts no node that answers has.
+    pub(super) unavailable: u64,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Counts the reasons to compare all files, and those that were dealt with. A start is the first one.
+    passes: (u64, Option<u64>),
+    /// The newest entry whose files are noted here.
+    noted: u64,
+    due: BTreeMap<FileId, Due>,
+    /// The [`Due::from`] of the file that is being compared.
+    comparing: Option<u64>,
+    corrupt: BTreeSet<PartName>,
+    unavailable: BTreeMap<FileId, u64>,
+    /// Files with parts that only a backup may need: since when, and by which entry they were needless.
+    kept: BTreeMap<FileId, (Instant, u64)>,
+    /// Until when a running backup needs all parts.
+    lease: Option<Instant>,
+    /// The first entry that no log backup has yet.
+    unsaved: Option<u64>,
+    counts: FileStatus,
+}
+
+impl State {
+    fn note(&mut self, id: FileId, new: Due) {
+        let due = self.due.entry(id).or_insert(new);
+        *due = Due { at: due.at.min(new.at), from: due.from.min(new.from) };
+    }
+
+    fn needs_pass(&self) -> bool {
+        Some(self.passes.0) != self.passes.1
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Ledger {
+    state: Mutex<State>,
+    /// Notified when there is something new to do, and when something is done.
+    pub(super) work: Notify,
+    pub(super) progress: Notify,
+}
+
+impl Ledger {
+    fn change(&self, change: impl FnOnce(&mut State)) {
+        change(&mut self.state.lock());
+        self.work.notify_one();
+    }
+
+    /// Takes in an applied entry. Called on the apply path.
+    pub(crate) fn applied(&self, index: u64, effects: &[Effect]) {
+        let mut state = self.state.lock();
+        state.noted = index;
+        for effect in effects {
+            if let Effect::FileChanged { id } = effect {
+                state.note(*id, Due { at: Instant::now() + SETTLE, from: index });
+                self.work.notify_one();
+            }
+        }
+    }
+
+    /// Has all files compared.
+    pub(crate) fn doubt_all(&self) {
+        self.change(|state| state.passes.0 += 1);
+    }
+
+    /// Has a file compared that lacks a part, or has one too many.
+    pub(super) fn doubt(&self, id: FileId) {
+        self.change(|state| state.note(id, Due { at: Instant::now() + SETTLE, from: 0 }));
+    }
+
+    /// Notes that a part was written.
+    pub(super) fn written(&self, name: PartName) {
+        self.change(|state| {
+            state.corrupt.remove(&name);
+            state.note(name.file, Due { at: Instant::now() + SETTLE, from: u64::MAX });
+        });
+    }
+
+    /// Notes that a part does not match its checksum.
+    pub(super) fn corrupt(&self, name: PartName) {
+        self.change(|state| {
+            if state.corrupt.insert(name) {
+                tracing::warn!(part = %name, "a part of a file is corrupt; it is fetched from a peer");
+                state.counts.corrupt += 1;
+                state.note(name.file, Due { at: Instant::now(), from: 0 });
+            }
+        });
+    }
+
+    pub(super) fn is_corrupt(&self, name: &PartName) -> bool {
+        self.state.lock().corrupt.contains(name)
+    }
+
+    pub(super) fn removed(&self, name: &PartName) {
+        self.state.lock().corrupt.remove(name);
+    }
+
+    pub(super) fn fetched(&self) {
+        self.state.lock().counts.fetched += 1;
+    }
+
+    pub(super) fn failed(&self) {
+        self.state.lock().counts.failed += 1;
+    }
+
+    /// The number of the pass over all files that is due, if one is.
+    pub(super) fn pass(&self) -> Option<u64> {
+        let state = self.state.lock();
+        state.needs_pass().then_some(state.passes.0)
+    }
+
+    /// A pass has doubted all files that differ from the state at this entry, or a later one.
+    pub(super) fn passed(&self, number: u64, index: u64) {
+        let mut state = self.state.lock();
+        (state.passes.1, state.noted) = (Some(number), state.noted.max(index));
+        self.progress.notify_waiters();
+    }
+
+    /// The files that are due now; else when the next one is.
+    pub(super) fn due(&self) -> Result<Vec<FileId>, Option<Instant>> {
+        let (state, now) = (self.state.lock(), Instant::now());
+        let due: Vec<FileId> =
+            state.due.iter().filter(|(_, due)| due.at <= now).map(|(id, _)| *id).collect();
+        if due.is_empty() { Err(state.due.values().map(|due| due.at).min()) } else { Ok(due) }
+    }
+
+    /// The comparison of a file begins.
+    pub(super) fn begin(&self, id: FileId) {
+        let mut state = self.state.lock();
+        state.comparing = state.due.remove(&id).map(|due| due.from);
+    }
+
+    /// It has ended.
+    pub(super) fn end(&self, id: FileId, left: &Left) {
+        let mut state = self.state.lock();
+        let from = state.comparing.take().filter(|_| left.is_missing).unwrap_or(u64::MAX);
+        if let Some(pause) = left.retry_in {
+            state.note(id, Due { at: Instant::now() + pause, from });
+        } else {
+            state.kept.remove(&id);
+        }
+        if left.unavailable == 0 {
+            state.unavailable.remove(&id);
+        } else if state.unavailable.insert(id, left.unavailable).is_none() {
+            tracing::error!(file = %id, parts = left.unavailable, "no reachable node has an intact copy of a file");
+        }
+        self.progress.notify_waiters();
+    }
+
+    /// Has the files that were unavailable tried again before this node [counts as filled](Self::is_filled).
+    pub(super) fn doubt_unavailable(&self) {
+        self.change(|state| {
+            for id in state.unavailable.keys().copied().collect::<Vec<_>>() {
+                state.note(id, Due { at: Instant::now(), from: 0 });
+            }
+        });
+    }
+
+    /// Whether this node has every part that was committed up to an entry, as far as any node has it.
+    pub(super) fn is_filled(&self, index: u64) -> bool {
+        let state = self.state.lock();
+        let mut missing = state.due.values().map(|due| due.from).chain(state.comparing);
+        !state.needs_pass() && state.noted >= index && missing.all(|from| from > index)
+    }
+
+    /// Keeps all parts for this long.
+    pub(super) fn keep_for(&self, time: Duration) {
+        self.state.lock().lease = Some(Instant::now() + time);
+    }
+
+    /// Keeps the parts that became needless at this entry or later; `None` for none.
+    pub(crate) fn keep_from(&self, unsaved: Option<u64>) {
+        self.state.lock().unsaved = unsaved;
+    }
+
+    /// Whether a backup may need parts of a file that are needless at this entry.
+    pub(super) fn is_kept(&self, id: FileId, index: u64) -> bool {
+        let (mut state, now) = (self.state.lock(), Instant::now());
+        let (since, index) = *state.kept.entry(id).or_insert((now, index));
+        let is_needed = state.lease.is_some_and(|until| now < until)
+            || state.unsaved.is_some_and(|first| first <= index);
+        is_needed && now < since + MAX_KEPT
+    }
+
+    pub(super) fn status(&self) -> FileStatus {
+        let state = self.state.lock();
+        let missing = state.due.values().map(|due| due.from).chain(state.comparing);
+        let pending =
+            missing.filter(|from| *from < u64::MAX).count() + usize::from(state.needs_pass());
+        FileStatus {
+            pending: pending as u64,
+            unavailable: state.unavailable.values().sum(),
+            ..state.counts
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Changes of the membership wait for parts: a node votes once it has them all, and leaves once most of the others do.
+
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use roost_raft::NodeId;
+use roost_raft::replica::MembershipError;
+use tokio::time::{Instant, timeout_at};
+
+use super::view;
+use crate::NodeChangeError;
+use crate::forward::Route;
+use crate::wire::{Answer, Call, millis};
+
+/// An entry without files wakes nobody, so a wait for one looks this often.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// Waits until this node has every part that was committed up to an entry; `false` if the deadline comes first.
+pub(crate) async fn fills(route: &Route, index: u64, deadline: Instant) -> bool {
+    let ledger = &route.files.ledger;
+    ledger.doubt_unavailable();
+    loop {
+        let progress = pin!(ledger.progress.notified());
+        if ledger.is_filled(index) || Instant::now() >= deadline {
+            return ledger.is_filled(index);
+        }
+        // Either is a reason to look.
+        let _ = timeout_at(deadline.min(Instant::now() + LOOK_EVERY), progress).await;
+    }
+}
+
+/// Waits until `are_enough` of these members have every part that is committed now, if this node leads; `false` if that takes
+/// more than half of the time until the deadline.
+async fn are_filled(
+    route: &Route,
+    nodes: &[NodeId],
+    are_enough: impl Fn(usize) -> bool,
+    deadline: Instant,
+) -> Result<bool, NodeChangeError> {
+    if route.replica.store().rules() < 9 {
+        return Ok(true);
+    }
+    let index = route.replica.read_index(deadline).await.map_err(MembershipError::from)?.index;
+    route
+        .replica
+        .wait_applied(index, deadline)
+        .await
+        .then_some(())
+        .ok_or(NodeChangeError::NotAvailable)?;
+    let usage = view(route, |view| view.file_usage(None)).await;
+    if usage.map_err(|_| NodeChangeError::NotAvailable)?.files == 0 {
+        return Ok(true);
+    }
+    let (time, members) =
+        (deadline.saturating_duration_since(Instant::now()) / 2, route.replica.members());
+    let call = Call::Filled { shard: route.shard, index, ttl_ms: millis(time / 2) };
+    let is_filled = async |node: &NodeId| match *node == route.node_id {
+        true => fills(route, index, Instant::now() + time / 2).await,
+        false => {
+            let answer =
+                route.transport.call(*node, members.get(node), &call, Instant::now() + time);
+            matches!(answer.await, Ok(Answer::Filled(true)))
+        }
+    };
+    let (mut answers, mut filled) = (FuturesUnordered::new(), 0);
+    nodes.iter().for_each(|node| answers.push(is_filled(node)));
+    while let Some(is_filled) = answers.next().await {
+        filled += usize::from(is_filled);
+        if are_enough(filled) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Whether a member may get a vote, as far as files go.
+pub(crate) async fn may_vote(
+    route: &Route,
+    node: NodeId,
+    deadline: Instant,
+) -> Result<bool, NodeChangeError> {
+    Ok(route.replica.has_vote(node)
+        || are_filled(route, &[node], |filled| filled > 0, deadline).await?)
+}
+
+/// Refuses to take a node's vote away until a majority of the other voters has every part.
+pub(crate) async fn check_leaving(
+    route: &Route,
+    node: NodeId,
+    deadline: Instant,
+) -> Result<(), NodeChangeError> {
+    let voters: BTreeSet<NodeId> = route.replica.status().voters.into_iter().collect();
+    let others: Vec<NodeId> = voters.iter().copied().filter(|voter| *voter != node).collect();
+    let is_majority = |filled| 2 * filled > others.len();
+    if !voters.contains(&node) || are_filled(route, &others, is_majority, deadline).await? {
+        return Ok(());
+    }
+    Err(NodeChangeError::Refused(format!(
+        "the other voting nodes are still fetching files, of which node {node} may have a needed copy; \
+         try again when `roost_files_pending` is 0 there"
+    )))
+}

@@ -1,0 +1,180 @@
+//! An upload at the node that receives it: bytes become parts, a majority syncs them, and the log commits their checksums.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use roost_raft::{NodeId, host};
+use roost_storage::command::Command;
+use roost_storage::limits::MAX_PARTS_PER_COMMAND;
+use roost_storage::model::{FileId, FileRecord, Part};
+use roost_storage::parts::PartName;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use super::{FileError, transfer, view};
+use crate::{Cluster, SubmitError};
+
+/// Parts of one upload that are being stored at a time. With the one that fills, this bounds its memory.
+const PARTS_IN_FLIGHT: usize = 3;
+/// A slow upload commits what it has this often, so that it is not taken for stalled.
+const COMMIT_EVERY: Duration = Duration::from_secs(10);
+/// How long a commit may take.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A part that these nodes have synced.
+struct Stored {
+    name: PartName,
+    part: Part,
+    holders: BTreeSet<NodeId>,
+}
+
+/// Takes the next bytes of a file. What is not [committed](Self::finish) when it is dropped does not count.
+pub struct FileWriter {
+    cluster: Cluster,
+    id: FileId,
+    size: u64,
+    part_bytes: usize,
+    /// The bytes that are committed, and those that were taken.
+    committed: u64,
+    taken: u64,
+    /// The part that fills, with its number.
+    filling: (u32, BytesMut),
+    storing: VecDeque<oneshot::Receiver<Result<Stored, FileError>>>,
+    stored: Vec<Stored>,
+    committed_at: Instant,
+}
+
+impl Cluster {
+    /// Goes on with an upload after the bytes that its record counts.
+    ///
+    /// # Errors
+    /// [`FileError::Unavailable`] if its last part is short, and cannot be read.
+    pub async fn write_file(&self, record: &FileRecord) -> Result<FileWriter, FileError> {
+        let (id, full) = (record.upload.file.id, record.upload.part_bytes);
+        let (mut number, mut begun) = (record.parts(), BytesMut::new());
+        if !record.is_complete() && !record.received.is_multiple_of(full.into()) {
+            number -= 1;
+            let part = view(&self.inner.route, move |view| view.part(id, number)).await?;
+            // Another request has gone on, or the upload was cancelled.
+            let part = part.filter(|part| u64::from(part.len) == record.received % u64::from(full));
+            let changed = SubmitError::Rejected(roost_storage::command::Rejection::Changed);
+            begun.extend_from_slice(&self.read_part(id, number, part.ok_or(changed)?).await?);
+        }
+        Ok(FileWriter {
+            cluster: self.clone(),
+            id,
+            size: record.upload.file.size,
+            part_bytes: full as usize,
+            committed: record.received,
+            taken: record.received,
+            filling: (number, begun),
+            storing: VecDeque::new(),
+            stored: Vec::new(),
+            committed_at: Instant::now(),
+        })
+    }
+}
+
+impl FileWriter {
+    /// How many of the file's bytes it has, committed or not.
+    pub fn taken(&self) -> u64 {
+        self.taken
+    }
+
+    /// Takes more bytes.
+    ///
+    /// # Errors
+    /// [`FileError::TooLong`] takes none of them. After any other error, the writer is of no further use.
+    pub async fn write(&mut self, mut bytes: &[u8]) -> Result<(), FileError> {
+        if bytes.len() as u64 > self.size - self.taken {
+            return Err(FileError::TooLong);
+        }
+        while !bytes.is_empty() {
+            let room = self.part_bytes - self.filling.1.len();
+            let left = usize::try_from(self.size - self.taken).unwrap_or(room);
+            let (now, later) = bytes.split_at(room.min(bytes.len()));
+            self.filling.1.reserve(room.min(left));
+            self.filling.1.extend_from_slice(now);
+            (self.taken, bytes) = (self.taken + now.len() as u64, later);
+            // The last part waits for `finish`: a file whose request turns out too long must not become complete.
+            if now.len() == room && self.taken < self.size {
+                self.store_part();
+                let is_slow = self.committed_at.elapsed() >= COMMIT_EVERY;
+                self.settle(if is_slow { 0 } else { PARTS_IN_FLIGHT - 1 }).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Commits all bytes that it took; returns how many the file has then.
+    ///
+    /// # Errors
+    /// Any but [`FileError::TooLong`]. The file's record says how far it came.
+    pub async fn finish(mut self) -> Result<u64, FileError> {
+        if self.taken > self.committed && !self.filling.1.is_empty() {
+            self.store_part();
+        }
+        self.settle(0).await?;
+        Ok(self.committed)
+    }
+
+    /// Begins to store the part that was filling.
+    fn store_part(&mut self) {
+        let next = (self.filling.0 + 1, BytesMut::new());
+        let (number, bytes) = std::mem::replace(&mut self.filling, next);
+        let (route, id) = (self.cluster.inner.route.clone(), self.id);
+        let (done, stored) = oneshot::channel();
+        host::spawn(async move {
+            let part = Part::of(&bytes, route.files.attempts.fetch_add(1, Ordering::Relaxed));
+            let name = PartName::new(id, number, &part);
+            let holders = transfer::store(&route, (name, part), Bytes::from(bytes)).await;
+            // The upload may have been given up.
+            let _ = done.send(holders.map(|holders| Stored { name, part, holders }));
+        });
+        self.storing.push_back(stored);
+    }
+
+    /// Waits until at most so many parts are in flight. Commits whenever a command is full, and all if none may be left.
+    async fn settle(&mut self, in_flight: usize) -> Result<(), FileError> {
+        while self.storing.len() > in_flight
+            && let Some(next) = self.storing.pop_front()
+        {
+            self.stored.push(next.await.map_err(|_| SubmitError::Stopped)??);
+            if self.stored.len() == MAX_PARTS_PER_COMMAND || self.storing.is_empty() {
+                self.commit().await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn commit(&mut self) -> Result<(), FileError> {
+        let parts: Vec<Part> = self.stored.iter().map(|stored| stored.part).collect();
+        let Some(last) = self.stored.last().map(|stored| stored.name) else { return Ok(()) };
+        self.make_durable().await?;
+        let deadline = self.cluster.inner.route.deadline(COMMIT_TIMEOUT);
+        let (offset, first) = (self.committed, self.stored[0].name.number);
+        let command = Command::AddParts { id: self.id, offset, first, parts };
+        let index = self.cluster.submit(command, deadline).await?.index;
+        // Again, by the voters that there were at the commit.
+        self.cluster.wait_applied(index, deadline).await?;
+        self.make_durable().await?;
+        self.stored.clear();
+        self.committed = u64::from(last.number) * self.part_bytes as u64 + u64::from(last.len);
+        self.committed_at = Instant::now();
+        Ok(())
+    }
+
+    /// Stores those parts once more whose holders are no majority any more, since the voters have changed.
+    async fn make_durable(&mut self) -> Result<(), FileError> {
+        let route = &self.cluster.inner.route;
+        for Stored { name, part, holders } in &mut self.stored {
+            if !transfer::is_durable(route, holders) {
+                let bytes = transfer::read(route, *name, *part).await?;
+                *holders = transfer::store(route, (*name, *part), bytes).await?;
+            }
+        }
+        Ok(())
+    }
+}

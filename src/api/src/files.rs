@@ -1,0 +1,140 @@
+//! Uploads, downloads and signed URLs.
+
+use roost_protocol::schema::{ClientId, Id, Seq};
+use roost_protocol::{Attachment, CompactString};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// What an uploader says of a file.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[non_exhaustive]
+pub struct NewFile {
+    /// Its name, of at most 255 bytes. In a form, the default is the field's file name.
+    #[param(value_type = Option<String>)]
+    pub name: Option<CompactString>,
+    /// Its media type. The default is the `Content-Type` of the body or the form's field.
+    #[param(value_type = Option<String>)]
+    pub content_type: Option<CompactString>,
+    /// Its length in bytes. Required with a form; otherwise the default is `Content-Length`.
+    pub size: Option<u64>,
+    /// An idempotency key: a repeated upload gives the same file, for as long as that exists.
+    #[param(value_type = Option<ClientId>)]
+    pub client_id: Option<CompactString>,
+    /// The width of a picture or video, in pixels.
+    pub width: Option<u32>,
+    /// Its height.
+    pub height: Option<u32>,
+    /// How long a recording lasts, in milliseconds.
+    pub duration_ms: Option<u64>,
+    /// The ID of a small picture of it, which the same user has uploaded.
+    #[param(value_type = Option<String>)]
+    pub thumbnail: Option<CompactString>,
+    /// For a backend: the user who owns it.
+    #[param(value_type = Option<Id>)]
+    pub user: Option<CompactString>,
+}
+
+/// A file that is stored on a majority of the nodes. Send it within a day, or it is deleted.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Uploaded {
+    /// The file.
+    pub file: Attachment,
+}
+
+impl From<Attachment> for Uploaded {
+    fn from(file: Attachment) -> Self {
+        Self { file }
+    }
+}
+
+/// Where a reader sees a file. Without any of these, a user reads only its own files that were never sent.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams, ToSchema)]
+#[non_exhaustive]
+pub struct FilePlace {
+    /// The conversation of a message that has the file; or, without `seq`, whose picture it is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = Option<Id>)]
+    #[schema(value_type = Id)]
+    pub conversation: Option<CompactString>,
+    /// That message's sequence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Seq)]
+    pub seq: Option<u64>,
+    /// The user whose picture it is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = Option<Id>)]
+    #[schema(value_type = Id)]
+    pub profile: Option<CompactString>,
+    /// Whether to read the file's thumbnail instead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[param(required = false)]
+    pub thumbnail: bool,
+    /// For a backend: the user as whom it reads.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = Option<Id>)]
+    #[schema(value_type = Id)]
+    pub user: Option<CompactString>,
+}
+
+/// A file, and where its reader sees it.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct WantedFile {
+    /// The file's ID.
+    #[schema(value_type = String)]
+    pub id: CompactString,
+    /// Where.
+    #[serde(flatten)]
+    pub place: FilePlace,
+}
+
+/// The files to get URLs for.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct WantedUrls {
+    /// At most 100.
+    pub files: Vec<WantedFile>,
+}
+
+/// URLs that need no token.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct FileUrls {
+    /// One for each file, in their order, relative to any node; `null` where the caller cannot read the file.
+    pub urls: Vec<Option<String>>,
+    /// For how long they are valid, in milliseconds.
+    pub valid_ms: u64,
+}
+
+/// What a signed URL says.
+#[derive(Debug, Clone, Deserialize, IntoParams)]
+#[non_exhaustive]
+pub struct Signed {
+    /// As `POST /v1/file-urls` gave it.
+    pub grant: String,
+}
+
+/// Which version of a part a backup needs.
+#[derive(Debug, Clone, Deserialize, IntoParams)]
+#[non_exhaustive]
+pub struct PartChecksum {
+    /// Its XXH3-128, in hexadecimal.
+    pub checksum: String,
+}
+
+/// How a node's files stand.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct FileCheck {
+    /// The cluster's files.
+    pub files: u64,
+    /// The disk space that they take at this node, in bytes.
+    pub bytes: u64,
+    /// Files of which this node may still lack parts.
+    pub pending: u64,
+    /// Parts that were found corrupt since the node started. They are fetched from other nodes.
+    pub corrupt: u64,
+    /// Parts of which no reachable node has an intact copy.
+    pub unavailable: u64,
+}

@@ -1,0 +1,118 @@
+//! Downloads, with a token or a signed URL, whole or by one range.
+
+use std::io;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::header::{CONTENT_LENGTH, CONTENT_RANGE, IF_NONE_MATCH, IF_RANGE, RANGE};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method, StatusCode};
+use axum::response::{IntoResponse as _, Response};
+use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
+use roost_api::files::{FilePlace, FileUrls, Signed, WantedUrls};
+use roost_protocol::ErrorCode;
+use roost_service::Authenticated;
+use roost_service::files::Download;
+
+use super::Transfer;
+use super::headers::{self, Wanted};
+use crate::Context;
+use crate::http::ApiError;
+use crate::http::input::{By, JsonBody, Params, Path};
+use crate::http::route::{Route, Shape, binary, get, post};
+
+pub(super) fn routes() -> Vec<Route> {
+    let file = |route: Route| {
+        let route = route
+            .ok(200, "The file")
+            .ok(206, "The range that was asked for")
+            .errors(&[403, 404, 416, 429]);
+        route.with(|shape: &mut Shape| {
+            shape.header("Range", "One range of bytes; with several, the whole file is sent");
+            shape.content.push(("application/octet-stream", binary()));
+        })
+    };
+    vec![
+        file(get("/v1/files/{id}", "downloadFile", download))
+            .summary("Download a file")
+            .details("Name where the reader sees it. A backend that names no `user` reads every file. Only pictures, audio and \
+                 video of known formats get their own media type; all else is an attachment."),
+        post("/v1/file-urls", "signFileUrls", sign)
+            .summary("Get URLs of files that need no token")
+            .details("For `<img>`, `<audio>` and `<video>`. Each request for such a URL checks again that its reader sees the file.")
+            .ok(200, "The URLs"),
+        file(get("/v1/files/{id}/signed", "downloadSignedFile", download_signed))
+            .summary("Download a file by a signed URL"),
+    ]
+}
+
+async fn download(
+    State(context): State<Arc<Context>>,
+    By(by): By<Authenticated>,
+    Path(id): Path<String>,
+    Params(place): Params<FilePlace>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let head = request.into_parts().0;
+    respond(&head, context.download_file(&by, &id, &place).await?).await
+}
+
+async fn download_signed(
+    State(context): State<Arc<Context>>,
+    Path(id): Path<String>,
+    Params(signed): Params<Signed>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let head = request.into_parts().0;
+    respond(&head, context.download_signed(&id, &signed.grant).await?).await
+}
+
+async fn sign(
+    State(context): State<Arc<Context>>,
+    By(by): By<Authenticated>,
+    JsonBody(wanted): JsonBody<WantedUrls>,
+) -> Result<Json<FileUrls>, ApiError> {
+    Ok(Json(context.file_urls(&by, wanted).await?))
+}
+
+async fn respond(request: &Parts, download: Download) -> Result<Response, ApiError> {
+    let (size, tag) = (download.file.size, headers::entity_tag(&download.file));
+    let mut head = headers::of(&download.file, &download.beginning);
+    let text = |name| request.headers.get(name).and_then(|value| value.to_str().ok());
+    let is_known = |known: &str| known == "*" || known.trim_start_matches("W/") == tag;
+    if text(IF_NONE_MATCH).is_some_and(|known| known.split(',').map(str::trim).any(is_known)) {
+        return Ok((StatusCode::NOT_MODIFIED, head).into_response());
+    }
+    let range = text(RANGE).filter(|_| text(IF_RANGE).is_none_or(|known| known == tag));
+    let value = |text: String| HeaderValue::try_from(text).ok();
+    let (status, range) = match range.map_or(Wanted::All, |range| headers::range(range, size)) {
+        Wanted::All => (StatusCode::OK, 0..size),
+        Wanted::Some(range) => {
+            let said = value(format!("bytes {}-{}/{size}", range.start, range.end - 1));
+            head.extend(said.map(|said| (CONTENT_RANGE, said)));
+            (StatusCode::PARTIAL_CONTENT, range)
+        }
+        Wanted::PastTheEnd => {
+            let why = ApiError::new(
+                ErrorCode::BadRequest,
+                format!("the range begins after the file's {size} bytes"),
+            );
+            let said = [(CONTENT_RANGE, format!("bytes */{size}"))];
+            return Ok((said, why.with_status(StatusCode::RANGE_NOT_SATISFIABLE)).into_response());
+        }
+    };
+    head.insert(CONTENT_LENGTH, (range.end - range.start).into());
+    let mut body = Body::empty();
+    if request.method != Method::HEAD {
+        let mut bytes = download.read(range);
+        // While an error can still be said in words. A later one cuts the response short.
+        let first = bytes.try_next().await?;
+        let bytes = stream::iter(first.map(Ok)).chain(bytes);
+        body = Body::from_stream(bytes.map_err(|why| io::Error::other(why.message)));
+    }
+    let mut response = (status, head, body).into_response();
+    response.extensions_mut().insert(Transfer);
+    Ok(response)
+}

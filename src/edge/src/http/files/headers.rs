@@ -1,0 +1,149 @@
+//! The headers of a download. Files share their origin with the console, so nothing that was uploaded may ever run there.
+
+use std::ops::Range;
+
+use axum::http::header::{
+    ACCEPT_RANGES, CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG,
+    REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
+};
+use axum::http::{HeaderMap, HeaderValue};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use roost_config::quote::is_control;
+use roost_protocol::Attachment;
+
+/// What RFC 8187 has encoded in a parameter's value, and a few more.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
+
+pub(super) fn entity_tag(file: &Attachment) -> String {
+    format!("\"{}\"", file.id)
+}
+
+/// The type under which a browser may show a file: a picture, audio or video whose first bytes are of the declared format.
+fn inline_type(declared: &str, bytes: &[u8]) -> Option<String> {
+    let kind = declared.split(';').next()?.trim().to_ascii_lowercase();
+    let at =
+        |offset: usize, text: &[u8]| bytes.get(offset..).is_some_and(|rest| rest.starts_with(text));
+    let is_mpeg_frame = matches!(bytes, [0xff, 0xe0..=0xff, ..]);
+    let matches = match kind.as_str() {
+        "image/png" => at(0, b"\x89PNG\r\n\x1a\n"),
+        "image/jpeg" => at(0, b"\xff\xd8\xff"),
+        "image/gif" => at(0, b"GIF87a") || at(0, b"GIF89a"),
+        "image/webp" => at(0, b"RIFF") && at(8, b"WEBP"),
+        "image/avif" | "audio/mp4" | "audio/x-m4a" | "video/mp4" | "video/quicktime" => {
+            at(4, b"ftyp")
+        }
+        "audio/mpeg" | "audio/mp3" | "audio/aac" => at(0, b"ID3") || is_mpeg_frame,
+        "audio/wav" | "audio/x-wav" => at(0, b"RIFF") && at(8, b"WAVE"),
+        "audio/flac" => at(0, b"fLaC"),
+        "audio/ogg" | "video/ogg" => at(0, b"OggS"),
+        "audio/webm" | "video/webm" => at(0, b"\x1a\x45\xdf\xa3"),
+        _ => false,
+    };
+    matches.then_some(kind)
+}
+
+/// `Content-Disposition`, with a name that is neither a path nor hidden, and does not change how it is shown.
+fn disposition(kind: &str, name: &str) -> String {
+    let name =
+        name.trim_start_matches(['.', ' ']).replace(|c| is_control(c) || "/\\".contains(c), "_");
+    let name = if name.is_empty() { "file" } else { &name };
+    let plain = name.replace(|c: char| !c.is_ascii_alphanumeric() && !" .-_()".contains(c), "_");
+    format!("{kind}; filename=\"{plain}\"; filename*=UTF-8''{}", utf8_percent_encode(name, ENCODED))
+}
+
+/// The headers of a file that begins with these bytes.
+pub(super) fn of(file: &Attachment, beginning: &[u8]) -> HeaderMap {
+    let inline = inline_type(&file.content_type, beginning);
+    let all = [
+        (
+            CONTENT_DISPOSITION,
+            disposition(if inline.is_some() { "inline" } else { "attachment" }, &file.name),
+        ),
+        (CONTENT_TYPE, inline.unwrap_or_else(|| "application/octet-stream".to_owned())),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff".to_owned()),
+        (CONTENT_SECURITY_POLICY, "sandbox; default-src 'none'".to_owned()),
+        (CACHE_CONTROL, "private, no-cache".to_owned()),
+        (REFERRER_POLICY, "no-referrer".to_owned()),
+        (ACCEPT_RANGES, "bytes".to_owned()),
+        (ETAG, entity_tag(file)),
+    ];
+    let value = |text: String| HeaderValue::try_from(text).expect("all are printable ASCII");
+    all.into_iter().map(|(name, text)| (name, value(text))).collect()
+}
+
+/// What a `Range` header asks for.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Wanted {
+    /// It is malformed, or names several ranges.
+    All,
+    Some(Range<u64>),
+    PastTheEnd,
+}
+
+/// Reads a `Range` header (RFC 9110, section 14.1.2).
+pub(super) fn range(header: &str, size: u64) -> Wanted {
+    // A number too long for 64 bits is past the end of any file.
+    let number = |text: &str| {
+        let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+        is_number.then(|| text.parse().unwrap_or(u64::MAX))
+    };
+    let ends = header.split_once('=').filter(|(unit, _)| unit.eq_ignore_ascii_case("bytes"));
+    let range = ends.and_then(|(_, ends)| match ends.trim().split_once('-')? {
+        ("", last) => Some(size.saturating_sub(number(last)?)..size),
+        (first, "") => Some(number(first)?..size),
+        (first, last) => {
+            let (first, last) =
+                number(first).zip(number(last)).filter(|(first, last)| first <= last)?;
+            Some(first..last.saturating_add(1).min(size))
+        }
+    });
+    match range {
+        None => Wanted::All,
+        Some(range) if range.is_empty() => Wanted::PastTheEnd,
+        Some(range) => Wanted::Some(range),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_range_is_cut_to_the_file_and_anything_else_means_all() {
+        for (header, wanted) in [
+            ("bytes=0-0", Wanted::Some(0..1)),
+            ("bytes=90-", Wanted::Some(90..100)),
+            ("Bytes=90-99999999999999999999999", Wanted::Some(90..100)),
+            ("bytes=-10", Wanted::Some(90..100)),
+            ("bytes=-1000", Wanted::Some(0..100)),
+            ("bytes=100-", Wanted::PastTheEnd),
+            ("bytes=-0", Wanted::PastTheEnd),
+            ("bytes=0-1,5-6", Wanted::All),
+            ("bytes=5-4", Wanted::All),
+            ("bytes=+1-2", Wanted::All),
+            ("lines=1-2", Wanted::All),
+        ] {
+            assert_eq!(range(header, 100), wanted, "{header}");
+        }
+    }
+
+    #[test]
+    fn only_listed_formats_with_their_own_bytes_are_inline() {
+        assert_eq!(
+            inline_type("Image/PNG; x=1", b"\x89PNG\r\n\x1a\n..").as_deref(),
+            Some("image/png")
+        );
+        for kind in ["image/png", "image/svg+xml", "text/html", "application/pdf", ""] {
+            assert_eq!(inline_type(kind, b"<svg onload=alert(1)>"), None, "{kind}");
+        }
+    }
+
+    #[test]
+    fn a_name_is_only_text() {
+        assert_eq!(
+            disposition("attachment", "../a\"\r\n\u{202e}文.txt"),
+            "attachment; filename=\"_a_____.txt\"; filename*=UTF-8''_a%22___%E6%96%87.txt"
+        );
+        assert!(disposition("inline", "..").ends_with("''file"));
+    }
+}

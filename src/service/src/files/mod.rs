@@ -1,0 +1,83 @@
+//! Files: who may upload and read them, within which limits. The bytes are the [cluster](roost_cluster::FileWriter)'s.
+//!
+//! [`upload`] takes them in, [`download`] gives them out, [`urls`] signs addresses that need no token, and [`slots`] bounds
+//! the transfers that run at once.
+
+mod download;
+mod slots;
+mod upload;
+mod urls;
+
+use roost_cluster::FileError;
+use roost_config::auth::Rights;
+use roost_protocol::{self as protocol, CompactString, ErrorBody, ErrorCode};
+use roost_storage::model::{Attachment, FileId, FileRef, Files, Holder, UserId};
+
+pub use self::download::Download;
+pub(crate) use self::slots::Slots;
+pub use self::upload::{UploadError, UploadState};
+pub use self::urls::about_key as url_key_setting;
+use crate::Authenticated;
+use crate::convert::{conversation_id, user_id};
+use crate::errors::{bad_request, error, submit_error};
+use crate::operations::field;
+
+fn no_file() -> ErrorBody {
+    error(ErrorCode::NotFound, "file not found")
+}
+
+/// The ID in a field of a request.
+fn file_id(name: &str, text: &str) -> Result<FileId, ErrorBody> {
+    text.parse().map_err(|why| bad_request(format!("`{name}`: {why}")))
+}
+
+/// The user as whom a caller acts; `None` for a backend that names none.
+fn acting(by: &Authenticated, named: Option<&str>) -> Result<Option<UserId>, ErrorBody> {
+    match named {
+        Some(name) if by.rights >= Rights::Backend => field("user", user_id(name)).map(Some),
+        Some(name) if name != by.user.as_str() => {
+            Err(error(ErrorCode::Forbidden, "`user`: only a backend acts as another user"))
+        }
+        _ => Ok((by.rights < Rights::Backend).then(|| by.user.clone())),
+    }
+}
+
+pub(crate) fn file_error(why: &FileError) -> ErrorBody {
+    match why {
+        FileError::Submit(why) => submit_error(why),
+        FileError::TooLong => bad_request("the body is longer than the declared length"),
+        _ => error(ErrorCode::NotAvailable, why.to_string()),
+    }
+}
+
+/// The files of a `send`, for the store.
+pub(crate) fn asked(files: &[protocol::FileRef]) -> Result<Files, ErrorBody> {
+    let read = |file: &protocol::FileRef| {
+        let from = match (&file.conversation, file.seq) {
+            (Some(id), Some(seq)) => {
+                Some(Holder::Message(field("files", conversation_id(id))?, seq))
+            }
+            (None, None) => None,
+            _ => {
+                return Err(bad_request(
+                    "`files`: a forwarded file needs both `conversation` and `seq`",
+                ));
+            }
+        };
+        Ok(FileRef { id: file_id("files", &file.id)?, from })
+    };
+    crate::limits::check_count("files", files.len(), protocol::limits::MAX_FILES_PER_MESSAGE)?;
+    let asked = files.iter().map(read).collect::<Result<Vec<_>, _>>()?;
+    Ok(if asked.is_empty() { Files::None } else { Files::Asked(asked) })
+}
+
+/// A file, for clients.
+pub(crate) fn attachment_out(file: &Attachment) -> protocol::Attachment {
+    let mut out = protocol::Attachment::default();
+    out.id = CompactString::from(file.id.to_string());
+    (out.name, out.content_type) = (file.name.clone(), file.content_type.clone());
+    (out.width, out.height) = file.dimensions.unzip();
+    (out.size, out.duration_ms, out.thumbnail) =
+        (file.size, file.duration_ms, file.thumbnail.is_some());
+    out
+}

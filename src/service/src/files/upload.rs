@@ -1,0 +1,308 @@
+//! Uploads: in one request, or in several that may go to different nodes.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::stream::{BoxStream, StreamExt as _};
+use parking_lot::Mutex;
+use roost_api::files::NewFile;
+use roost_cluster::{FileError, FileWriter, SubmitError, host};
+use roost_config::auth::Rights;
+use roost_protocol::{self as protocol, ErrorBody, ErrorCode};
+use roost_storage::command::{Command, Rejection, Reply};
+use roost_storage::limits::{MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES, MAX_PART_BYTES};
+use roost_storage::model::{Attachment, FileId, FileRecord, Keeping, Upload, UserId};
+use tokio::time::{Instant, timeout_at};
+
+use super::slots::Slot;
+use super::{acting, attachment_out, file_error, file_id, no_file};
+use crate::convert::client_id;
+use crate::errors::{bad_request, error, submit_error, unexpected_reply};
+use crate::limits::{MIN_TRANSFER_BYTES, TRANSFER_PATIENCE, check_text};
+use crate::operations::field;
+use crate::settings::active;
+use crate::{Authenticated, Service, policies};
+
+/// The media type of a file that names none.
+const ANY_TYPE: &str = "application/octet-stream";
+
+/// A request's bytes. An error says why they ended early.
+type Body<'a> = BoxStream<'a, Result<Bytes, ErrorBody>>;
+
+/// How far an upload is.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct UploadState {
+    /// The file.
+    pub file: protocol::Attachment,
+    /// How many of its bytes a majority has stored.
+    pub offset: u64,
+    /// When it is deleted unless it was sent, in milliseconds since the Unix epoch.
+    pub expires_at_ms: Option<u64>,
+}
+
+/// Why bytes were not added to an upload.
+#[derive(Debug)]
+pub enum UploadError {
+    /// It is at another offset.
+    Offset,
+    /// Anything else.
+    Other(ErrorBody),
+}
+
+impl From<ErrorBody> for UploadError {
+    fn from(why: ErrorBody) -> Self {
+        Self::Other(why)
+    }
+}
+
+impl From<FileError> for UploadError {
+    fn from(why: FileError) -> Self {
+        match why {
+            FileError::Submit(SubmitError::Rejected(Rejection::Changed)) => Self::Offset,
+            why => Self::Other(file_error(&why)),
+        }
+    }
+}
+
+impl From<&FileRecord> for UploadState {
+    fn from(record: &FileRecord) -> Self {
+        let expires_at_ms =
+            if let Keeping::Unsent(at_ms) = record.keeping { Some(at_ms) } else { None };
+        Self { file: attachment_out(&record.upload.file), offset: record.received, expires_at_ms }
+    }
+}
+
+/// Cancels a plain upload that does not come to its end, also if its request is dropped.
+struct Unfinished(Option<(Arc<Service>, Command)>);
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        if let Some((service, cancel)) = self.0.take() {
+            // If this fails too, the upload ends when it has stalled for an hour.
+            host::spawn(async move { drop(service.commit(cancel).await) });
+        }
+    }
+}
+
+impl Service {
+    /// Stores a whole file. If that fails, nothing of it stays.
+    pub async fn upload_file(
+        self: &Arc<Self>,
+        by: &Authenticated,
+        wanted: NewFile,
+        body: Body<'_>,
+    ) -> Result<protocol::Attachment, ErrorBody> {
+        let _slot = self.slot_of(by)?;
+        let (owner, upload) = self.validate(by, wanted, false)?;
+        let drawn = upload.file.id;
+        let record = self.begin(by, &owner, upload).await?;
+        let Attachment { id, size, .. } = record.upload.file;
+        // An earlier request under the same client ID may still be running.
+        let cancel = (id == drawn).then(|| (Arc::clone(self), Command::CancelFile { owner, id }));
+        let mut unfinished = Unfinished(cancel);
+        let stored = async {
+            let mut writer = self.cluster.write_file(&record).await?;
+            let (count, ended) = pour(body, record.received, &mut writer).await?;
+            ended?;
+            if count != size {
+                let why = format!("the body has {count} bytes, but the declared length is {size}");
+                return Err(bad_request(why).into());
+            }
+            Ok::<_, UploadError>(writer.finish().await?)
+        };
+        match stored.await {
+            Ok(_) => {
+                unfinished.0 = None;
+                Ok(attachment_out(&record.upload.file))
+            }
+            Err(UploadError::Offset) => {
+                unfinished.0 = None;
+                Err(error(
+                    ErrorCode::NotAvailable,
+                    "another request is uploading under this `client_id`",
+                ))
+            }
+            Err(UploadError::Other(why)) => Err(why),
+        }
+    }
+
+    /// Begins an upload that can be resumed.
+    pub async fn create_upload(
+        &self,
+        by: &Authenticated,
+        wanted: NewFile,
+    ) -> Result<UploadState, ErrorBody> {
+        let (owner, upload) = self.validate(by, wanted, true)?;
+        Ok((&self.begin(by, &owner, upload).await?).into())
+    }
+
+    /// How far an upload is, at whichever nodes it was received.
+    pub async fn upload_state(
+        &self,
+        by: &Authenticated,
+        id: &str,
+    ) -> Result<UploadState, ErrorBody> {
+        Ok((&self.own_upload(by, id).await?).into())
+    }
+
+    /// Adds bytes to an upload. If they end early, those that came are kept.
+    pub async fn continue_upload(
+        &self,
+        by: &Authenticated,
+        id: &str,
+        (offset, length): (u64, Option<u64>),
+        body: Body<'_>,
+    ) -> Result<UploadState, UploadError> {
+        let _slot = self.slot_of(by)?;
+        let record = self.own_upload(by, id).await?;
+        if offset != record.received {
+            return Err(UploadError::Offset);
+        }
+        if length > Some(record.upload.file.size - offset) {
+            return Err(FileError::TooLong.into());
+        }
+        let mut writer = self.cluster.write_file(&record).await?;
+        let (_, ended) = pour(body, 0, &mut writer).await?;
+        let offset = writer.finish().await?;
+        ended?;
+        let id = record.upload.file.id;
+        let now = self.reads.view(move |view| view.file(id)).await?.ok_or_else(no_file)?;
+        Ok(UploadState { offset, ..(&now).into() })
+    }
+
+    /// Deletes an upload, or a file that was never sent.
+    pub async fn cancel_upload(&self, by: &Authenticated, id: &str) -> Result<(), ErrorBody> {
+        let record = self.own_upload(by, id).await?;
+        let (owner, id) = (record.owner.ok_or_else(no_file)?, record.upload.file.id);
+        self.commit(Command::CancelFile { owner, id }).await.map(drop)
+    }
+
+    fn slot_of(&self, by: &Authenticated) -> Result<Slot, ErrorBody> {
+        self.transfers.take((by.rights < Rights::Backend).then_some(&by.user))
+    }
+
+    /// A file's record as of now, for its owner or a backend.
+    async fn own_upload(&self, by: &Authenticated, id: &str) -> Result<FileRecord, ErrorBody> {
+        let id: FileId = id.parse().map_err(|_| no_file())?;
+        self.refreshed(false).await?;
+        self.check_still_valid(by)?;
+        let (user, now_ms) = (acting(by, None)?, self.cluster.unix_ms());
+        let is_there = |record: &FileRecord| match record.keeping {
+            Keeping::Unsent(until_ms) => now_ms < until_ms,
+            Keeping::Held(_) => true,
+            Keeping::Over => false,
+        };
+        let record = self.reads.view(move |view| view.file(id)).await?.filter(is_there);
+        record.filter(|record| user.is_none() || record.owner == user).ok_or_else(no_file)
+    }
+
+    /// The owner and the upload that a request asks for.
+    fn validate(
+        &self,
+        by: &Authenticated,
+        wanted: NewFile,
+        is_resumable: bool,
+    ) -> Result<(UserId, Upload), ErrorBody> {
+        let most = self.options.max_file_bytes;
+        if most == 0 {
+            return Err(error(ErrorCode::Forbidden, "uploads are turned off (max_file_size)"));
+        }
+        let size = wanted.size.ok_or_else(|| bad_request("the file's length is missing"))?;
+        if size > most {
+            return Err(error(
+                ErrorCode::TooLarge,
+                format!("the file is longer than {most} bytes"),
+            ));
+        }
+        check_text("name", wanted.name.as_deref(), MAX_FILE_NAME_BYTES)?;
+        check_text("content_type", wanted.content_type.as_deref(), MAX_CONTENT_TYPE_BYTES)?;
+        if wanted.width.is_some() != wanted.height.is_some() {
+            return Err(bad_request("`width` and `height` are given together"));
+        }
+        if wanted.duration_ms > Some(u32::MAX.into()) {
+            return Err(bad_request(format!("`duration_ms` is at most {}", u32::MAX)));
+        }
+        let owner = acting(by, wanted.user.as_deref())?;
+        let owner = owner
+            .ok_or_else(|| bad_request("`user` is missing: a backend names the file's owner"))?;
+        let file = Attachment {
+            id: FileId(rand::random()),
+            name: wanted.name.unwrap_or_default(),
+            content_type: wanted
+                .content_type
+                .filter(|it| !it.is_empty())
+                .unwrap_or(ANY_TYPE.into()),
+            size,
+            dimensions: wanted.width.zip(wanted.height),
+            duration_ms: wanted.duration_ms,
+            thumbnail: wanted.thumbnail.map(|id| file_id("thumbnail", &id)).transpose()?,
+        };
+        let client_id =
+            wanted.client_id.map(|id| field("client_id", client_id(&id))).transpose()?;
+        Ok((owner, Upload { file, part_bytes: MAX_PART_BYTES, is_resumable, client_id }))
+    }
+
+    /// Commits an upload's record, or finds the one under its client ID.
+    async fn begin(
+        &self,
+        by: &Authenticated,
+        owner: &UserId,
+        upload: Upload,
+    ) -> Result<FileRecord, ErrorBody> {
+        let (size, deadline) = (upload.file.size, self.deadline());
+        let (upload, quota) = (Box::new(upload), self.options.file_quota_bytes);
+        let command = Command::BeginFile { owner: owner.clone(), upload, quota };
+        if by.rights < Rights::Backend {
+            let rates = policies::rates(&active::fresh(self, deadline).await?.policies);
+            self.check_still_valid(by)?;
+            self.paces.take(rates, owner, &Mutex::default(), &command, Instant::now())?;
+        }
+        self.cluster.check_space(size).await.map_err(|why| match why {
+            SubmitError::NoRoom(node) => {
+                let message = format!("node {node} has too little disk space for this file");
+                ErrorBody { message, ..submit_error(&why) }
+            }
+            why => submit_error(&why),
+        })?;
+        // Whether or not it was committed, asking again is safe: an upload that nobody continues expires.
+        let committed = self.commit(command).await.map_err(|why| match why.code {
+            ErrorCode::DeadlineExceeded => file_error(&FileError::NoMajority),
+            _ => why,
+        })?;
+        let Reply::File { id, .. } = committed.reply else { return Err(unexpected_reply()) };
+        self.reads.wait(committed.index, deadline).await?;
+        self.reads.view(move |view| view.file(id)).await?.ok_or_else(no_file)
+    }
+}
+
+/// Gives a body to a writer, without its first `skipped` bytes. Returns how many bytes came, and why they ended early, if so.
+async fn pour(
+    mut body: Body<'_>,
+    skipped: u64,
+    writer: &mut FileWriter,
+) -> Result<(u64, Result<(), ErrorBody>), FileError> {
+    let (mut count, mut due, mut patience) = (0, MIN_TRANSFER_BYTES, TRANSFER_PATIENCE);
+    loop {
+        // Only the time in which the client is waited for counts against it.
+        let began = Instant::now();
+        let piece = match timeout_at(began + patience, body.next()).await {
+            Ok(Some(Ok(piece))) => piece,
+            Ok(Some(Err(why))) => return Ok((count, Err(why))),
+            Ok(None) => return Ok((count, Ok(()))),
+            Err(_) => {
+                let seconds = TRANSFER_PATIENCE.as_secs();
+                let why =
+                    format!("fewer than {MIN_TRANSFER_BYTES} bytes came in {seconds} seconds");
+                return Ok((count, Err(error(ErrorCode::DeadlineExceeded, why))));
+            }
+        };
+        (due, patience) = match due.saturating_sub(piece.len()) {
+            0 => (MIN_TRANSFER_BYTES, TRANSFER_PATIENCE),
+            due => (due, patience.saturating_sub(began.elapsed())),
+        };
+        let known = usize::try_from(skipped.saturating_sub(count)).unwrap_or(usize::MAX);
+        count += piece.len() as u64;
+        writer.write(piece.get(known..).unwrap_or_default()).await?;
+    }
+}

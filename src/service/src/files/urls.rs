@@ -1,0 +1,119 @@
+//! Signed URLs, for `<img>` and `<video>`, which cannot send a token.
+//!
+//! A URL's grant says who reads what, with which token and until when, under an HMAC-SHA-256 with a key of the cluster. It
+//! only stands in for the token: whether the reader sees the file, and is still signed in, is checked at each request.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hmac::{Hmac, Mac as _};
+use roost_api::files::{FileUrls, WantedUrls};
+use roost_config::auth::{Identity, Rights};
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::codec;
+use roost_storage::model::{DeviceId, SettingId, UserId};
+use roost_storage::note::About;
+use serde::{Deserialize, Serialize};
+use sha2::Sha256;
+
+use super::download::{Download, Reading};
+use super::file_id;
+use crate::errors::error;
+use crate::limits::{FILE_URL_MS, MAX_FILE_URLS, check_count};
+use crate::settings::change::change;
+use crate::{Authenticated, Service, settings};
+
+type Key = [u8; 32];
+
+/// The length of a signature.
+const MAC_BYTES: usize = 32;
+/// More than any grant has.
+const MAX_GRANT_BYTES: usize = 1_024;
+
+/// Where the cluster keeps the key. The first request for a URL creates it.
+pub fn about_key() -> About {
+    About::Setting(SettingId::new("file-url-key").expect("a short name"))
+}
+
+#[derive(Serialize, Deserialize)]
+struct Grant {
+    reading: Reading,
+    /// Of the token that asked for it: its user, device and time of issue, and whether it was a user's own.
+    token: (UserId, Option<DeviceId>, Option<u64>, bool),
+    until_ms: u64,
+}
+
+fn mac(key: &Key, grant: &[u8]) -> Hmac<Sha256> {
+    Hmac::new_from_slice(key).expect("HMAC takes keys of any length").chain_update(grant)
+}
+
+impl Service {
+    /// URLs for those of these files that the caller can read now.
+    pub async fn file_urls(
+        &self,
+        by: &Authenticated,
+        wanted: WantedUrls,
+    ) -> Result<FileUrls, ErrorBody> {
+        check_count("files", wanted.files.len(), MAX_FILE_URLS)?;
+        let readings =
+            wanted.files.iter().map(|file| Reading::of(by, file_id("id", &file.id)?, &file.place));
+        let readings = readings.collect::<Result<Vec<_>, _>>()?;
+        self.refreshed(false).await?;
+        self.check_still_valid(by)?;
+        let now_ms = self.cluster.unix_ms();
+        let readable = self.reads.view(move |view| {
+            let found = readings.into_iter().map(|it| Ok(it.find(view, now_ms)?.map(|_| it)));
+            found.collect::<Result<Vec<_>, _>>()
+        });
+        let (readable, key) = (readable.await?, self.url_key().await?);
+        let token =
+            (by.user.clone(), by.device.clone(), by.issued_at_ms, by.rights == Rights::User);
+        let sign = |reading: Reading| {
+            let id = reading.id;
+            let mut grant = codec::encode(&Grant {
+                reading,
+                token: token.clone(),
+                until_ms: now_ms + FILE_URL_MS,
+            });
+            grant.extend(mac(&key, &grant).finalize().into_bytes());
+            format!("/v1/files/{id}/signed?grant={}", URL_SAFE_NO_PAD.encode(grant))
+        };
+        let mut urls = FileUrls::default();
+        urls.urls = readable.into_iter().map(|reading| reading.map(sign)).collect();
+        urls.valid_ms = FILE_URL_MS;
+        Ok(urls)
+    }
+
+    async fn url_key(&self) -> Result<Key, ErrorBody> {
+        if let Some(key) = settings::read(self, about_key()).await? {
+            return Ok(key);
+        }
+        change(self, about_key(), |key: &mut Option<Key>| Ok(*key.get_or_insert_with(rand::random)))
+            .await
+    }
+
+    /// The file of a signed URL, if its reader still sees it.
+    pub async fn download_signed(&self, id: &str, grant: &str) -> Result<Download, ErrorBody> {
+        let forbidden = |why: &str| error(ErrorCode::Forbidden, why);
+        let invalid = || forbidden("this URL's signature is invalid");
+        self.check_fit()?;
+        let signed = URL_SAFE_NO_PAD.decode(grant).map_err(|_| invalid())?;
+        let (grant, signature) = signed.split_last_chunk::<MAC_BYTES>().ok_or_else(invalid)?;
+        // First, since another node may have created the key a moment ago.
+        self.refreshed(false).await?;
+        let key: Key = settings::read(self, about_key()).await?.ok_or_else(invalid)?;
+        mac(&key, grant).verify_slice(signature).map_err(|_| invalid())?;
+        let Grant { reading, token: (user, device, issued_at_ms, is_users), until_ms } =
+            codec::decode("a grant", grant, MAX_GRANT_BYTES).map_err(|_| invalid())?;
+        if reading.id.to_string() != id {
+            return Err(invalid());
+        }
+        if until_ms <= self.cluster.unix_ms() {
+            return Err(forbidden("this URL has expired"));
+        }
+        let rights = if is_users { Rights::User } else { Rights::Backend };
+        let token = Identity { user, device, rights, expires_at_ms: until_ms, issued_at_ms };
+        self.check_still_valid(&token).map_err(|why| forbidden(&why.message))?;
+        let slot = self.transfers.take(reading.reader.as_ref())?;
+        self.open(reading, slot).await
+    }
+}

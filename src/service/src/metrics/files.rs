@@ -1,0 +1,77 @@
+//! This node's files and transfers, as metrics.
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use roost_cluster::FileStatus;
+
+/// The gauges and counters.
+#[derive(Debug, Default)]
+pub(super) struct FileMetrics {
+    bytes: Gauge,
+    pending: Gauge,
+    unavailable: Gauge,
+    transfers: Gauge,
+    fetched: Counter,
+    corrupt: Counter,
+    failed: Counter,
+}
+
+impl FileMetrics {
+    pub(super) fn register(&self, registry: &mut Registry) {
+        registry.register(
+            "files_bytes",
+            "Disk space that uploaded files take at this node",
+            self.bytes.clone(),
+        );
+        registry.register(
+            "files_pending",
+            "Files of which this node may still lack parts",
+            self.pending.clone(),
+        );
+        registry.register(
+            "file_parts_unavailable",
+            "Parts of files of which no reachable node has an intact copy",
+            self.unavailable.clone(),
+        );
+        registry.register(
+            "file_transfers",
+            "Uploads and downloads in progress",
+            self.transfers.clone(),
+        );
+        registry.register(
+            "file_parts_fetched",
+            "Parts of files that this node fetched from its peers",
+            self.fetched.clone(),
+        );
+        registry.register(
+            "file_parts_corrupt",
+            "Parts of files that were found corrupt at this node",
+            self.corrupt.clone(),
+        );
+        registry.register(
+            "file_part_errors",
+            "Parts of files that this node could not write or remove",
+            self.failed.clone(),
+        );
+    }
+
+    pub(super) fn refresh(&self, status: FileStatus, transfers: usize) {
+        let gauges = [
+            (&self.bytes, status.bytes),
+            (&self.pending, status.pending),
+            (&self.unavailable, status.unavailable),
+            (&self.transfers, transfers as u64),
+        ];
+        for (gauge, value) in gauges {
+            gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
+        }
+        for (counter, value) in [
+            (&self.fetched, status.fetched),
+            (&self.corrupt, status.corrupt),
+            (&self.failed, status.failed),
+        ] {
+            counter.inner().store(value, std::sync::atomic::Ordering::Relaxed);
+        }
+    }
+}

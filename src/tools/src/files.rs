@@ -1,0 +1,162 @@
+//! Files on the command line: uploading one with a progress bar, and saving those of an export.
+
+use std::fs::File;
+use std::io::{IsTerminal as _, Write as _};
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use bytes::Bytes;
+use data_encoding::BASE64;
+use indicatif::{ProgressBar, ProgressStyle};
+use reqwest::Method;
+use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue, LOCATION};
+use roost_client::protocol::Attachment;
+use roost_storage::model::FileId;
+use serde::Deserialize as _;
+use serde_json::Value;
+use tokio::time::Instant;
+
+use crate::api::{Api, ApiError};
+use crate::connect::PATIENCE;
+
+const UPLOADS: &str = "/v1/uploads";
+const OFFSET: &str = "upload-offset";
+/// A request has this many bytes at first. It has twice as many after a quick one, and half as many after a slow one.
+const LEAST_CHUNK_BYTES: u64 = 256 * 1024;
+const MOST_CHUNK_BYTES: u64 = 8 * 1024 * 1024;
+const QUICK: Duration = Duration::from_secs(1);
+/// How long a node may take for one request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A file that is open for its upload.
+pub(crate) struct Outgoing {
+    file: File,
+    name: String,
+    size: u64,
+}
+
+impl Outgoing {
+    pub(crate) fn open(path: &Path) -> anyhow::Result<Self> {
+        let file = File::open(path).with_context(|| format!("cannot open {}", path.display()))?;
+        let metadata = file.metadata()?;
+        ensure!(metadata.is_file(), "{} is not a regular file", path.display());
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        Ok(Self { file, name, size: metadata.len() })
+    }
+
+    /// Uploads it by tus, and goes on at another node if one fails. The same `client_id` resumes an earlier attempt.
+    pub(crate) async fn upload(&self, api: &Api, client_id: &str) -> anyhow::Result<FileId> {
+        let api = api.clone().waiting(REQUEST_TIMEOUT);
+        let kind = mime_guess::from_path(&self.name).first_or_octet_stream();
+        let metadata =
+            [("filename", &*self.name), ("filetype", kind.as_ref()), ("client_id", client_id)];
+        let metadata =
+            metadata.map(|(name, value)| format!("{name} {}", BASE64.encode(value.as_bytes())));
+        let headers =
+            [("upload-length", self.size.to_string()), ("upload-metadata", metadata.join(","))];
+        let created = tus(&api, Method::POST, UPLOADS, &headers, None).await?;
+        let location = created.get(LOCATION).and_then(|it| it.to_str().ok()).unwrap_or_default();
+        let id: FileId = location.rsplit('/').next().unwrap_or_default().parse()?;
+        let (path, bar) = (format!("{UPLOADS}/{id}"), self.progress_bar());
+        let (mut offset, mut chunk) = (offset_in(&created)?, LEAST_CHUNK_BYTES);
+        while offset < self.size {
+            bar.set_position(offset);
+            let mut bytes = vec![0; usize::try_from(chunk.min(self.size - offset))?];
+            self.file
+                .read_exact_at(&mut bytes, offset)
+                .context("the file cannot be read to its end")?;
+            let headers = [
+                (OFFSET, offset.to_string()),
+                (CONTENT_TYPE.as_str(), "application/offset+octet-stream".into()),
+            ];
+            let began = Instant::now();
+            offset = match tus(&api, Method::PATCH, &path, &headers, Some(bytes.into())).await {
+                Ok(answer) => offset_in(&answer)?,
+                // An attempt whose answer was lost may have stored some.
+                Err(why) => match tus(&api, Method::HEAD, &path, &[], None).await {
+                    Ok(answer) if offset_in(&answer)? > offset => offset_in(&answer)?,
+                    _ => return Err(why),
+                },
+            };
+            chunk = if began.elapsed() < QUICK { chunk * 2 } else { chunk / 2 }
+                .clamp(LEAST_CHUNK_BYTES, MOST_CHUNK_BYTES);
+        }
+        bar.finish_and_clear();
+        Ok(id)
+    }
+
+    fn progress_bar(&self) -> ProgressBar {
+        if !std::io::stderr().is_terminal() {
+            return ProgressBar::hidden();
+        }
+        let style = ProgressStyle::with_template(
+            "{msg} {wide_bar} {bytes}/{total_bytes} {bytes_per_sec} ETA {eta}",
+        );
+        let bar = ProgressBar::new(self.size)
+            .with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
+        bar.with_message(crate::output::name(&self.name).into_owned())
+    }
+}
+
+/// Makes a request of the tus protocol; returns the headers of its response.
+async fn tus(
+    api: &Api,
+    method: Method,
+    path: &str,
+    headers: &[(&'static str, String)],
+    body: Option<Bytes>,
+) -> anyhow::Result<HeaderMap> {
+    let mut all = HeaderMap::new();
+    all.insert("tus-resumable", HeaderValue::from_static("1.0.0"));
+    for (name, value) in headers {
+        all.insert(*name, value.parse()?);
+    }
+    let deadline = Instant::now() + REQUEST_TIMEOUT + PATIENCE;
+    Ok(api.with_headers(all).call(0, method, path, body, deadline).await?.headers)
+}
+
+fn offset_in(headers: &HeaderMap) -> anyhow::Result<u64> {
+    let offset = headers.get(OFFSET).and_then(|value| value.to_str().ok()?.parse().ok());
+    offset.context("invalid response from the node")
+}
+
+/// The files that a line of an export names, with their names.
+pub(crate) fn named_in(line: &Value) -> anyhow::Result<Vec<(FileId, String)>> {
+    let picture = line["profile"]["picture"].as_str().and_then(FileId::of_picture);
+    let mut found: Vec<_> = picture.map(|id| (id, "picture".to_owned())).into_iter().collect();
+    for file in line["message"]["files"].as_array().into_iter().flatten() {
+        let file = Attachment::deserialize(file).context("invalid response from the node")?;
+        found.push((file.id.parse()?, file.name.into()));
+    }
+    Ok(found)
+}
+
+/// Saves a file in a folder as `ID-NAME`, where the name has lost all that could lead elsewhere. `false` if it was deleted
+/// meanwhile.
+pub(crate) async fn save(
+    api: &Api,
+    (id, name): (FileId, &str),
+    folder: &Path,
+) -> anyhow::Result<bool> {
+    const MAX_NAME_BYTES: usize = 200;
+    let mut name = name.replace(|c: char| !c.is_alphanumeric() && !".-_ ".contains(c), "_");
+    while name.len() > MAX_NAME_BYTES {
+        name.remove(0);
+    }
+    let path = folder.join(format!("{id}-{name}"));
+    let unwritable = || format!("cannot write {}", path.display());
+    let mut saved = File::create(&path).with_context(unwritable)?;
+    let written = api
+        .each_part(&format!("/v1/files/{id}"), |bytes| {
+            saved.write_all(bytes).with_context(unwritable)
+        })
+        .await;
+    let Err(why) = written else { return Ok(true) };
+    std::fs::remove_file(&path).with_context(unwritable)?;
+    match why.downcast_ref() {
+        Some(ApiError::Refused { code, .. }) if code == "not_found" => Ok(false),
+        _ => bail!("file {id} was not saved: {why:#}"),
+    }
+}

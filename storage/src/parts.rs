@@ -1,0 +1,198 @@
+//! The bytes of files on one node's disk: immutable parts, each in a file of its own.
+//!
+//! A part is `files/v1/XX/ID-NUMBER-LENGTH-ATTEMPT`, where `XX` are the first two digits of the file's ID. It holds the
+//! bytes as they were uploaded, and gets its name only once they are synced. Its checksum is in the replicated state.
+
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_128;
+
+use crate::fs::{Disk, OpenMode};
+use crate::limits::MAX_PART_BYTES;
+use crate::model::{FileId, Part};
+use crate::planted::{self, Bug};
+
+/// The folder of all parts, in the data folder. It names the version of their format.
+pub const FOLDER: &str = "files/v1";
+/// How the names of parts that are being written begin.
+const DRAFT: &str = "draft-";
+/// A file system gives out space in blocks of about this size.
+const BLOCK_BYTES: u64 = 4_096;
+
+impl Part {
+    /// Describes these bytes, of which there are at most [`MAX_PART_BYTES`].
+    pub fn of(bytes: &[u8], attempt: u64) -> Self {
+        let len = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
+        Self { attempt, len, checksum: xxh3_128(bytes) }
+    }
+
+    /// Whether these are its bytes.
+    pub fn matches(&self, bytes: &[u8]) -> bool {
+        self.len <= MAX_PART_BYTES && *self == Self::of(bytes, self.attempt)
+    }
+}
+
+/// Names one version of one part of a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct PartName {
+    /// The file.
+    pub file: FileId,
+    /// Which part, from 0.
+    pub number: u32,
+    /// Its length in bytes.
+    pub len: u32,
+    /// Its [attempt](Part::attempt).
+    pub attempt: u64,
+}
+
+impl PartName {
+    /// The name of a file's part.
+    pub fn new(file: FileId, number: u32, part: &Part) -> Self {
+        Self { file, number, len: part.len, attempt: part.attempt }
+    }
+
+    /// Reads what [`Display`](std::fmt::Display) wrote.
+    pub fn parse(text: &str) -> Option<Self> {
+        let [file, number, len, attempt] = text.split('-').collect::<Vec<_>>().try_into().ok()?;
+        let (file, number, len) = (file.parse().ok()?, number.parse().ok()?, len.parse().ok()?);
+        let name = Self { file, number, len, attempt: u64::from_str_radix(attempt, 16).ok()? };
+        (name.to_string() == text).then_some(name)
+    }
+
+    /// Where it is, in the data folder.
+    pub fn path(&self) -> PathBuf {
+        folder(self.file.0[0]).join(self.to_string())
+    }
+
+    fn space(&self) -> u64 {
+        u64::from(self.len).next_multiple_of(BLOCK_BYTES)
+    }
+}
+
+impl std::fmt::Display for PartName {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { file, number, len, attempt } = self;
+        write!(f, "{file}-{number}-{len}-{attempt:016x}")
+    }
+}
+
+fn folder(first_byte: u8) -> PathBuf {
+    Path::new(FOLDER).join(format!("{first_byte:02x}"))
+}
+
+/// What a read finds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Found {
+    /// The part's bytes.
+    Intact(Bytes),
+    /// No such part.
+    Missing,
+    /// Other bytes, or none that can be read.
+    Corrupt,
+}
+
+/// One node's parts. Every method blocks on the disk.
+#[derive(Debug)]
+pub struct Parts {
+    disk: Arc<dyn Disk>,
+    drafts: AtomicU64,
+    /// Held while a name comes or goes, so that each part counts once.
+    naming: Mutex<()>,
+    bytes: AtomicU64,
+}
+
+impl Parts {
+    /// Opens the parts in a data folder, counts them, and removes those that a crash left half written.
+    ///
+    /// # Errors
+    /// What the disk says.
+    pub fn open(disk: Arc<dyn Disk>) -> io::Result<Self> {
+        let mut bytes = 0;
+        for folder in (0..=u8::MAX).map(folder) {
+            for name in disk.list(&folder)? {
+                if name.starts_with(DRAFT) {
+                    disk.remove(&folder.join(&name))?;
+                }
+                bytes += PartName::parse(&name).map_or(0, |name| name.space());
+            }
+        }
+        Ok(Self { disk, drafts: AtomicU64::new(0), naming: Mutex::new(()), bytes: bytes.into() })
+    }
+
+    /// About how much disk space they take, in bytes.
+    pub fn bytes(&self) -> u64 {
+        self.bytes.load(Ordering::Relaxed)
+    }
+
+    /// The parts of all files whose IDs begin with this byte.
+    ///
+    /// # Errors
+    /// What the disk says.
+    pub fn list(&self, first_byte: u8) -> io::Result<Vec<PartName>> {
+        let names = self.disk.list(&folder(first_byte))?;
+        Ok(names.iter().filter_map(|name| PartName::parse(name)).collect())
+    }
+
+    /// Stores a part durably, in the place of a corrupt one of the same name.
+    ///
+    /// # Errors
+    /// What the disk says. The part is not stored then.
+    pub fn write(&self, name: PartName, bytes: &[u8]) -> io::Result<()> {
+        let folder = folder(name.file.0[0]);
+        self.disk.create_dir_all(&folder)?;
+        let draft = folder.join(format!("{DRAFT}{}", self.drafts.fetch_add(1, Ordering::Relaxed)));
+        let written = self.write_draft(&draft, name, bytes);
+        if written.is_err() {
+            // If this fails too, the next start removes it.
+            let _ = self.disk.remove(&draft);
+        }
+        written.and_then(|()| self.disk.sync_dir(&folder))
+    }
+
+    fn write_draft(&self, draft: &Path, name: PartName, bytes: &[u8]) -> io::Result<()> {
+        let file = self.disk.open(draft, OpenMode::Truncate)?;
+        file.write_at(0, bytes)?;
+        if !planted::is(Bug::PartNotSynced) {
+            file.sync()?;
+        }
+        let _naming = self.naming.lock();
+        let is_new = !self.disk.exists(&name.path())?;
+        self.disk.rename(draft, &name.path())?;
+        self.bytes.fetch_add(if is_new { name.space() } else { 0 }, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Reads a part, and verifies its checksum.
+    pub fn read(&self, name: PartName, part: &Part) -> Found {
+        let read = self.disk.open(&name.path(), OpenMode::Existing).and_then(|file| {
+            let mut bytes = vec![0; part.len.min(MAX_PART_BYTES) as usize];
+            file.read_at(0, &mut bytes).map(|()| bytes)
+        });
+        match read {
+            Ok(bytes) if part.matches(&bytes) => Found::Intact(bytes.into()),
+            Err(why) if why.kind() == ErrorKind::NotFound => Found::Missing,
+            _ => Found::Corrupt,
+        }
+    }
+
+    /// Removes a part. After a crash it may be there again.
+    ///
+    /// # Errors
+    /// What the disk says.
+    pub fn remove(&self, name: PartName) -> io::Result<()> {
+        let _naming = self.naming.lock();
+        match self.disk.remove(&name.path()) {
+            Err(why) if why.kind() == ErrorKind::NotFound => return Ok(()),
+            removed => removed?,
+        }
+        // Somebody may have copied it here while the node ran.
+        self.bytes.store(self.bytes().saturating_sub(name.space()), Ordering::Relaxed);
+        Ok(())
+    }
+}

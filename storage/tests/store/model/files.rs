@@ -1,0 +1,381 @@
+//! The model's files. It counts nothing: after each command it looks at everything that could hold one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use roost_storage::command::{Outcome, Rejection, Reply};
+use roost_storage::limits::{
+    DELIVERED_FILE_MS, DROPPED_PARTS, ERASED_RELATIONS, EXPIRED_KEPT_MS, FILE_OVERHEAD_BYTES,
+    FILES_PER_STEP, MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE,
+    MAX_PART_BYTES, MAX_PARTS, MAX_PARTS_PER_COMMAND, STALLED_UPLOAD_MS, UNSENT_FILE_MS,
+};
+use roost_storage::model::{
+    Attachment, ConversationId, FileId, FileRecord, FileRef, Files, Holder, Keeping, Part,
+    Retention, Upload, UserId,
+};
+use roost_storage::note::About;
+
+use super::releasing::seen;
+use super::{Model, bad, forbidden, not_yet, shown, too_large};
+
+/// The files of a message that all devices have.
+#[derive(Debug)]
+struct Delivered {
+    files: Vec<FileId>,
+    sender: Option<UserId>,
+    until_ms: u64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Uploads {
+    /// Whether the ninth rules are in force.
+    pub(super) is_known: bool,
+    all: BTreeMap<FileId, (FileRecord, Vec<Part>)>,
+    /// The messages whose content with files is still stored, by their places.
+    pub(super) messages: BTreeSet<(ConversationId, usize)>,
+    delivered: BTreeMap<(ConversationId, usize), Delivered>,
+    pub(super) profiles: BTreeMap<UserId, FileId>,
+    pub(super) pictures: BTreeMap<ConversationId, FileId>,
+}
+
+impl Uploads {
+    fn known(&self) -> Result<(), Rejection> {
+        if self.is_known { Ok(()) } else { Err(not_yet()) }
+    }
+
+    fn live(&self, id: FileId) -> Result<&FileRecord, Rejection> {
+        let record = self.all.get(&id).map(|(record, _)| record);
+        record.filter(|record| record.keeping != Keeping::Over).ok_or_else(no_file)
+    }
+}
+
+fn no_file() -> Rejection {
+    Rejection::NotFound("file".to_owned())
+}
+
+/// What needs no state.
+pub(super) fn check_asked(files: &Files) -> Result<(), Rejection> {
+    let Files::Asked(asked) = files else {
+        return if *files == Files::None { Ok(()) } else { Err(bad()) };
+    };
+    let different: BTreeSet<FileId> = asked.iter().map(|file| file.id).collect();
+    match asked.len() {
+        count if count > MAX_FILES_PER_MESSAGE => Err(too_large()),
+        count if count == 0 || count > different.len() => Err(bad()),
+        _ => Ok(()),
+    }
+}
+
+impl Model {
+    pub(crate) fn files(&self) -> impl Iterator<Item = &(FileRecord, Vec<Part>)> {
+        self.uploads.all.values()
+    }
+
+    /// Everything that ever named a file and could be asked about it, with that file.
+    pub(crate) fn file_places(&self) -> Vec<(Holder, FileId)> {
+        let mut all = Vec::new();
+        for (id, known) in &self.conversations {
+            for message in &known.messages {
+                all.extend(
+                    message
+                        .files()
+                        .iter()
+                        .map(|it| (Holder::Message(id.clone(), message.seq), it.id)),
+                );
+            }
+        }
+        all.extend(
+            self.uploads.profiles.iter().map(|(user, id)| (Holder::Profile(user.clone()), *id)),
+        );
+        all.extend(
+            self.uploads.pictures.iter().map(|(of, id)| (Holder::Conversation(of.clone()), *id)),
+        );
+        all
+    }
+
+    /// Whether a user, or a back end, sees a file at a place.
+    pub(crate) fn sees(
+        &self,
+        user: Option<&UserId>,
+        holder: &Holder,
+        file: FileId,
+        now_ms: u64,
+    ) -> bool {
+        let is_in = |id| {
+            user.is_none_or(|user| self.conversations.contains_key(id) && self.is_member(user, id))
+        };
+        match holder {
+            Holder::Profile(of) => self.uploads.profiles.get(of) == Some(&file),
+            Holder::Conversation(id) => is_in(id) && self.uploads.pictures.get(id) == Some(&file),
+            Holder::Message(id, seq) => {
+                let place = (*seq as usize).wrapping_sub(1);
+                let known = self
+                    .conversations
+                    .get(id)
+                    .filter(|known| is_in(id) && place >= known.deleted_to);
+                let Some((known, message)) =
+                    known.and_then(|it| Some((it, it.messages.get(place)?)))
+                else {
+                    return false;
+                };
+                let own = (id.clone(), place);
+                let is_shown = place >= known.gone
+                    && self.uploads.messages.contains(&own)
+                    && shown(&seen(message, known.lifetimes()), now_ms);
+                let is_kept =
+                    self.uploads.delivered.get(&own).is_some_and(|it| now_ms < it.until_ms);
+                user.is_none_or(|user| *seq > self.past(user, id))
+                    && message.files().iter().any(|it| it.id == file)
+                    && (is_shown || is_kept)
+            }
+        }
+    }
+
+    pub(super) fn usable(
+        &self,
+        user: Option<&UserId>,
+        FileRef { id, from }: &FileRef,
+    ) -> Result<Attachment, Rejection> {
+        let record = self.uploads.live(*id)?;
+        let is_own = user.is_none() || record.owner.as_ref() == user;
+        if !from.as_ref().map_or(is_own, |holder| self.sees(user, holder, *id, self.shown_ms())) {
+            return Err(no_file());
+        }
+        if record.received < record.upload.file.size {
+            Err(bad())
+        } else {
+            Ok(record.upload.file.clone())
+        }
+    }
+
+    pub(super) fn attached(&self, sender: &UserId, files: &Files) -> Result<Files, Rejection> {
+        let Files::Asked(asked) = files else { return Ok(Files::None) };
+        self.uploads.known()?;
+        Ok(Files::Attached(
+            asked.iter().map(|file| self.usable(Some(sender), file)).collect::<Result<_, _>>()?,
+        ))
+    }
+
+    /// Finds what holds each file now.
+    pub(super) fn settle_files(&mut self) {
+        let Self { uploads, conversations, .. } = self;
+        uploads.messages.retain(|(id, place)| !conversations[id].messages[*place].is_recalled());
+        let sent = uploads
+            .messages
+            .iter()
+            .flat_map(|(id, place)| conversations[id].messages[*place].files());
+        let mut held: Vec<FileId> = sent.map(|file| file.id).collect();
+        held.extend(uploads.delivered.values().flat_map(|it| &it.files));
+        held.extend(uploads.profiles.values().chain(uploads.pictures.values()));
+        held.extend(uploads.all.values().filter_map(|(record, _)| record.upload.file.thumbnail));
+        for (id, (record, _)) in &mut uploads.all {
+            record.keeping = match (held.iter().filter(|one| *one == id).count(), record.keeping) {
+                (0, Keeping::Held(_)) => Keeping::Over,
+                (0, as_before) => as_before,
+                (holders, _) => Keeping::Held(holders as u64),
+            };
+        }
+    }
+
+    fn unsent(&self, upload: &Upload, received: u64) -> Keeping {
+        let may_wait = upload.is_resumable || received == upload.file.size;
+        Keeping::Unsent(self.now_ms + if may_wait { UNSENT_FILE_MS } else { STALLED_UPLOAD_MS })
+    }
+
+    pub(super) fn begin_file(&mut self, owner: UserId, upload: Upload, quota: u64) -> Outcome {
+        self.uploads.known()?;
+        let file = &upload.file;
+        if file.name.len() > MAX_FILE_NAME_BYTES || file.content_type.len() > MAX_CONTENT_TYPE_BYTES
+        {
+            return Err(too_large());
+        }
+        if upload.part_bytes == 0 || upload.part_bytes > MAX_PART_BYTES {
+            return Err(bad());
+        }
+        if file.size.div_ceil(upload.part_bytes.into()) > MAX_PARTS.into() {
+            return Err(too_large());
+        }
+        self.check_there([&owner])?;
+        let own =
+            self.files().map(|(record, _)| record).filter(|it| it.owner.as_ref() == Some(&owner));
+        let own: Vec<&FileRecord> = own.collect();
+        let is_named = |it: &&FileRecord| {
+            it.keeping != Keeping::Over
+                && upload.client_id.is_some()
+                && it.upload.client_id == upload.client_id
+        };
+        let earlier = match self.uploads.all.contains_key(&file.id) {
+            true => Some(self.uploads.live(file.id)?),
+            false => own.iter().copied().find(is_named),
+        };
+        if let Some(FileRecord { upload: known, owner: whose, received, .. }) = earlier {
+            let is_same = whose.as_ref() == Some(&owner)
+                && known.file == Attachment { id: known.file.id, ..file.clone() };
+            let reply = Reply::File { id: known.file.id, received: *received };
+            return if is_same { Ok(reply) } else { Err(Rejection::ClientIdReused) };
+        }
+        let sizes = own.iter().map(|it| it.upload.file.size).chain([file.size]);
+        if sizes.map(|size| size + FILE_OVERHEAD_BYTES).sum::<u64>() > quota {
+            return Err(too_large());
+        }
+        if let Some(id) = file.thumbnail
+            && self.usable(Some(&owner), &FileRef { id, from: None })?.thumbnail.is_some()
+        {
+            return Err(bad());
+        }
+        self.users.entry(owner.clone()).or_default();
+        let (id, keeping) = (file.id, self.unsent(&upload, 0));
+        self.uploads.all.insert(
+            id,
+            (FileRecord { upload, owner: Some(owner), received: 0, keeping }, Vec::new()),
+        );
+        Ok(Reply::File { id, received: 0 })
+    }
+
+    pub(super) fn add_parts(
+        &mut self,
+        id: FileId,
+        (offset, first): (u64, u32),
+        new: &[Part],
+    ) -> Outcome {
+        self.uploads.known()?;
+        if new.len() > MAX_PARTS_PER_COMMAND {
+            return Err(too_large());
+        }
+        let FileRecord { upload, received, .. } = self.uploads.live(id)?.clone();
+        let (full, place) = (u64::from(upload.part_bytes), first as usize);
+        let end = u64::from(first) * full + new.iter().map(|part| u64::from(part.len)).sum::<u64>();
+        let fits = |(n, part): (usize, &Part)| {
+            part.len == upload.part_bytes
+                || n + 1 == new.len() && (1..upload.part_bytes).contains(&part.len)
+        };
+        let is_in_place =
+            offset / full == u64::from(first) && offset < end && end <= upload.file.size;
+        if new.is_empty() || !is_in_place || !new.iter().enumerate().all(fits) {
+            return Err(bad());
+        }
+        let keeping = self.unsent(&upload, end);
+        let (record, parts) = self.uploads.all.get_mut(&id).unwrap();
+        if offset != received {
+            let is_there = parts.get(place..place + new.len()) == Some(new);
+            return if is_there {
+                Ok(Reply::File { id, received })
+            } else {
+                Err(Rejection::Changed)
+            };
+        }
+        parts.splice(place.., new.iter().copied());
+        (record.received, record.keeping) = (end, keeping);
+        Ok(Reply::File { id, received: end })
+    }
+
+    pub(super) fn cancel_file(&mut self, owner: &UserId, id: FileId) -> Outcome {
+        self.uploads.known()?;
+        let known =
+            self.uploads.all.get_mut(&id).filter(|(it, _)| it.owner.as_ref() == Some(owner));
+        let (record, _) = known.ok_or_else(no_file)?;
+        if matches!(record.keeping, Keeping::Held(_)) {
+            return Err(forbidden());
+        }
+        record.keeping = Keeping::Over;
+        Ok(Reply::Deleted)
+    }
+
+    pub(super) fn drop_files(&mut self, files: &[FileId]) -> Outcome {
+        self.uploads.known()?;
+        if files.len() > FILES_PER_STEP {
+            return Err(too_large());
+        }
+        let mut parts = 0;
+        for id in files {
+            let is_due = self.uploads.all.get(id).is_some_and(|(record, _)| match record.keeping {
+                Keeping::Unsent(until_ms) => until_ms <= self.settled_ms(),
+                keeping => keeping == Keeping::Over,
+            });
+            if is_due && parts < DROPPED_PARTS as usize {
+                parts += self.uploads.all.remove(id).unwrap().1.len();
+                // Its thumbnail may be next.
+                self.settle_files();
+            }
+        }
+        Ok(Reply::Deleted)
+    }
+
+    pub(super) fn set_profile(&mut self, user: UserId, profile: Bytes, picture: FileId) -> Outcome {
+        self.uploads.known()?;
+        if self.uploads.profiles.get(&user) != Some(&picture) {
+            self.usable(Some(&user), &FileRef { id: picture, from: None })?;
+        }
+        self.note(About::User(user.clone()), Some(profile))?;
+        self.uploads.profiles.insert(user, picture);
+        Ok(Reply::Done)
+    }
+
+    fn has_ended(&self, (id, place): &(ConversationId, usize), until_ms: u64) -> bool {
+        let known = &self.conversations[id];
+        until_ms + EXPIRED_KEPT_MS <= self.settled_ms()
+            || self.is_evicted(known.messages[*place].at_ms)
+            || *place < known.deleted_to
+    }
+
+    /// The content of a conversation's messages is about to go, up to this one.
+    pub(super) fn release_files(&mut self, id: &ConversationId, to: usize) {
+        let going: Vec<_> =
+            self.uploads.messages.extract_if(.., |(of, place)| of == id && *place < to).collect();
+        for own in going {
+            let known = &self.conversations[id];
+            let message = seen(&known.messages[own.1], known.lifetimes());
+            let until_ms =
+                message.expires_at_ms.unwrap_or(u64::MAX).min(self.now_ms + DELIVERED_FILE_MS);
+            let waited =
+                matches!(known.retention, Retention::UntilDelivered { .. }) && own.1 >= known.gone;
+            if waited && !self.has_ended(&own, until_ms) {
+                let files = message.files().iter().map(|file| file.id).collect();
+                self.uploads
+                    .delivered
+                    .insert(own, Delivered { files, sender: Some(message.sender), until_ms });
+            }
+        }
+    }
+
+    pub(super) fn end_delivered(&mut self, messages: Vec<(ConversationId, u64)>) -> Outcome {
+        self.uploads.known()?;
+        if messages.len() > FILES_PER_STEP {
+            return Err(too_large());
+        }
+        for own in messages.into_iter().map(|(id, seq)| (id, (seq as usize).wrapping_sub(1))) {
+            if self.uploads.delivered.get(&own).is_some_and(|it| self.has_ended(&own, it.until_ms))
+            {
+                self.uploads.delivered.remove(&own);
+            }
+        }
+        Ok(Reply::Deleted)
+    }
+
+    /// One step of a user's deletion; returns how many delivered messages or files it changed.
+    pub(super) fn forget_files(&mut self, user: &UserId, keeps_messages: bool) -> usize {
+        self.settle_files();
+        let sent = self.uploads.delivered.iter().filter(|(_, it)| it.sender.as_ref() == Some(user));
+        let mut sent: Vec<_> = sent.map(|(own, _)| own.clone()).collect();
+        sent.sort_by_key(|(id, place)| (id.as_str().len(), id.clone(), *place));
+        sent.truncate(ERASED_RELATIONS);
+        for own in &sent {
+            match keeps_messages {
+                true => self.uploads.delivered.get_mut(own).unwrap().sender = None,
+                false => drop(self.uploads.delivered.remove(own)),
+            }
+        }
+        if !sent.is_empty() {
+            return sent.len();
+        }
+        let own = self.uploads.all.values_mut().filter(|(it, _)| it.owner.as_ref() == Some(user));
+        let mut count = 0;
+        for (record, _) in own.take(ERASED_RELATIONS) {
+            (record.owner, record.upload.client_id, count) = (None, None, count + 1);
+            if matches!(record.keeping, Keeping::Unsent(_)) {
+                record.keeping = Keeping::Over;
+            }
+        }
+        count
+    }
+}

@@ -1,0 +1,38 @@
+//! The model's rejections, which have no texts.
+
+use roost_storage::command::{Outcome, Rejection, Reply};
+
+pub(super) fn no_conversation() -> Rejection {
+    Rejection::NotFound("conversation".to_owned())
+}
+
+/// Rejections are compared by kind; the texts are for people.
+pub(crate) fn kind(outcome: &Outcome) -> Outcome {
+    let plain = |rejection| match rejection {
+        Rejection::BadRequest(_) => bad(),
+        Rejection::Forbidden(_) => forbidden(),
+        Rejection::TooLarge(_) => too_large(),
+        Rejection::NotYet(_) => not_yet(),
+        other => other,
+    };
+    match outcome.clone() {
+        Ok(Reply::Refused(all)) => Ok(Reply::Refused(all.into_iter().map(plain).collect())),
+        other => other.map_err(plain),
+    }
+}
+
+pub(super) fn bad() -> Rejection {
+    Rejection::BadRequest(String::new())
+}
+
+pub(super) fn forbidden() -> Rejection {
+    Rejection::Forbidden(String::new())
+}
+
+pub(super) fn not_yet() -> Rejection {
+    Rejection::NotYet(0)
+}
+
+pub(super) fn too_large() -> Rejection {
+    Rejection::TooLarge(String::new())
+}

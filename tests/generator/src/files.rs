@@ -1,0 +1,241 @@
+//! The commands about files, and what is learned of them. No bytes exist for the parts that these commit.
+
+use std::collections::BTreeMap;
+
+use roost_storage::command::{Command, Reply, Wanted};
+use roost_storage::limits::{
+    FILE_OVERHEAD_BYTES, FILES_PER_STEP, MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES,
+    MAX_FILES_PER_MESSAGE, MAX_NOTE_BYTES, MAX_PART_BYTES, MAX_PARTS, MAX_PARTS_PER_COMMAND,
+};
+use roost_storage::model::{
+    Attachment, ConversationId, FileId, FileRef, Files, Holder, PICTURE_PREFIX, Part, Upload,
+    UserId,
+};
+
+use crate::values::Size;
+use crate::{Generator, Kind};
+
+/// A file that was begun.
+#[derive(Debug, Clone)]
+struct Begun {
+    owner: UserId,
+    upload: Upload,
+    received: u64,
+    /// The message that it was last sent in.
+    sent_in: Option<(ConversationId, u64)>,
+}
+
+/// The files that are believed to exist.
+#[derive(Debug, Default)]
+pub(crate) struct KnownFiles(BTreeMap<FileId, Begun>);
+
+impl KnownFiles {
+    pub(crate) fn learn(&mut self, command: &Command, reply: &Reply) {
+        match (command, reply) {
+            (Command::BeginFile { owner, upload, .. }, Reply::File { id, received }) => {
+                let (owner, upload) = (owner.clone(), (**upload).clone());
+                self.0.entry(*id).or_insert(Begun {
+                    owner,
+                    upload,
+                    received: *received,
+                    sent_in: None,
+                });
+            }
+            (Command::AddParts { .. }, Reply::File { id, received }) => {
+                self.0.entry(*id).and_modify(|file| file.received = *received);
+            }
+            (Command::CancelFile { id, .. }, _) => drop(self.0.remove(id)),
+            (Command::DeleteUser { user, .. }, _) => {
+                self.0.retain(|_, file| file.owner != *user || file.sent_in.is_some());
+            }
+            (
+                Command::Post { wanted: Wanted::Message { extras, .. }, .. },
+                Reply::Sent { conversation, seq, .. },
+            ) => {
+                let Files::Asked(files) = &extras.files else { return };
+                for file in files {
+                    self.0
+                        .entry(file.id)
+                        .and_modify(|file| file.sent_in = Some((conversation.clone(), *seq)));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// A user's complete files.
+    fn complete_of(&self, user: &UserId) -> Vec<FileId> {
+        let own =
+            self.0.iter().filter(|(_, it)| it.owner == *user && it.received == it.upload.file.size);
+        own.map(|(id, _)| *id).collect()
+    }
+}
+
+impl Generator {
+    /// Mostly a file that exists.
+    fn any_file(&mut self) -> FileId {
+        let known = self.rng.any(self.known.files.0.keys()).copied();
+        known.filter(|_| !self.errs(10)).unwrap_or_else(|| self.new_file())
+    }
+
+    fn new_file(&mut self) -> FileId {
+        FileId((u128::from(self.rng.number()) << 64 | u128::from(self.rng.number())).to_be_bytes())
+    }
+
+    /// Mostly a complete file of this user.
+    fn own_file(&mut self, user: &UserId) -> FileId {
+        let own = self.rng.any(self.known.files.complete_of(user).into_iter());
+        own.filter(|_| !self.errs(15)).unwrap_or_else(|| self.any_file())
+    }
+
+    fn has_files(&self) -> bool {
+        self.options.kinds.contains(&Kind::BeginFile) && self.known.rules >= 9
+    }
+
+    /// The files of a message; mostly none.
+    pub(crate) fn files(&mut self, sender: &UserId) -> Files {
+        if !(self.has_files() && self.rng.chance(45) || self.errs(1)) {
+            return Files::None;
+        }
+        if self.errs(2) {
+            return Files::Attached(Vec::new());
+        }
+        let count = self.length(2, MAX_FILES_PER_MESSAGE).max(usize::from(!self.errs(30)));
+        let mut own = self.known.files.complete_of(sender);
+        let mut asked = Vec::new();
+        while asked.len() < count {
+            let other = self.any_file();
+            let seen = self.known.files.0.get(&other).and_then(|file| file.sent_in.clone());
+            let from = seen.map(|(id, seq)| Holder::Message(id, seq));
+            let from = match self.rng.below(12) {
+                0 => Some(Holder::Profile(self.user())),
+                1 => Some(Holder::Conversation(self.group())),
+                _ => from,
+            };
+            let is_forwarded =
+                count < MAX_FILES_PER_MESSAGE && from.is_some() && self.rng.chance(40);
+            asked.push(match own.is_empty() || is_forwarded {
+                true => FileRef { id: other, from },
+                false => FileRef { id: own.swap_remove(self.rng.index(own.len())), from: None },
+            });
+        }
+        Files::Asked(asked)
+    }
+
+    /// Now and then a picture that is a file.
+    pub(crate) fn picture_file(&mut self, user: &UserId) -> Option<String> {
+        let is_file = self.has_files() && self.rng.chance(35) || self.errs(1);
+        is_file.then(|| format!("{PICTURE_PREFIX}{}", self.own_file(user)))
+    }
+
+    pub(crate) fn begin_file(&mut self) -> Command {
+        let owner = self.user();
+        // One user has enough files for the longest list.
+        let owner = if self.rng.chance(40) { self.cast[0].clone() } else { owner };
+        let part_bytes = match self.size() {
+            Size::Empty if self.errs(30) => 0,
+            Size::Empty | Size::Ordinary => self.rng.pick(&[1, 4, 100]),
+            Size::Limit => MAX_PART_BYTES,
+            Size::Past => MAX_PART_BYTES + 1,
+        };
+        let most = u64::from(part_bytes) * u64::from(MAX_PARTS);
+        // Only real uploads have parts in a running cluster.
+        let has_parts = self.options.kinds.contains(&Kind::AddParts) && self.rng.chance(40);
+        let size = match self.size() {
+            _ if !has_parts => 0,
+            Size::Empty | Size::Ordinary => self.rng.below(u64::from(part_bytes) * 12 + 1),
+            Size::Limit => most,
+            Size::Past => most + 1,
+        };
+        let file = Attachment {
+            id: if self.errs(4) { self.any_file() } else { self.new_file() },
+            name: self.text(MAX_FILE_NAME_BYTES).into(),
+            content_type: self.text(MAX_CONTENT_TYPE_BYTES).into(),
+            size,
+            dimensions: self.maybe(30, |_| (640, u32::MAX)),
+            duration_ms: self.maybe(30, |this| this.number(9_000)),
+            thumbnail: self.maybe(15, |this| this.own_file(&owner)),
+        };
+        let client_id = self.maybe(50, Self::client_id);
+        let mut upload = Upload { file, part_bytes, is_resumable: self.rng.chance(50), client_id };
+        // A retry, which draws another ID.
+        let earlier = self.rng.any(
+            self.known
+                .files
+                .0
+                .values()
+                .filter(|it| it.owner == owner)
+                .collect::<Vec<_>>()
+                .into_iter(),
+        );
+        if let Some(earlier) = earlier.cloned().filter(|_| self.rng.chance(10)) {
+            upload = Upload {
+                file: Attachment { id: upload.file.id, ..earlier.upload.file },
+                ..earlier.upload
+            };
+        }
+        let quota = if self.errs(10) { self.rng.below(4) * FILE_OVERHEAD_BYTES } else { u64::MAX };
+        Command::BeginFile { owner, upload: Box::new(upload), quota }
+    }
+
+    pub(crate) fn add_parts(&mut self) -> Command {
+        let open = self.known.files.0.iter().filter(|(_, it)| it.received < it.upload.file.size);
+        let open = self.rng.any(open.map(|(id, _)| *id).collect::<Vec<_>>().into_iter());
+        let id = open.filter(|_| !self.errs(8)).unwrap_or_else(|| self.any_file());
+        let known = self.known.files.0.get(&id);
+        let (full, size, received) =
+            known.map_or((4, 8, 0), |it| (it.upload.part_bytes, it.upload.file.size, it.received));
+        let offset = if self.errs(10) { self.place(received) } else { received };
+        let first =
+            u32::try_from(offset / u64::from(full)).unwrap_or(u32::MAX) ^ u32::from(self.errs(3));
+        let (mut left, mut parts) =
+            (size.saturating_sub(u64::from(first) * u64::from(full)), Vec::new());
+        let count = self.length(MAX_PARTS_PER_COMMAND, MAX_PARTS_PER_COMMAND);
+        while parts.len() < count && (left > 0 || count > MAX_PARTS_PER_COMMAND) {
+            let whole = left.min(full.into());
+            let len = if parts.len() + 1 == count && self.rng.chance(40) {
+                self.rng.below(whole + 2)
+            } else {
+                whole
+            };
+            left -= whole;
+            // Few different ones, so that a stale command is sometimes a repetition.
+            parts.push(Part { attempt: self.rng.below(2), len: len as u32, checksum: 7 });
+        }
+        Command::AddParts { id, offset, first, parts }
+    }
+
+    pub(crate) fn cancel_file(&mut self) -> Command {
+        let id = self.any_file();
+        let owner =
+            self.known.files.0.get(&id).map(|file| file.owner.clone()).filter(|_| !self.errs(15));
+        Command::CancelFile { owner: owner.unwrap_or_else(|| self.user()), id }
+    }
+
+    pub(crate) fn set_profile(&mut self) -> Command {
+        let user = self.user();
+        Command::SetProfile {
+            picture: self.own_file(&user),
+            profile: self.text(MAX_NOTE_BYTES).into(),
+            user,
+        }
+    }
+
+    pub(crate) fn end_delivered(&mut self) -> Command {
+        let sent: Vec<_> =
+            self.known.files.0.values().filter_map(|file| file.sent_in.clone()).collect();
+        let any = (self.conversation(), 1);
+        let count = self.length(6, FILES_PER_STEP);
+        Command::EndDelivered {
+            messages: (0..count)
+                .map(|_| self.rng.any(sent.iter()).unwrap_or(&any).clone())
+                .collect(),
+        }
+    }
+
+    pub(crate) fn drop_files(&mut self) -> Command {
+        Command::DropFiles {
+            files: (0..self.length(6, FILES_PER_STEP)).map(|_| self.any_file()).collect(),
+        }
+    }
+}

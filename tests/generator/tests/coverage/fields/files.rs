@@ -1,0 +1,33 @@
+//! The fields of uploads, and of the files of a message.
+
+use roost_storage::limits::{
+    MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE, MAX_PART_BYTES, MAX_PARTS,
+};
+use roost_storage::model::{Attachment, FileRef, Files, Holder, Upload};
+
+use super::Seen;
+
+impl Seen {
+    pub(super) fn upload(&mut self, Upload { file, part_bytes, is_resumable, client_id }: &Upload) {
+        let Attachment { id: _, name, content_type, size, dimensions, duration_ms, thumbnail } =
+            file;
+        self.size("name", name.len(), MAX_FILE_NAME_BYTES);
+        self.size("content_type", content_type.len(), MAX_CONTENT_TYPE_BYTES);
+        self.size("part_bytes", *part_bytes as usize, MAX_PART_BYTES as usize);
+        self.size("parts", size.div_ceil((*part_bytes).max(1).into()) as usize, MAX_PARTS as usize);
+        self.flag("has dimensions", dimensions.is_some());
+        self.maybe_number("duration_ms", *duration_ms);
+        self.flag("has a thumbnail", thumbnail.is_some());
+        self.flag("is_resumable", *is_resumable);
+        variant!(self, "has a client ID", client_id, None, Some(id) => self.id("client_id", id.as_str()));
+    }
+
+    pub(super) fn files(&mut self, files: &Files) {
+        variant!(self, "has files", files, Files::None, Files::Attached(_), Files::Asked(asked) => {
+            self.size("files", asked.len(), MAX_FILES_PER_MESSAGE);
+            for FileRef { id: _, from } in asked {
+                variant!(self, "from", from, None, Some(Holder::Message(..)), Some(Holder::Conversation(_)), Some(Holder::Profile(_)));
+            }
+        });
+    }
+}

@@ -1,0 +1,55 @@
+//! The fields of a conversation's description, a webhook's settings and a note's subject.
+
+use roost_storage::command::Description;
+use roost_storage::feed::WebhookSettings;
+use roost_storage::limits::{
+    MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS,
+};
+use roost_storage::model::{Terms, Who};
+use roost_storage::note::About;
+
+use super::Seen;
+
+impl Seen {
+    pub(super) fn description(&mut self, Description { name, picture, data, terms }: &Description) {
+        self.text("name", name.as_ref(), MAX_NAME_BYTES);
+        self.text("picture", picture.as_ref(), MAX_PICTURE_BYTES);
+        variant!(self, "has data", data, None, Some(data) => self.data(data));
+        let Terms { write, add, change, hides_past } = *terms;
+        for (name, who) in [("write", write), ("add", add), ("change", change)] {
+            variant!(self, name, who, None, Some(Who::Members), Some(Who::Admins));
+        }
+        self.maybe_flag("hides_past", hides_past);
+    }
+
+    pub(super) fn webhook(
+        &mut self,
+        WebhookSettings { user, url, secrets, kinds, paused }: &WebhookSettings,
+    ) {
+        variant!(self, "has a user", user, None, Some(user) => self.user("user", user));
+        self.size("url", url.len(), MAX_URL_BYTES);
+        self.size("secrets", secrets.len(), MAX_WEBHOOK_SECRETS);
+        self.size("kinds", kinds.len(), MAX_WEBHOOK_KINDS);
+        self.text("secret", secrets.first(), 256);
+        self.text("kind", kinds.first(), 256);
+        self.text("paused", paused.as_ref(), 256);
+    }
+
+    pub(super) fn about(&mut self, about: &About) {
+        variant!(self, "about", about,
+            About::Setting(id) => self.id("setting", id.as_str()),
+            About::Device(user, device) => {
+                self.user("device.user", user);
+                self.id("device", device.as_str());
+            },
+            About::User(user) => self.user("user", user),
+            About::Queues,
+            About::Queue(user) => self.user("queue", user),
+            About::Oldest,
+            About::Webhook(_),
+            About::WebhookDrops(_),
+            About::WebhookBacklog(_),
+            About::Badge(..),
+        );
+    }
+}

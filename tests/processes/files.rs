@@ -1,0 +1,261 @@
+//! Files in a cluster of real nodes: through kills, corruption, the replacement of every node, backups and exports.
+
+use std::fs;
+use std::io::Write as _;
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use reqwest::{Method, RequestBuilder};
+use roost_storage::parts::FOLDER;
+use roost_storage::store::NEWEST_RULES;
+use serde_json::{Value, json};
+
+use crate::harness::{Cluster, DEADLINE, eventually, roost, said};
+
+const MIB: usize = 1 << 20;
+
+pub(crate) fn start(nodes: usize, settings: &[&str]) -> Cluster {
+    let cluster = Cluster::start(nodes, settings);
+    eventually("the newest rules", || (cluster.status(0)?["rules"] == NEWEST_RULES).then_some(()));
+    cluster
+}
+
+pub(crate) fn content(len: usize) -> Vec<u8> {
+    (0..len).map(|at| (at % 251) as u8).collect()
+}
+
+fn succeeds(command: &mut Command) -> String {
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{}", said(&output));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// A command that speaks to one node.
+fn at(cluster: &Cluster, node: usize, words: &str) -> Command {
+    let mut command = roost();
+    command.args(words.split(' ')).arg("--keys").arg(cluster.keys());
+    command.args(["--addr", &cluster.address(node).to_string()]);
+    command
+}
+
+/// Begins an administrator's request.
+fn request(cluster: &Cluster, node: usize, method: Method, path: &str) -> RequestBuilder {
+    let client = reqwest::Client::builder()
+        .tls_built_in_root_certs(false)
+        .timeout(DEADLINE)
+        .build()
+        .unwrap();
+    let request = client.request(method, format!("http://{}{path}", cluster.address(node)));
+    request.bearer_auth(cluster.token(&["--admin"])).header("tus-resumable", "1.0.0")
+}
+
+/// A header of a request's successful response.
+fn header(cluster: &Cluster, request: RequestBuilder, name: &str) -> Option<String> {
+    let response = cluster.run(async { request.send().await?.error_for_status() }).ok()?;
+    Some(response.headers().get(name)?.to_str().ok()?.to_owned())
+}
+
+fn download(cluster: &Cluster, node: usize, id: &str) -> Option<Vec<u8>> {
+    let request = request(cluster, node, Method::GET, &format!("/v1/files/{id}"));
+    cluster
+        .run(async { request.send().await?.error_for_status()?.bytes().await })
+        .ok()
+        .map(Vec::from)
+}
+
+/// Has alice send bob a file with `roost send`; the message.
+fn send_file(cluster: &Cluster, node: usize, bytes: &[u8]) -> Value {
+    let path = cluster.folder().join("计划 1.pdf");
+    fs::write(&path, bytes).unwrap();
+    let sent =
+        succeeds(at(cluster, node, "send --as alice --to bob --json").arg("--file").arg(&path));
+    let sent: Value = serde_json::from_str(&sent).unwrap();
+    let path =
+        format!("/v1/conversations/{}/messages?limit=1", sent["conversation"].as_str().unwrap());
+    let mut message =
+        cluster.ask(node, "GET", &path, &Value::Null).unwrap().1["messages"][0].take();
+    message["conversation"] = sent["conversation"].clone();
+    message
+}
+
+fn id_in(message: &Value) -> &str {
+    message["files"][0]["id"].as_str().unwrap()
+}
+
+fn recall(cluster: &Cluster, node: usize, message: &Value) {
+    let path = format!(
+        "/v1/conversations/{}/messages/{}",
+        message["conversation"].as_str().unwrap(),
+        message["seq"]
+    );
+    assert_eq!(cluster.ask(node, "DELETE", &path, &json!({})).unwrap().0, 200);
+}
+
+/// The files in the folders of a folder.
+fn below(folder: &Path) -> Vec<PathBuf> {
+    let folders = fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
+    let entries = folders.flat_map(|folder| fs::read_dir(folder).into_iter().flatten());
+    let mut files: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
+    files.sort();
+    files
+}
+
+fn parts(cluster: &Cluster, node: usize) -> Vec<PathBuf> {
+    below(&cluster.data(node).join(FOLDER))
+}
+
+/// Waits until a node's disk has these bytes as its parts, and nothing else.
+fn await_on_disk(cluster: &Cluster, node: usize, bytes: &[u8]) {
+    eventually("the node has exactly the file's parts", || {
+        let found =
+            parts(cluster, node).iter().map(fs::read).collect::<Result<Vec<_>, _>>().ok()?;
+        (found.concat() == bytes).then_some(())
+    });
+}
+
+#[test]
+fn an_upload_goes_on_at_another_node_after_its_own_was_killed() {
+    let (mut cluster, bytes) = (start(3, &[]), content(9 * MIB + 5));
+    let create =
+        request(&cluster, 0, Method::POST, "/v1/uploads").header("upload-length", bytes.len());
+    let path =
+        header(&cluster, create.header("upload-metadata", "user YWxpY2U="), "location").unwrap();
+    let offset_at = |cluster: &Cluster, node| {
+        header(cluster, request(cluster, node, Method::HEAD, &path), "upload-offset")?
+            .parse::<usize>()
+            .ok()
+    };
+    let mut stream = TcpStream::connect(cluster.address(0)).unwrap();
+    let head = format!(
+        "PATCH {path} HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {}\r\nTus-Resumable: 1.0.0\r\nUpload-Offset: 0\r\n\
+         Content-Type: application/offset+octet-stream\r\nContent-Length: {}\r\n\r\n",
+        cluster.token(&["alice"]),
+        bytes.len()
+    );
+    stream.write_all(&[head.as_bytes(), &bytes[..bytes.len() - 1]].concat()).unwrap();
+    eventually("parts reach another node", || (parts(&cluster, 1).len() > 2).then_some(()));
+    cluster.kill(0);
+    eventually("the upload ends", || {
+        let offset = offset_at(&cluster, 1)?;
+        let rest = request(&cluster, 2, Method::PATCH, &path)
+            .header("upload-offset", offset)
+            .body(bytes[offset..].to_vec());
+        header(
+            &cluster,
+            rest.header("content-type", "application/offset+octet-stream"),
+            "upload-offset",
+        )
+    });
+    cluster.restart(0);
+    cluster.await_ready(0);
+    assert_eq!(offset_at(&cluster, 0), Some(bytes.len()));
+    assert!(download(&cluster, 0, path.rsplit('/').next().unwrap()) == Some(bytes.clone()));
+    (0..3).for_each(|node| await_on_disk(&cluster, node, &bytes));
+    let log: u64 = below(&cluster.data(1).join("shards/0"))
+        .iter()
+        .filter(|file| file.is_file())
+        .map(|file| {
+            let stored = fs::read(file).unwrap();
+            u64::from(stored.windows(1_000).any(|window| window == &bytes[..1_000]))
+        })
+        .sum();
+    assert_eq!(log, 0, "the file's bytes are in the log");
+}
+
+#[test]
+fn a_file_survives_corruption_and_the_replacement_of_every_node() {
+    let (mut cluster, bytes) = (start(3, &[]), content(2 * MIB + 5));
+    let message = send_file(&cluster, 1, &bytes);
+    assert_eq!(
+        [&message["files"][0]["name"], &message["files"][0]["content_type"]],
+        ["计划 1.pdf", "application/pdf"]
+    );
+    (0..3).for_each(|node| await_on_disk(&cluster, node, &bytes));
+    fs::write(&parts(&cluster, 0)[0], vec![0; MIB]).unwrap();
+    fs::remove_file(&parts(&cluster, 0)[2]).unwrap();
+    assert!(download(&cluster, 0, id_in(&message)) == Some(bytes.clone()));
+    await_on_disk(&cluster, 0, &bytes);
+
+    for old in 0..3 {
+        let new = cluster.start_another();
+        eventually("it answers", || cluster.status(new));
+        succeeds(&mut at(
+            &cluster,
+            old,
+            &format!("node add {} {}", new + 1, cluster.peer_address(new)),
+        ));
+        assert_eq!(parts(&cluster, new).len(), 3, "it votes without the file");
+        succeeds(&mut at(&cluster, new, &format!("node remove {}", old + 1)));
+        cluster.kill(old);
+    }
+    assert!(download(&cluster, 5, id_in(&message)) == Some(bytes));
+
+    // Without any intact copy, the error says so.
+    (3..6).for_each(|node| fs::write(&parts(&cluster, node)[0], vec![0; MIB]).unwrap());
+    assert_eq!(download(&cluster, 4, id_in(&message)), None);
+    let check = at(&cluster, 4, "check").output().unwrap();
+    assert!(!check.status.success() && said(&check).contains("intact copy"), "{}", said(&check));
+    recall(&cluster, 3, &message);
+    (3..6).for_each(|node| await_on_disk(&cluster, node, &[]));
+}
+
+#[test]
+fn an_upload_without_a_majority_is_refused_as_retryable() {
+    let mut cluster = start(3, &[]);
+    (1..3).for_each(|node| cluster.kill(node));
+    let upload = request(&cluster, 0, Method::POST, "/v1/files?user=alice").body("hi");
+    assert_eq!(cluster.run(async { upload.send().await }).unwrap().status(), 503);
+}
+
+#[test]
+fn backups_and_exports_have_the_files() {
+    let mut cluster = start(1, &[]);
+    let (saved, exported) = (cluster.folder().join("saved"), cluster.folder().join("exported"));
+    let (first, second) = (content(MIB + 5), content(700));
+    let early = send_file(&cluster, 0, &first);
+    for _ in 0..2 {
+        succeeds(at(&cluster, 0, "backup --encrypt").arg(&saved));
+    }
+    let late = send_file(&cluster, 0, &second);
+    succeeds(at(&cluster, 0, "backup --since-last").arg(&saved));
+    let copies = below(&saved);
+    assert_eq!(copies.len(), 3, "each part is saved once: {copies:?}");
+    assert!(
+        copies
+            .iter()
+            .all(|copy| !fs::read(copy).unwrap().windows(200).any(|it| it == &first[..200]))
+    );
+
+    succeeds(at(&cluster, 0, "user export alice").arg("--files").arg(&exported));
+    assert!(fs::read(exported.join(format!("{}-计划 1.pdf", id_in(&early)))).unwrap() == first);
+
+    let keys = cluster.keys();
+    let offline = |words: &str| {
+        let mut command = roost();
+        command.args(words.split(' ')).arg(&saved).arg("--keys").arg(&keys);
+        command
+    };
+    assert!(succeeds(&mut offline("backup verify")).contains("with 2 files"));
+    cluster.kill(0);
+    fs::remove_dir_all(cluster.data(0)).unwrap();
+    succeeds(
+        offline("restore")
+            .arg("--data")
+            .arg(cluster.data(0))
+            .args(["--peer-listen", &cluster.peer_address(0).to_string()]),
+    );
+    cluster.restart(0);
+    cluster.await_ready(0);
+    assert!(download(&cluster, 0, id_in(&early)) == Some(first));
+    assert!(download(&cluster, 0, id_in(&late)) == Some(second));
+
+    let name = copies[0].file_name().unwrap().to_str().unwrap();
+    fs::write(&copies[0], "corrupt").unwrap();
+    let verified = offline("backup verify").output().unwrap();
+    assert!(
+        !verified.status.success() && said(&verified).contains(&name[..32]),
+        "{}",
+        said(&verified)
+    );
+}

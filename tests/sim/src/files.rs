@@ -1,0 +1,293 @@
+//! Files: a user uploads them in pieces at any node, sends, forwards and recalls them, while bits flip in their parts.
+//!
+//! In the end every node must have exactly the parts that the state names, with the bytes that were uploaded.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use roost_cluster::{Cluster, FileError, SubmitError};
+use roost_storage::Fault;
+use roost_storage::command::{Attempt, Command, Reply, Revision, Target, Wanted};
+use roost_storage::fs::Disk as _;
+use roost_storage::fs::sim::CrashPolicy;
+use roost_storage::limits::MAX_PAGE;
+use roost_storage::model::{
+    Attachment, ClientId, ConversationId, Extras, FileId, FileRecord, FileRef, Files, Holder,
+    Keeping, Part, Upload, UserId,
+};
+use roost_storage::parts::{Found, PartName, Parts};
+use roost_storage::store::{HistoryRange, Store};
+use tokio::time::{Instant, sleep};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::backend::Backend;
+use crate::random::Random;
+use crate::trace::Trace;
+use crate::world::World;
+
+/// How long a node may take for a read barrier.
+const BARRIER: Duration = Duration::from_secs(3);
+/// A bit flips in one of so many turns.
+const TURNS_PER_FLIP: u64 = 400;
+
+/// The uploader, and whom it sends its files to.
+fn users() -> [UserId; 2] {
+    ["uploader", "downloader"].map(|name| UserId::new(name).expect("a short name"))
+}
+
+/// Some of a file's bytes, which follow from its ID.
+fn content(id: FileId, offsets: std::ops::Range<u64>) -> Vec<u8> {
+    offsets.map(|offset| xxh3_64_with_seed(&id.0, offset).to_le_bytes()[0]).collect()
+}
+
+/// Adds at most so many bytes to an upload. Returns how many it had before and has now; `None` if it is gone.
+async fn append(cluster: Cluster, id: FileId, most: u64) -> Result<Option<(u64, u64)>, FileError> {
+    cluster.read_barrier(Instant::now() + BARRIER).await?;
+    let record = cluster.store().view(|view| view.file(id)).map_err(|_| SubmitError::Stopped)?;
+    let Some(record) = record.filter(|record| record.keeping != Keeping::Over) else {
+        return Ok(None);
+    };
+    let mut writer = cluster.write_file(&record).await?;
+    writer
+        .write(&content(id, record.received..record.upload.file.size.min(record.received + most)))
+        .await?;
+    Ok(Some((record.received, writer.finish().await?)))
+}
+
+/// The user who uploads.
+pub(crate) struct Uploader {
+    backend: Backend,
+    random: Random,
+    trace: Trace,
+    requests: u64,
+    /// Its messages that it has not recalled, each with its file.
+    sent: Vec<(ConversationId, u64, FileId)>,
+}
+
+impl Uploader {
+    pub(crate) fn new(backend: Backend, random: Random, trace: Trace) -> Self {
+        Self { backend, random, trace, requests: 0, sent: Vec::new() }
+    }
+
+    /// Goes on until the faults end.
+    pub(crate) async fn live(mut self) {
+        self.backend.ready().await;
+        while !self.backend.stopping() {
+            sleep(Duration::from_millis(self.random.within(10, 500))).await;
+            let earlier = (!self.sent.is_empty()).then(|| self.random.pick(&self.sent).clone());
+            match (self.random.within(0, 9), earlier) {
+                (0, Some((conversation, seq, id))) => {
+                    self.send(FileRef { id, from: Some(Holder::Message(conversation, seq)) }).await;
+                }
+                (1 | 2, Some(message)) => self.recall(message).await,
+                // What a leader proposes that looked before the file was sent.
+                (3, Some((.., id))) => {
+                    drop(self.backend.submit(Command::DropFiles { files: vec![id] }).await);
+                }
+                _ => self.upload().await,
+            }
+        }
+    }
+
+    fn client_id(&mut self) -> ClientId {
+        self.requests += 1;
+        ClientId::new(format!("request-{}", self.requests)).expect("a short name")
+    }
+
+    async fn upload(&mut self) {
+        let ([owner, _], part_bytes) = (users(), *self.random.pick(&[16, 300]));
+        let size = self.random.within(0, 12 * u64::from(part_bytes));
+        let id = FileId(
+            (u128::from(self.random.next()) << 64 | u128::from(self.requests)).to_be_bytes(),
+        );
+        let (name, content_type) = ("a file".into(), "text/plain".into());
+        let file = Attachment {
+            id,
+            name,
+            content_type,
+            size,
+            dimensions: None,
+            duration_ms: None,
+            thumbnail: None,
+        };
+        let upload = Box::new(Upload {
+            file,
+            part_bytes,
+            is_resumable: true,
+            client_id: Some(self.client_id()),
+        });
+        let begin = Command::BeginFile { owner: owner.clone(), upload, quota: u64::MAX };
+        if self.backend.submit(begin).await.is_err() {
+            return;
+        }
+        let mut acknowledged = 0;
+        while acknowledged < size {
+            if self.backend.stopping() || self.random.percent(5) {
+                return drop(self.backend.submit(Command::CancelFile { owner, id }).await);
+            }
+            let most = self.random.within(1, 2 * size);
+            match self.backend.at_a_node(move |cluster| append(cluster, id, most)).await {
+                Some(Ok(Some((before, _)))) if before < acknowledged => {
+                    return self.trace.violate(
+                        "files",
+                        format!("{id} has {before} of {acknowledged} acknowledged bytes"),
+                    );
+                }
+                Some(Ok(Some((_, now)))) => acknowledged = now,
+                // A day has passed.
+                Some(Ok(None)) => return,
+                Some(Err(_)) | None => sleep(Duration::from_millis(100)).await,
+            }
+        }
+        self.send(FileRef { id, from: None }).await;
+    }
+
+    async fn send(&mut self, file: FileRef) {
+        let ([user, other], id) = (users(), file.id);
+        let extras = Extras { files: Files::Asked(vec![file]), ..Extras::default() };
+        let (target, body) = (Target::User(other), "see this".into());
+        let wanted = Wanted::Message { target, body, content_type: None, ttl_ms: None, extras };
+        let post = Command::Post {
+            user,
+            client_id: self.client_id(),
+            attempt: Attempt(0),
+            asked: None,
+            wanted,
+        };
+        if let Ok(Reply::Sent { conversation, seq, .. }) =
+            self.backend.submit(post).await.map(|done| done.reply)
+        {
+            self.sent.push((conversation, seq, id));
+        }
+    }
+
+    async fn recall(&mut self, message: (ConversationId, u64, FileId)) {
+        self.sent.retain(|other| *other != message);
+        let ([user, _], (conversation, seq, _), client_id) = (users(), message, self.client_id());
+        let recall = Command::Revise {
+            user,
+            conversation,
+            seq,
+            client_id,
+            attempt: Attempt(0),
+            revision: Revision::Recall,
+        };
+        // The log says what became of it.
+        let _ = self.backend.submit(recall).await;
+    }
+}
+
+/// A file, with its parts.
+type Stored = (FileRecord, Vec<(PartName, Part)>);
+
+/// Every file that has bytes.
+fn stored(store: &Store) -> Result<Vec<Stored>, Fault> {
+    store.view(|view| {
+        let with_parts = |record: FileRecord| {
+            let id = record.upload.file.id;
+            let parts = (0..).zip(view.parts(id)?);
+            Ok((
+                record,
+                parts.map(|(number, part)| (PartName::new(id, number, &part), part)).collect(),
+            ))
+        };
+        let files = view.files(None, usize::MAX)?.into_iter();
+        files.filter(|record| record.upload.file.size > 0).map(with_parts).collect()
+    })
+}
+
+/// A message whose file is gone, if there is one.
+fn message_without_its_file(store: &Store) -> Result<Option<u64>, Fault> {
+    let ([user, other], mut after) = (users(), 0);
+    let id = ConversationId::direct(&user, &other);
+    store.view(|view| {
+        while view.conversation(&id)?.is_some() {
+            let page = view.history(&id, None, HistoryRange::After(after), MAX_PAGE, 0)?;
+            for message in &page.messages {
+                for file in message.files() {
+                    if view.readable_file(None, file.id, None, 0)?.is_none() {
+                        return Ok(Some(message.seq));
+                    }
+                }
+                after = message.seq;
+            }
+            if !page.more {
+                break;
+            }
+        }
+        Ok(None)
+    })
+}
+
+impl World {
+    /// Now and then, flips a bit of a part that all nodes have: each part once, so that an intact copy is left.
+    pub(crate) fn flip_in_a_part(&mut self) {
+        let Some((random, flipped)) = &mut self.part_flips else { return };
+        if random.within(1, TURNS_PER_FLIP) > 1 {
+            return;
+        }
+        let files = stored(&self.reference.store).expect("the reference store meets no fault");
+        let nodes: Vec<_> = self.nodes.iter().filter(|node| node.is_able()).collect();
+        let is_everywhere = |name: &PartName| {
+            nodes.iter().all(|node| node.disk.exists(&name.path()).unwrap_or(false))
+        };
+        let names = files.into_iter().flat_map(|(_, parts)| parts).map(|(name, _)| name);
+        let names: Vec<_> =
+            names.filter(|name| !flipped.contains(name) && is_everywhere(name)).collect();
+        if names.is_empty() {
+            return;
+        }
+        let (name, node) = (*random.pick(&names), *random.pick(&nodes));
+        if node.disk.flip_bit(&name.path(), random.within(0, u64::from(name.len) - 1), 0).is_ok() {
+            self.trace.line(&format!("a bit of {name} flips at node {}", node.id));
+            flipped.insert(name);
+        }
+    }
+
+    /// Has every node reread its parts.
+    pub(crate) fn scrub_parts(&self) {
+        for running in self.able_nodes().into_iter().filter_map(|id| self.running(id)) {
+            let cluster = running.cluster.clone();
+            running.runtime.spawn(async move { cluster.check_parts().await });
+        }
+    }
+
+    /// The first way in which files are not as they must be in the end.
+    pub(crate) fn check_files(&self) -> anyhow::Result<()> {
+        if let Some(seq) = message_without_its_file(&self.reference.store)? {
+            anyhow::bail!("message {seq} has lost its file");
+        }
+        let files = stored(&self.reference.store)?;
+        for node in self.nodes.iter().filter(|node| node.is_able()) {
+            // A copy, since opening removes drafts.
+            let disk = Parts::open(Arc::new(node.disk.crash(CrashPolicy::KeepAll)))?;
+            let mut listed = BTreeSet::new();
+            for first_byte in 0..=u8::MAX {
+                listed.extend(disk.list(first_byte)?);
+            }
+            for (record, parts) in &files {
+                let id = record.upload.file.id;
+                anyhow::ensure!(
+                    record.keeping != Keeping::Over,
+                    "nothing holds {id}, and it stays"
+                );
+                for (name, part) in parts {
+                    let first = u64::from(name.number) * u64::from(record.upload.part_bytes);
+                    let uploaded = content(id, first..first + u64::from(name.len));
+                    let found = disk.read(*name, part);
+                    anyhow::ensure!(
+                        found == Found::Intact(uploaded.into()),
+                        "node {}, part {name}: {found:?}",
+                        node.id
+                    );
+                    listed.remove(name);
+                }
+                // An upload that may go on keeps the parts that it may still commit.
+                listed.retain(|name| name.file != id || record.is_complete());
+            }
+            anyhow::ensure!(listed.is_empty(), "node {} keeps orphans: {listed:?}", node.id);
+        }
+        Ok(())
+    }
+}
