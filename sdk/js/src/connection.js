@@ -139,8 +139,13 @@ export class Connection {
 
 /** Where a node takes WebSockets. @param {string} node `host:port` or a URL */
 export function address(node) {
+  return `${base(node).replace(/^http/, 'ws')}/v1/ws`
+}
+
+/** What a node's HTTP paths are appended to. @param {string} node `host:port` or a URL */
+export function base(node) {
   if (!node) throw new TypeError('which nodes? Pass their addresses as `nodes`')
   const scheme = globalThis.location?.protocol === 'https:' ? 'https' : 'http'
   const url = new URL(node.includes('://') ? node : `${scheme}://${node}`)
-  return `${url.protocol.replace('http', 'ws')}//${url.host}${url.pathname.replace(/\/$/, '')}/v1/ws`
+  return `${url.protocol.replace('ws', 'http')}//${url.host}${url.pathname.replace(/\/$/, '')}`
 }

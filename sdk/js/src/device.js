@@ -1,5 +1,6 @@
 // What this tab shares with the others: the database, one connection, and word of each change.
 
+import { placed } from './attachments.js'
 import { address } from './connection.js'
 import { closed, LOGGED_OUT } from './errors.js'
 import { State } from './state.js'
@@ -58,7 +59,8 @@ export class Device {
   }
 
   /** @type {Store['page']} */
-  page = (conversation, before, limit) => this.#store.page(conversation, before, limit)
+  page = async (conversation, before, limit) =>
+    (await this.#store.page(conversation, before, limit)).map((message) => placed(message))
 
   /** Puts a message into the outbox. @param {Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>} message */
   async enqueue(message) {

@@ -1,19 +1,27 @@
 // What an application imports.
 
+export { pictureFile } from './attachments.js'
 export { RoostError } from './errors.js'
+export { Files } from './files.js'
 export { History } from './history.js'
 export { Live } from './live.js'
 export { Roost } from './roost.js'
 export { MemoryStore } from './store.js'
 
 /**
+ * @typedef {import('./types.js').Attachment} Attachment
  * @typedef {import('./types.js').Conversation} Conversation
+ * @typedef {import('./types.js').DownloadOptions} DownloadOptions
+ * @typedef {import('./types.js').FileData} FileData
+ * @typedef {import('./types.js').FileRef} FileRef
  * @typedef {import('./types.js').Member} Member
  * @typedef {import('./types.js').Message} Message
  * @typedef {import('./types.js').Profile} Profile
+ * @typedef {import('./types.js').Progress} Progress
  * @typedef {import('./types.js').Relation} Relation
  * @typedef {import('./types.js').Status} Status
  * @typedef {import('./types.js').Store} Store
  * @typedef {import('./types.js').Terms} Terms
+ * @typedef {import('./types.js').UploadOptions} UploadOptions
  * @typedef {import('./roost.js').Options} Options
  */

@@ -4,6 +4,7 @@
 // stores it. So one whose answer was lost is known to be there, however late this device is back;
 // nodes know a `client_id` for a day only.
 
+import { sendable } from './attachments.js'
 import { pause, sleep } from './backoff.js'
 
 /**
@@ -124,7 +125,7 @@ export class Outbox {
  */
 async function ask(connection, entry) {
   const { to, conversation, client_id, body, body_base64, content_type, ttl_ms } = entry
-  const { reply_to, mentions, data, silent } = entry
+  const { reply_to, mentions, data, silent, files } = entry
   const target = to && !(reply_to && conversation) ? { to } : { conversation }
   try {
     const answer = await connection.request('send', {
@@ -138,6 +139,7 @@ async function ask(connection, entry) {
       mentions,
       data,
       silent,
+      files: files?.map(sendable),
     })
     return {
       conversation: answer.conversation,

@@ -1,7 +1,9 @@
 // The SDK's face: one object for each tab or program.
 
+import { allPlaced, lastPlaced, pending, pictureText } from './attachments.js'
 import { Device } from './device.js'
 import { RoostError } from './errors.js'
+import { Files } from './files.js'
 import { History } from './history.js'
 import { conversation, readBy } from './items.js'
 import { Live, tell } from './live.js'
@@ -10,6 +12,7 @@ import { randomId } from './random.js'
 /**
  * @typedef {import('./types.js').Changes} Changes
  * @typedef {import('./types.js').Conversation} Conversation
+ * @typedef {import('./types.js').FileRef} FileRef
  * @typedef {import('./types.js').Member} Member
  * @typedef {import('./types.js').Message} Message
  * @typedef {import('./types.js').Profile} Profile
@@ -34,6 +37,7 @@ import { randomId } from './random.js'
  * @property {Store} [store] where to keep things; by default IndexedDB, or memory where there is none
  * @property {string} [name] tells clusters apart that are used from one web origin
  * @property {typeof WebSocket} [WebSocket]
+ * @property {(url: string, init: RequestInit) => Promise<Response>} [fetch] for files
  */
 
 /**
@@ -88,9 +92,11 @@ export class Roost {
   /** @param {Options} options */
   constructor(options) {
     this.#device = new Device(options, {
-      changed: (changes) => this.#changed(changes),
+      changed: (changes) => this.#changed(allPlaced(changes)),
       noticed: (notice) => this.#noticed(notice),
     })
+    /** Uploads, downloads and signed URLs. */
+    this.files = new Files(this.#device, this.status)
   }
 
   /** The user's name, once the first token or the option `user` tells it. */
@@ -103,18 +109,33 @@ export class Roost {
   /**
    * Sends a message into a `conversation`, or `to` a user. It is in `history` at once, and goes out
    * when there is a connection, also after a restart. `reply_to` is the `seq` of the message that it answers.
-   * @param {Target & Pick<Message, 'body' | 'body_base64' | 'content_type' | 'reply_to' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number }} message
+   * `files` are uploaded ones, or those of other messages, which are forwarded.
+   * @param {Target & Pick<Message, 'body' | 'body_base64' | 'content_type' | 'reply_to' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, files?: (FileRef | string)[] }} message
    * @returns {Promise<Message>} resolves when the cluster has stored it, rejects if it refuses
    */
-  send({ conversation = '', to, body, body_base64, content_type, ttl_ms, reply_to, mentions, data, silent }) {
+  send({
+    conversation = '',
+    to,
+    body,
+    body_base64,
+    content_type,
+    ttl_ms,
+    reply_to,
+    mentions,
+    data,
+    silent,
+    files,
+  }) {
     const client_id = randomId()
     /** @type {Promise<Message>} */
     const sent = new Promise((resolve, reject) => this.#sends.set(client_id, { resolve, reject }))
     // Who does not wait for it finds a refused message in the history.
     sent.catch(() => {})
     const given = { to, body, body_base64, content_type, ttl_ms, reply_to, mentions, data, silent }
+    // Without a body, a message with files is stored with an empty one.
+    const attached = files?.length && { files: files.map(pending), body: body_base64 ? body : (body ?? '') }
     // A copy: each repetition must be the same request, whatever becomes of what was given.
-    const message = JSON.parse(JSON.stringify({ conversation, client_id, ...given }))
+    const message = JSON.parse(JSON.stringify({ conversation, client_id, ...given, ...attached }))
     this.#device.enqueue(message).catch((error) => this.#settle(message, error))
     return sent
   }
@@ -188,12 +209,16 @@ export class Roost {
   /**
    * Changes what a group or channel shows, and its terms. What is not named stays, and an empty text takes away what was there.
    * @param {string} conversation
-   * @param {{ version?: number, name?: string, picture?: string, data?: Record<string, string>, terms?: Terms }} change with
-   *   `version`, only if it still has that one
+   * @param {{ version?: number, name?: string, picture?: string | FileRef, data?: Record<string, string>, terms?: Terms }} change with
+   *   `version`, only if it still has that one; `picture` may be an uploaded file
    * @returns {Promise<{ version: number, done: boolean }>} the version now, and whether it was changed
    */
   async changeConversation(conversation, change) {
-    const { version, done } = await this.request('change_conversation', { ...change, conversation })
+    const { version, done } = await this.request('change_conversation', {
+      ...change,
+      picture: pictureText(change.picture),
+      conversation,
+    })
     return { version, done }
   }
 
@@ -201,7 +226,7 @@ export class Roost {
   async conversation(id) {
     const { conversation: told, banned = [] } = await this.request('conversation', { conversation: id })
     const { reads = {}, typing = [] } = this.#device.state.conversations.get(id) ?? {}
-    return { ...readBy(conversation(told, this.user), reads), typing, banned }
+    return { ...lastPlaced(readBy(conversation(told, this.user), reads)), typing, banned }
   }
 
   /** How many messages the user has not read, in all conversations. @returns {Promise<number>} */
@@ -259,9 +284,9 @@ export class Roost {
     await this.request('ban', { conversation, user, on })
   }
 
-  /** Replaces all that the user shows of itself. @param {Profile} profile */
+  /** Replaces all that the user shows of itself; `picture` may be an uploaded file. @param {Omit<Profile, 'picture'> & { picture?: string | FileRef }} profile */
   async setProfile(profile) {
-    await this.request('set_profile', profile)
+    await this.request('set_profile', { ...profile, picture: pictureText(profile.picture) })
   }
 
   /** What users show of themselves; those who show nothing are left out. @param {string[]} users @returns {Promise<Record<string, Profile>>} */

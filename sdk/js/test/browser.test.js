@@ -294,3 +294,31 @@ test('50,000 messages arrive in order, and are all there without a network', asy
   })()`)
   assert.deepEqual(bodies, all)
 })
+
+test('on plain HTTP, a picture gets a thumbnail, and its message waits in the database across a reload', async (test) => {
+  await cluster.upgraded()
+  const page = await open(await person(test), 'pia', { origin: `http://${PLAIN}:${PAGES}` })
+  await online(page)
+  await page.evaluate(`(async () => {
+    const canvas = new OffscreenCanvas(1000, 10)
+    canvas.getContext('2d')
+    window.file = await roost.files.upload(await canvas.convertToBlob(), { name: 'strip.png' })
+  })()`)
+  network.cut()
+  test.after(() => network.mend())
+  await page.evaluate("void roost.send({ to: 'quin', files: [file] })")
+  const first = "window.roost?.history({ to: 'quin' }).value[0]"
+  await page.waitForFunction(first)
+  await page.reload()
+  await page.waitForFunction(`${first}?.files[0].name === 'strip.png' && !${first}.seq`)
+  network.mend()
+  await page.waitForFunction(`${first}.seq && !${first}.place`)
+  await page.reload()
+  await page.waitForFunction(first)
+  const sides = await page.evaluate(`(async () => {
+    const [file] = ${first}.files
+    const small = await createImageBitmap(await roost.files.blob(file, { thumbnail: true }))
+    return [file.width, file.height, small.width, small.height]
+  })()`)
+  assert.deepEqual(sides, [1000, 10, 320, 3])
+})

@@ -11,6 +11,7 @@ import ts from '@typescript/typescript6'
 
 /** The SDK's types, with the schema of each. */
 const TYPES = {
+  Attachment: 'Attachment',
   Conversation: 'ConversationSummary',
   Item: 'Item',
   Member: 'Member',
@@ -24,6 +25,7 @@ const TYPES = {
 
 /** Fields that the SDK adds to what a node sends. @type {Record<string, string[]>} */
 const LOCAL = {
+  Attachment: ['conversation', 'seq'],
   ConversationSummary: [
     ...['title', 'seen', 'typing', 'active_ms', 'reads', 'from', 'recalled', 'mentioned', 'review'],
     ...['rank_ms', 'ends', 'ends_known', 'unsent', 'kept_to'],

@@ -131,7 +131,7 @@ test("the README's first program works as it stands", async (test) => {
   await until('his answer', () => said === 'bob: hi\n')
 })
 
-test('it weighs less than 17 KB, minified and compressed', async (test) => {
+test('it weighs less than 22 KB, minified and compressed', async (test) => {
   const { outputFiles } = await build({
     entryPoints: [join(SDK, 'src/index.js')],
     bundle: true,
@@ -143,7 +143,7 @@ test('it weighs less than 17 KB, minified and compressed', async (test) => {
   })
   const bundled = gzipSync(outputFiles[0].contents).length
   test.diagnostic(`${bundled} bytes`)
-  assert.ok(bundled < 17_000)
+  assert.ok(bundled < 22_000)
 
   // What a node serves has its comments, and each module by itself.
   const { metafile } = await build({
@@ -156,7 +156,7 @@ test('it weighs less than 17 KB, minified and compressed', async (test) => {
   const modules = Object.keys(metafile.inputs).map((path) => gzipSync(readFileSync(join(SDK, path))).length)
   const served = modules.reduce((sum, bytes) => sum + bytes, 0)
   test.diagnostic(`${served} bytes in ${modules.length} modules as they are`)
-  assert.ok(served < 50_000)
+  assert.ok(served < 65_000)
 })
 
 test('both packages of this repository are the same one', () => {

@@ -38,3 +38,5 @@ export declare class Connection {
 }
 /** Where a node takes WebSockets. @param {string} node `host:port` or a URL */
 export declare function address(node: string): string;
+/** What a node's HTTP paths are appended to. @param {string} node `host:port` or a URL */
+export declare function base(node: string): string;

@@ -1,25 +1,39 @@
+export { pictureFile } from './attachments.js';
 export { RoostError } from './errors.js';
+export { Files } from './files.js';
 export { History } from './history.js';
 export { Live } from './live.js';
 export { Roost } from './roost.js';
 export { MemoryStore } from './store.js';
+export type Attachment = import('./types.js').Attachment;
 export type Conversation = import('./types.js').Conversation;
+export type DownloadOptions = import('./types.js').DownloadOptions;
+export type FileData = import('./types.js').FileData;
+export type FileRef = import('./types.js').FileRef;
 export type Member = import('./types.js').Member;
 export type Message = import('./types.js').Message;
 export type Profile = import('./types.js').Profile;
+export type Progress = import('./types.js').Progress;
 export type Relation = import('./types.js').Relation;
 export type Status = import('./types.js').Status;
 export type Store = import('./types.js').Store;
 export type Terms = import('./types.js').Terms;
+export type UploadOptions = import('./types.js').UploadOptions;
 export type Options = import('./roost.js').Options;
 /**
+ * @typedef {import('./types.js').Attachment} Attachment
  * @typedef {import('./types.js').Conversation} Conversation
+ * @typedef {import('./types.js').DownloadOptions} DownloadOptions
+ * @typedef {import('./types.js').FileData} FileData
+ * @typedef {import('./types.js').FileRef} FileRef
  * @typedef {import('./types.js').Member} Member
  * @typedef {import('./types.js').Message} Message
  * @typedef {import('./types.js').Profile} Profile
+ * @typedef {import('./types.js').Progress} Progress
  * @typedef {import('./types.js').Relation} Relation
  * @typedef {import('./types.js').Status} Status
  * @typedef {import('./types.js').Store} Store
  * @typedef {import('./types.js').Terms} Terms
+ * @typedef {import('./types.js').UploadOptions} UploadOptions
  * @typedef {import('./roost.js').Options} Options
  */

@@ -1,7 +1,9 @@
+import { Files } from './files.js';
 import { History } from './history.js';
 import { Live } from './live.js';
 export type Changes = import('./types.js').Changes;
 export type Conversation = import('./types.js').Conversation;
+export type FileRef = import('./types.js').FileRef;
 export type Member = import('./types.js').Member;
 export type Message = import('./types.js').Message;
 export type Profile = import('./types.js').Profile;
@@ -49,6 +51,10 @@ export type Options = {
      */
     name?: string;
     WebSocket?: typeof WebSocket;
+    /**
+     * for files
+     */
+    fetch?: (url: string, init: RequestInit) => Promise<Response>;
 };
 export type Events = {
     /**
@@ -96,6 +102,8 @@ export type Events = {
 /** A user's connection to a Roost cluster, with all that this device keeps of it. */
 export declare class Roost {
     #private;
+    /** Uploads, downloads and signed URLs. */
+    files: Files;
     /** The user's conversations, by newest activity. @type {Live<Conversation[]>} */
     conversations: Live<Conversation[]>;
     /** Whether a node serves this device now, which one, and what went wrong last. @type {Live<Status>} */
@@ -109,11 +117,13 @@ export declare class Roost {
     /**
      * Sends a message into a `conversation`, or `to` a user. It is in `history` at once, and goes out
      * when there is a connection, also after a restart. `reply_to` is the `seq` of the message that it answers.
-     * @param {Target & Pick<Message, 'body' | 'body_base64' | 'content_type' | 'reply_to' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number }} message
+     * `files` are uploaded ones, or those of other messages, which are forwarded.
+     * @param {Target & Pick<Message, 'body' | 'body_base64' | 'content_type' | 'reply_to' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, files?: (FileRef | string)[] }} message
      * @returns {Promise<Message>} resolves when the cluster has stored it, rejects if it refuses
      */
-    send({ conversation, to, body, body_base64, content_type, ttl_ms, reply_to, mentions, data, silent }: Target & Pick<Message, 'body' | 'body_base64' | 'content_type' | 'reply_to' | 'mentions' | 'data' | 'silent'> & {
+    send({ conversation, to, body, body_base64, content_type, ttl_ms, reply_to, mentions, data, silent, files, }: Target & Pick<Message, 'body' | 'body_base64' | 'content_type' | 'reply_to' | 'mentions' | 'data' | 'silent'> & {
         ttl_ms?: number;
+        files?: (FileRef | string)[];
     }): Promise<Message>;
     /** Takes a message out of the outbox that was refused, or could not be sent yet. @param {Message} message */
     discard({ place }: Message): Promise<void>;
@@ -152,14 +162,14 @@ export declare class Roost {
     /**
      * Changes what a group or channel shows, and its terms. What is not named stays, and an empty text takes away what was there.
      * @param {string} conversation
-     * @param {{ version?: number, name?: string, picture?: string, data?: Record<string, string>, terms?: Terms }} change with
-     *   `version`, only if it still has that one
+     * @param {{ version?: number, name?: string, picture?: string | FileRef, data?: Record<string, string>, terms?: Terms }} change with
+     *   `version`, only if it still has that one; `picture` may be an uploaded file
      * @returns {Promise<{ version: number, done: boolean }>} the version now, and whether it was changed
      */
     changeConversation(conversation: string, change: {
         version?: number;
         name?: string;
-        picture?: string;
+        picture?: string | FileRef;
         data?: Record<string, string>;
         terms?: Terms;
     }): Promise<{
@@ -203,8 +213,10 @@ export declare class Roost {
     }): Promise<void>;
     /** Removes a user for good, or lets them be added again. @param {string} conversation @param {string} user @param {boolean} [on] */
     ban(conversation: string, user: string, on?: boolean): Promise<void>;
-    /** Replaces all that the user shows of itself. @param {Profile} profile */
-    setProfile(profile: Profile): Promise<void>;
+    /** Replaces all that the user shows of itself; `picture` may be an uploaded file. @param {Omit<Profile, 'picture'> & { picture?: string | FileRef }} profile */
+    setProfile(profile: Omit<Profile, 'picture'> & {
+        picture?: string | FileRef;
+    }): Promise<void>;
     /** What users show of themselves; those who show nothing are left out. @param {string[]} users @returns {Promise<Record<string, Profile>>} */
     profiles(users: string[]): Promise<Record<string, Profile>>;
     /**

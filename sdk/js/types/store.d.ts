@@ -34,6 +34,7 @@ export declare class MemoryStore implements Store {
         silent?: boolean;
         system?: boolean;
         reactions?: import("./types.js").Reaction[];
+        files?: import("./types.js").Attachment[];
         error?: string;
         error_message?: string;
         to?: string;

@@ -45,6 +45,7 @@ export type Message = {
      */
     system?: boolean;
     reactions?: Reaction[];
+    files?: Attachment[];
     /**
      * the code of why the cluster refused it for good
      */
@@ -57,6 +58,99 @@ export type Message = {
      * its turn in the outbox, while it is there
      */
     place?: number;
+};
+export type Attachment = {
+    id: string;
+    /**
+     * as the uploader gave it: text, and never safe to use as a path
+     */
+    name: string;
+    /**
+     * as the uploader gave it
+     */
+    content_type: string;
+    /**
+     * in bytes
+     */
+    size: number;
+    /**
+     * of a picture or video, in pixels
+     */
+    width?: number;
+    height?: number;
+    /**
+     * of a recording
+     */
+    duration_ms?: number;
+    /**
+     * it has one
+     */
+    thumbnail?: boolean;
+    /**
+     * of the message in which this user sees it
+     */
+    conversation?: string;
+    /**
+     * of that message
+     */
+    seq?: number;
+};
+export type FileRef = {
+    id: string;
+    conversation?: string;
+    seq?: number;
+    profile?: string;
+};
+export type FileData = Blob | ArrayBuffer | ArrayBufferView;
+export type UploadOptions = {
+    /**
+     * by default that of a `File`
+     */
+    name?: string;
+    /**
+     * by default the type of a `Blob`
+     */
+    content_type?: string;
+    /**
+     * an upload of the same file under the same ID resumes the earlier one
+     */
+    client_id?: string;
+    /**
+     * cancels the upload, and deletes it
+     */
+    signal?: AbortSignal;
+    onProgress?: (progress: Progress) => void;
+    /**
+     * with `height`; a browser measures pictures and videos by default
+     */
+    width?: number;
+    height?: number;
+    /**
+     * a browser measures recordings by default
+     */
+    duration_ms?: number;
+    /**
+     * a small picture of it, or none; a browser makes one of a picture by default
+     */
+    thumbnail?: Blob | false;
+};
+export type Progress = {
+    /**
+     * bytes that a majority of the nodes has stored
+     */
+    sent: number;
+    total: number;
+    /**
+     * why it is waiting to try again
+     */
+    error?: import('./errors.js').RoostError;
+};
+export type DownloadOptions = {
+    /**
+     * the file's thumbnail instead of the file
+     */
+    thumbnail?: boolean;
+    signal?: AbortSignal;
 };
 export type Reaction = {
     text: string;
@@ -384,9 +478,54 @@ export type Stored = {
  * @property {boolean} [silent] it doesn't count as unread, and nobody is notified of it
  * @property {boolean} [system] the same, and the application speaks, not the sender
  * @property {Reaction[]} [reactions]
+ * @property {Attachment[]} [files]
  * @property {string} [error] the code of why the cluster refused it for good
  * @property {string} [error_message] the reason in words, such as a filter's
  * @property {number} [place] its turn in the outbox, while it is there
+ */
+/**
+ * A file of a message, or one that was uploaded. It can be given to `send` and to the methods of `files` as it is.
+ * @typedef {object} Attachment
+ * @property {string} id
+ * @property {string} name as the uploader gave it: text, and never safe to use as a path
+ * @property {string} content_type as the uploader gave it
+ * @property {number} size in bytes
+ * @property {number} [width] of a picture or video, in pixels
+ * @property {number} [height]
+ * @property {number} [duration_ms] of a recording
+ * @property {boolean} [thumbnail] it has one
+ * @property {string} [conversation] of the message in which this user sees it
+ * @property {number} [seq] of that message
+ */
+/**
+ * A file, and where this user sees it: in the message `seq` of a `conversation`, as the picture of a `conversation`, or
+ * as the picture of the user `profile`. With none of them, it is one of the user's own uploads.
+ * @typedef {{ id: string, conversation?: string, seq?: number, profile?: string }} FileRef
+ */
+/** @typedef {Blob | ArrayBuffer | ArrayBufferView} FileData */
+/**
+ * @typedef {object} UploadOptions
+ * @property {string} [name] by default that of a `File`
+ * @property {string} [content_type] by default the type of a `Blob`
+ * @property {string} [client_id] an upload of the same file under the same ID resumes the earlier one
+ * @property {AbortSignal} [signal] cancels the upload, and deletes it
+ * @property {(progress: Progress) => void} [onProgress]
+ * @property {number} [width] with `height`; a browser measures pictures and videos by default
+ * @property {number} [height]
+ * @property {number} [duration_ms] a browser measures recordings by default
+ * @property {Blob | false} [thumbnail] a small picture of it, or none; a browser makes one of a picture by default
+ */
+/**
+ * How far an upload is.
+ * @typedef {object} Progress
+ * @property {number} sent bytes that a majority of the nodes has stored
+ * @property {number} total
+ * @property {import('./errors.js').RoostError} [error] why it is waiting to try again
+ */
+/**
+ * @typedef {object} DownloadOptions
+ * @property {boolean} [thumbnail] the file's thumbnail instead of the file
+ * @property {AbortSignal} [signal]
  */
 /**
  * How many react to a message so, and whether this user does.

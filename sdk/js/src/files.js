@@ -1,0 +1,89 @@
+// `roost.files`: uploads, downloads and signed URLs. They go over HTTP, from each tab by itself.
+
+import { readable } from './attachments.js'
+import { download } from './download.js'
+import { RoostError } from './errors.js'
+import { Http, unlessAborted } from './http.js'
+import { terminate } from './tus.js'
+import { upload } from './upload.js'
+import { Urls } from './urls.js'
+
+/**
+ * @typedef {import('./types.js').Attachment} Attachment
+ * @typedef {import('./types.js').DownloadOptions} DownloadOptions
+ * @typedef {import('./types.js').FileRef} FileRef
+ */
+
+/** A user's files. Transfers wait for a node and go on at another, until they are aborted or the client is closed. */
+export class Files {
+  #http
+  #urls
+
+  /** @param {import('./device.js').Device} device @param {import('./live.js').Live<import('./types.js').Status>} status */
+  constructor(device, status) {
+    this.#http = new Http(device)
+    this.#urls = new Urls(this.#http)
+    status.subscribe(({ state, address, error }) => {
+      if (state === 'online') {
+        this.#http.follow(address)
+        this.#urls.refresh()
+      } else if (state === 'closed') {
+        this.#http.close(new RoostError(error?.code ?? 'closed', error?.message ?? ''))
+        this.#urls.close()
+      }
+    })
+  }
+
+  /**
+   * Uploads a file, for `send` or as a picture. It is deleted unless it is used within a day.
+   * @param {import('./types.js').FileData} data
+   * @param {import('./types.js').UploadOptions} [options]
+   * @returns {Promise<Attachment>} resolves when a majority of the nodes has stored it
+   */
+  upload(data, options = {}) {
+    return upload(this.#http, data, options)
+  }
+
+  /** Deletes an uploaded file that was never sent. @param {FileRef} file */
+  delete({ id }) {
+    return terminate(this.#http, id)
+  }
+
+  /** A file's content, as it arrives. @param {FileRef} file @param {DownloadOptions} [options] */
+  async stream(file, { thumbnail, signal } = {}) {
+    return (await download(this.#http, readable(file, thumbnail), signal)).stream
+  }
+
+  /**
+   * A file's content. Its type is the one that nodes serve it as, so that its object URL cannot run a script.
+   * @param {FileRef} file @param {DownloadOptions} [options]
+   */
+  async blob(file, { thumbnail, signal } = {}) {
+    const { stream, type } = await download(this.#http, readable(file, thumbnail), signal)
+    const [reader, pieces] = [stream.getReader(), /** @type {BlobPart[]} */ ([])]
+    for (let next = await reader.read(); !next.done; next = await reader.read()) pieces.push(next.value)
+    return new Blob(pieces, { type })
+  }
+
+  /** A file's content. @param {FileRef} file @param {DownloadOptions} [options] */
+  async bytes(file, options) {
+    return new Uint8Array(await (await this.blob(file, options)).arrayBuffer())
+  }
+
+  /** A URL that needs no token, and is valid for three minutes at least. @param {FileRef} file @param {DownloadOptions} [options] */
+  url(file, { thumbnail, signal } = {}) {
+    return unlessAborted(this.#urls.get(readable(file, thumbnail)), signal)
+  }
+
+  /**
+   * Calls `listener` with a file's URL, and with a new one before that expires or after its node has failed,
+   * until the function that it returns is called. `null` means that the user cannot read the file.
+   * @param {FileRef} file
+   * @param {(url: string | null) => void} listener
+   * @param {{ thumbnail?: boolean }} [options]
+   * @returns {() => void}
+   */
+  watchUrl(file, listener, { thumbnail } = {}) {
+    return this.#urls.watch(readable(file, thumbnail), listener)
+  }
+}

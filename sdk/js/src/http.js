@@ -1,0 +1,212 @@
+// HTTP requests for files: which node gets them, how long it may be silent, and when to try again.
+
+import { pause } from './backoff.js'
+import { base } from './connection.js'
+import { lost, RoostError } from './errors.js'
+
+/**
+ * @typedef {{ method?: string, headers?: Record<string, string>, body?: BodyInit }} Init
+ * @typedef {object} Exchange a response whose body is still to be read
+ * @property {Response} response
+ * @property {<T>(step: Promise<T>) => Promise<T>} within fails with `lost` if the step fails or takes too long
+ * @property {() => void} end frees the connection
+ */
+
+/** How long a node may be silent, in milliseconds; longer than it takes to answer that it has no majority. */
+const PATIENCE = 20_000
+
+/** The codes of responses without an error body: those to `HEAD`, and a proxy's. @type {Record<number, string>} */
+const CODES = {
+  401: 'unauthorized',
+  403: 'forbidden',
+  404: 'not_found',
+  408: 'deadline_exceeded',
+  413: 'too_large',
+  429: 'rate_limited',
+}
+
+/** A response with an error status. */
+export class HttpError extends RoostError {
+  /** @param {Response} response @param {string} body */
+  constructor({ status, headers }, body) {
+    const { code, message, retry, retry_after_ms } = errorIn(body)
+    super(
+      code ?? CODES[status] ?? (status < 500 ? 'bad_request' : 'not_available'),
+      message ?? `HTTP ${status}`,
+      {
+        retry: retry ?? (status >= 500 || status === 408 || status === 429),
+        retry_after_ms: retry_after_ms ?? (Number(headers.get('retry-after')) * 1_000 || 0),
+      },
+    )
+    this.status = status
+  }
+}
+
+/** @param {string} body @returns {Partial<RoostError>} */
+function errorIn(body) {
+  try {
+    return JSON.parse(body).error ?? {}
+  } catch {
+    return {}
+  }
+}
+
+/**
+ * Settles as the promise does, or rejects as soon as the signal is aborted.
+ * @template T
+ * @param {Promise<T>} promise
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<T>}
+ */
+export const unlessAborted = (promise, signal) =>
+  new Promise((resolve, reject) => {
+    const abort = () => reject(signal?.reason)
+    if (signal?.aborted) abort()
+    signal?.addEventListener('abort', abort)
+    promise.then(resolve, reject).finally(() => signal?.removeEventListener('abort', abort))
+  })
+
+export class Http {
+  #device
+  #node
+  /** Requests and pauses that are under way. @type {Set<AbortController>} */
+  #running = new Set()
+  /** Ends each pause early. @type {Set<() => void>} */
+  #wakers = new Set()
+  /** Why the client was closed. @type {RoostError | undefined} */
+  #closed
+
+  /** @param {import('./device.js').Device} device */
+  constructor(device) {
+    this.#device = device
+    this.#node = device.nodes[0]
+  }
+
+  /** A path's URL at the node that is in use. @param {string} path */
+  url(path) {
+    return base(this.#node) + path
+  }
+
+  /** This node serves the device's connection: requests go there too, and waiting ones at once. @param {string} [node] */
+  follow(node = '') {
+    if (this.#device.nodes.includes(node)) this.#node = node
+    for (const wake of this.#wakers) wake()
+  }
+
+  /** Fails all requests, now and later. @param {RoostError} why */
+  close(why) {
+    this.#closed = why
+    for (const controller of this.#running) controller.abort(why)
+  }
+
+  /** One request, until its response begins. @param {string} path @param {Init} init @param {AbortSignal} [signal] @returns {Promise<Exchange>} */
+  async open(path, init, signal) {
+    const { tokens, options } = this.#device
+    const { fetch = globalThis.fetch } = options
+    const { controller, end } = this.#begin(signal)
+    let node = this.#node
+    /** @type {Exchange['within']} */
+    const within = async (step) => {
+      const timer = setTimeout(() => controller.abort(new Error('no answer')), PATIENCE)
+      try {
+        return await unlessAborted(step, controller.signal)
+      } catch (error) {
+        this.#check(signal)
+        this.#leave(node)
+        throw lost(`${node}: ${/** @type {Error} */ (error).message}`)
+      } finally {
+        clearTimeout(timer)
+      }
+    }
+    try {
+      const headers = {
+        ...init.headers,
+        authorization: `Bearer ${await unlessAborted(this.#token(), controller.signal)}`,
+      }
+      node = this.#node
+      const response = await within(fetch(base(node) + path, { ...init, headers, signal: controller.signal }))
+      if (response.ok) return { response, within, end }
+      const error = new HttpError(response, await within(response.text()))
+      if (error.code === 'unauthorized') {
+        tokens.drop()
+        error.retry = typeof options.token !== 'string'
+      } else if (error.retry && error.code !== 'rate_limited') this.#leave(node)
+      throw error
+    } catch (error) {
+      end()
+      throw error
+    }
+  }
+
+  /** One request, with all of its response. @param {string} path @param {Init} init @param {AbortSignal} [signal] */
+  async once(path, init, signal) {
+    const { response, within, end } = await this.open(path, init, signal)
+    return { headers: response.headers, body: await within(response.text()).finally(end) }
+  }
+
+  /**
+   * Repeats an attempt for as long as it fails in a way that may pass.
+   * @template T
+   * @param {() => Promise<T>} attempt
+   * @param {AbortSignal} [signal]
+   * @param {(error: RoostError) => void} [failed] called before each pause
+   * @returns {Promise<T>}
+   */
+  async persist(attempt, signal, failed) {
+    for (let tries = 0; ; tries++) {
+      try {
+        return await attempt()
+      } catch (error) {
+        this.#check(signal)
+        if (!(error instanceof RoostError && error.retry)) throw error
+        failed?.(error)
+        await this.#sleep(pause(tries, error.retry_after_ms), signal)
+      }
+    }
+  }
+
+  async #token() {
+    await this.#device.ready
+    return this.#device.tokens.get().catch((error) => {
+      throw new RoostError('unauthorized', error?.message ?? String(error), { retry: true })
+    })
+  }
+
+  /** @param {AbortSignal} [signal] */
+  #check(signal) {
+    signal?.throwIfAborted()
+    if (this.#closed) throw this.#closed
+  }
+
+  /** Something that ends with the signal, or with the client. @param {AbortSignal} [signal] */
+  #begin(signal) {
+    this.#check(signal)
+    const controller = new AbortController()
+    const abort = () => controller.abort(signal?.reason)
+    signal?.addEventListener('abort', abort)
+    this.#running.add(controller)
+    const end = () => {
+      signal?.removeEventListener('abort', abort)
+      this.#running.delete(controller)
+      controller.abort()
+    }
+    return { controller, end }
+  }
+
+  /** @param {number} ms @param {AbortSignal} [signal] */
+  async #sleep(ms, signal) {
+    const { controller, end } = this.#begin(signal)
+    const timer = setTimeout(end, ms)
+    this.#wakers.add(end)
+    await new Promise((resolve) => controller.signal.addEventListener('abort', resolve))
+    this.#wakers.delete(end)
+    clearTimeout(timer)
+    end()
+  }
+
+  /** Turns to the next node, unless another request has done so. @param {string} failed */
+  #leave(failed) {
+    const { nodes } = this.#device
+    if (this.#node === failed) this.#node = nodes[(nodes.indexOf(failed) + 1) % nodes.length]
+  }
+}

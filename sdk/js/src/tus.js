@@ -1,0 +1,145 @@
+// One resumable upload by tus 1.0. Its URL is valid at every node, so any request may go to another.
+
+import { RoostError } from './errors.js'
+import { HttpError } from './http.js'
+
+/**
+ * @typedef {import('./http.js').Http} Http
+ * @typedef {import('./types.js').Progress} Progress
+ */
+
+const PATH = '/v1/uploads'
+const VERSION = { 'tus-resumable': '1.0.0' }
+
+/** Sizes of a chunk, in bytes. They are powers of two, so that chunks end where a node's parts do. */
+const [SMALLEST, FIRST, LARGEST] = [2 ** 14, 2 ** 18, 2 ** 23]
+/** A chunk is doubled after one that took less than this many milliseconds, and halved after one that took more. */
+const [QUICK_MS, SLOW_MS] = [500, 2_000]
+
+/** Deletes an upload, or a file that was never sent. @param {Http} http @param {string} id */
+export async function terminate(http, id) {
+  const path = `${PATH}/${encodeURIComponent(id)}`
+  await http
+    .persist(() => http.once(path, { method: 'DELETE', headers: VERSION }))
+    .catch((error) => {
+      if (error.code !== 'not_found') throw error
+    })
+}
+
+export class Tus {
+  /** The file's ID, once a node has told it. */
+  id = ''
+  #http
+  #blob
+  #metadata
+  /** The bytes that the cluster has committed. */
+  #offset = 0
+  /** Whether a request went unanswered, so that the cluster may be further than is known here. */
+  #unsure = false
+  #chunk = FIRST
+  #largest = LARGEST
+
+  /** @param {Http} http @param {Blob} blob @param {Record<string, string | number | undefined>} metadata with a `client_id` */
+  constructor(http, blob, metadata) {
+    this.#http = http
+    this.#blob = blob
+    this.#metadata = Object.entries(metadata)
+      .flatMap(([name, value = '']) => (value === '' ? [] : `${name} ${base64(String(value))}`))
+      .join()
+  }
+
+  /** Uploads what the cluster lacks. @param {AbortSignal} [signal] @param {(progress: Progress) => void} [report] */
+  async run(signal, report) {
+    const total = this.#blob.size
+    const tell = (/** @type {RoostError | undefined} */ error) =>
+      report?.({ sent: this.#offset, total, ...(error && { error }) })
+    do {
+      await this.#http.persist(() => (this.id ? this.#append(signal) : this.#create(signal)), signal, tell)
+      tell(undefined)
+    } while (this.#offset < total)
+  }
+
+  /** Deletes whatever the cluster has of it. */
+  async remove() {
+    // The client ID finds an upload whose creation was not answered.
+    if (!this.id && this.#unsure) await this.#http.persist(() => this.#create())
+    if (this.id) await terminate(this.#http, this.id)
+  }
+
+  /** @param {AbortSignal} [signal] */
+  async #create(signal) {
+    const headers = {
+      ...VERSION,
+      'upload-length': String(this.#blob.size),
+      'upload-metadata': this.#metadata,
+    }
+    signal?.throwIfAborted()
+    this.#unsure = true
+    const answer = await this.#http.once(PATH, { method: 'POST', headers }, signal).catch((error) => {
+      if (error instanceof HttpError && !error.retry) this.#unsure = false
+      throw error
+    })
+    this.id = answer.headers.get('location')?.split('/').pop() ?? ''
+    if (!this.id) throw malformed('Location')
+    this.#reached(answer)
+  }
+
+  /** Sends the next chunk, unless it turns out that the cluster is further. @param {AbortSignal} [signal] */
+  async #append(signal) {
+    const [path, offset] = [`${PATH}/${this.id}`, this.#offset]
+    if (this.#unsure) {
+      this.#reached(await this.#http.once(path, { method: 'HEAD', headers: VERSION }, signal))
+      if (this.#offset !== offset) return
+    }
+    // Read here: `fetch` would report an unreadable file as a network failure, which is retried.
+    const body = await this.#blob.slice(offset, offset - (offset % this.#chunk) + this.#chunk).arrayBuffer()
+    const headers = {
+      ...VERSION,
+      'content-type': 'application/offset+octet-stream',
+      'upload-offset': String(offset),
+    }
+    const began = performance.now()
+    this.#unsure = true
+    try {
+      this.#reached(await this.#http.once(path, { method: 'PATCH', headers, body }, signal))
+    } catch (error) {
+      if (error instanceof HttpError) this.#refused(error)
+      else this.#resize(1 / 4)
+      throw error
+    }
+    const took = performance.now() - began
+    this.#resize(took < QUICK_MS ? 2 : took > SLOW_MS ? 1 / 2 : 1)
+  }
+
+  /** Marks the refusals of a chunk that another chunk gets past. @param {HttpError} error */
+  #refused(error) {
+    // An interrupted request was committed meanwhile.
+    if (error.status === 409) error.retry = true
+    // The nodes accepted the file's length, so this is a proxy's limit for one request.
+    if (error.status === 413 && this.#chunk > SMALLEST) {
+      this.#chunk = this.#largest = this.#chunk / 2
+      error.retry = true
+    }
+  }
+
+  /** @param {number} factor */
+  #resize(factor) {
+    this.#chunk = Math.max(SMALLEST, Math.min(this.#largest, this.#chunk * factor))
+  }
+
+  /** @param {{ headers: Headers }} answer */
+  #reached({ headers }) {
+    const offset = Number(headers.get('upload-offset') ?? Number.NaN)
+    if (!(offset >= 0 && offset <= this.#blob.size)) throw malformed('Upload-Offset')
+    this.#offset = offset
+    this.#unsure = false
+  }
+}
+
+/** @param {string} header */
+const malformed = (header) =>
+  new RoostError('internal', `the response has no valid ${header}; a proxy may have removed it`)
+
+/** @param {string} text */
+const base64 = (text) =>
+  btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(''))

@@ -1,0 +1,134 @@
+// Signed URLs: asked for in batches, cached, and renewed for whoever watches them.
+
+import { RoostError } from './errors.js'
+import { tell } from './live.js'
+
+/**
+ * @typedef {ReturnType<typeof import('./attachments.js').readable>} Wanted
+ * @typedef {{ file: Wanted, resolve: (path: string) => void, reject: (error: unknown) => void, key: string }} Asked
+ * @typedef {{ file: Wanted, listener: (url: string | null) => void, url?: string | null }} Watcher
+ */
+
+/** Most URLs of one request. */
+const BATCH = 100
+/** A URL is replaced after this part of its life, and watched ones are looked at so often in a life. */
+const [USED, LOOKS] = [0.7, 10]
+
+export class Urls {
+  #http
+  /** Paths that are signed or asked for, oldest first. @type {Map<string, { path: Promise<string>, renew_ms: number }>} */
+  #cache = new Map()
+  /** @type {Asked[]} */
+  #asked = []
+  /** @type {Set<Watcher>} */
+  #watchers = new Set()
+  /** How long the nodes' URLs are valid. */
+  #valid_ms = 600_000
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer
+
+  /** @param {import('./http.js').Http} http */
+  constructor(http) {
+    this.#http = http
+  }
+
+  /** @param {Wanted} file @returns {Promise<string>} */
+  async get(file) {
+    const key = JSON.stringify(file)
+    let entry = this.#cache.get(key)
+    if (!entry || entry.renew_ms <= Date.now()) {
+      /** @type {Promise<string>} */
+      const path = new Promise((resolve, reject) => {
+        if (this.#asked.push({ file, key, resolve, reject }) === 1) queueMicrotask(() => this.#flush())
+      })
+      entry = { path, renew_ms: Infinity }
+      this.#cache.delete(key)
+      this.#cache.set(key, entry)
+    }
+    return this.#http.url(await entry.path)
+  }
+
+  /** @param {Wanted} file @param {Watcher['listener']} listener */
+  watch(file, listener) {
+    const watcher = { file, listener }
+    this.#watchers.add(watcher)
+    this.#show(watcher)
+    return () => {
+      this.#watchers.delete(watcher)
+      if (!this.#watchers.size) this.#rest()
+    }
+  }
+
+  /** Gives watchers another URL where theirs is about to expire, or names a node that is no longer in use. */
+  refresh() {
+    this.#rest()
+    for (const watcher of this.#watchers) this.#show(watcher)
+  }
+
+  close() {
+    this.#rest()
+    this.#watchers.clear()
+    this.#cache.clear()
+  }
+
+  #rest() {
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+  }
+
+  /** @param {Watcher} watcher */
+  async #show(watcher) {
+    const url = await this.get(watcher.file).catch((error) => {
+      // Nothing follows on a closed client.
+      if (error.code === 'closed' || error.code === 'logged_out') this.#watchers.delete(watcher)
+      return null
+    })
+    if (!this.#watchers.has(watcher)) return
+    this.#timer ??= setTimeout(() => this.refresh(), this.#valid_ms / LOOKS)
+    if (url === watcher.url) return
+    watcher.url = url
+    tell(watcher.listener, url)
+  }
+
+  #flush() {
+    for (const [key, { renew_ms }] of this.#cache) {
+      if (renew_ms > Date.now()) break
+      this.#cache.delete(key)
+    }
+    while (this.#asked.length) this.#sign(this.#asked.splice(0, BATCH))
+  }
+
+  /** @param {Asked[]} batch */
+  async #sign(batch) {
+    const body = JSON.stringify({ files: batch.map(({ file }) => file) })
+    const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
+    let asked_ms = 0
+    try {
+      const answer = await this.#http.persist(() => {
+        asked_ms = Date.now()
+        return this.#http.once('/v1/file-urls', init)
+      })
+      const { urls, valid_ms } = JSON.parse(answer.body)
+      this.#valid_ms = valid_ms
+      for (const [at, asked] of batch.entries()) {
+        const entry = this.#cache.get(asked.key)
+        if (entry) entry.renew_ms = asked_ms + USED * valid_ms
+        if (urls[at]) asked.resolve(urls[at])
+        else this.#fail(asked, new RoostError('not_found', 'file not found'))
+      }
+    } catch (error) {
+      // One malformed name, such as another user's `picture`, must not fail the rest.
+      if (batch.length > 1 && /** @type {RoostError} */ (error).code === 'bad_request') {
+        const half = batch.splice(batch.length >> 1)
+        this.#sign(batch)
+        this.#sign(half)
+      } else for (const asked of batch) this.#fail(asked, error)
+    }
+  }
+
+  /** @param {Asked} asked @param {unknown} error */
+  #fail({ key, reject }, error) {
+    this.#cache.delete(key)
+    reject(error)
+  }
+}

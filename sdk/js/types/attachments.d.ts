@@ -1,0 +1,57 @@
+export type Attachment = import('./types.js').Attachment;
+export type Changes = import('./types.js').Changes;
+export type FileRef = import('./types.js').FileRef;
+export type Message = import('./types.js').Message;
+/**
+ * @typedef {import('./types.js').Attachment} Attachment
+ * @typedef {import('./types.js').Changes} Changes
+ * @typedef {import('./types.js').FileRef} FileRef
+ * @typedef {import('./types.js').Message} Message
+ */
+/** The media type of a file that names none. */
+export declare const ANY_TYPE = "application/octet-stream";
+/**
+ * The message, with its place in each of its files once the cluster has stored it.
+ * @template {Omit<Message, 'conversation'> & { conversation?: string }} T
+ * @param {T} message
+ * @param {string} [conversation]
+ * @returns {T}
+ */
+export declare function placed<T extends Omit<Message, 'conversation'> & {
+    conversation?: string;
+}>(message: T, conversation?: string): T;
+/** The same for a conversation's newest message. @param {import('./types.js').Conversation} row */
+export declare function lastPlaced(row: import('./types.js').Conversation): import("./types.js").Conversation;
+/** The same for all messages of a transaction. @param {Changes} changes @returns {Changes} */
+export declare const allPlaced: (changes: Changes) => Changes;
+/** A file as a pending message shows it. @param {FileRef | string} file @returns {Attachment} */
+export declare const pending: (file: FileRef | string) => Attachment;
+/** A file as `send` names it. @param {Attachment} file */
+export declare const sendable: ({ id, conversation, seq }: Attachment) => {
+    id: string;
+    conversation: string | undefined;
+    seq: number | undefined;
+};
+/** A file as downloads name it. @param {FileRef} file @param {boolean} [thumbnail] */
+export declare const readable: ({ id, conversation, seq, profile }: FileRef, thumbnail?: boolean) => {
+    id: string;
+    conversation: string | undefined;
+    seq: number | undefined;
+    profile: string | undefined;
+    thumbnail: true | undefined;
+};
+/** A `picture` as the protocol has it. @param {string | { id: string } | undefined} picture */
+export declare const pictureText: (picture: string | {
+    id: string;
+} | undefined) => string | undefined;
+/**
+ * The file that a `picture` names; `undefined` if it is not a file.
+ * @param {string | undefined} picture
+ * @param {{ profile: string } | { conversation: string }} owner the user or the conversation whose picture it is
+ * @returns {FileRef | undefined}
+ */
+export declare const pictureFile: (picture: string | undefined, owner: {
+    profile: string;
+} | {
+    conversation: string;
+}) => FileRef | undefined;

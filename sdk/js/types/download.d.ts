@@ -1,0 +1,11 @@
+/**
+ * Resolves once a node has begun to send the file.
+ * @param {import('./http.js').Http} http
+ * @param {ReturnType<typeof import('./attachments.js').readable>} file
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<{ type: string, stream: ReadableStream<Uint8Array<ArrayBuffer>> }>} `type` is what the node serves it as
+ */
+export declare function download(http: import('./http.js').Http, { id, ...place }: ReturnType<typeof import('./attachments.js').readable>, signal?: AbortSignal): Promise<{
+    type: string;
+    stream: ReadableStream<Uint8Array<ArrayBuffer>>;
+}>;

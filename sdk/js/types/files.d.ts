@@ -1,0 +1,45 @@
+export type Attachment = import('./types.js').Attachment;
+export type DownloadOptions = import('./types.js').DownloadOptions;
+export type FileRef = import('./types.js').FileRef;
+/**
+ * @typedef {import('./types.js').Attachment} Attachment
+ * @typedef {import('./types.js').DownloadOptions} DownloadOptions
+ * @typedef {import('./types.js').FileRef} FileRef
+ */
+/** A user's files. Transfers wait for a node and go on at another, until they are aborted or the client is closed. */
+export declare class Files {
+    #private;
+    /** @param {import('./device.js').Device} device @param {import('./live.js').Live<import('./types.js').Status>} status */
+    constructor(device: import('./device.js').Device, status: import('./live.js').Live<import('./types.js').Status>);
+    /**
+     * Uploads a file, for `send` or as a picture. It is deleted unless it is used within a day.
+     * @param {import('./types.js').FileData} data
+     * @param {import('./types.js').UploadOptions} [options]
+     * @returns {Promise<Attachment>} resolves when a majority of the nodes has stored it
+     */
+    upload(data: import('./types.js').FileData, options?: import('./types.js').UploadOptions): Promise<Attachment>;
+    /** Deletes an uploaded file that was never sent. @param {FileRef} file */
+    delete({ id }: FileRef): Promise<void>;
+    /** A file's content, as it arrives. @param {FileRef} file @param {DownloadOptions} [options] */
+    stream(file: FileRef, { thumbnail, signal }?: DownloadOptions): Promise<ReadableStream<Uint8Array<ArrayBuffer>>>;
+    /**
+     * A file's content. Its type is the one that nodes serve it as, so that its object URL cannot run a script.
+     * @param {FileRef} file @param {DownloadOptions} [options]
+     */
+    blob(file: FileRef, { thumbnail, signal }?: DownloadOptions): Promise<Blob>;
+    /** A file's content. @param {FileRef} file @param {DownloadOptions} [options] */
+    bytes(file: FileRef, options?: DownloadOptions): Promise<Uint8Array<ArrayBuffer>>;
+    /** A URL that needs no token, and is valid for three minutes at least. @param {FileRef} file @param {DownloadOptions} [options] */
+    url(file: FileRef, { thumbnail, signal }?: DownloadOptions): Promise<string>;
+    /**
+     * Calls `listener` with a file's URL, and with a new one before that expires or after its node has failed,
+     * until the function that it returns is called. `null` means that the user cannot read the file.
+     * @param {FileRef} file
+     * @param {(url: string | null) => void} listener
+     * @param {{ thumbnail?: boolean }} [options]
+     * @returns {() => void}
+     */
+    watchUrl(file: FileRef, listener: (url: string | null) => void, { thumbnail }?: {
+        thumbnail?: boolean;
+    }): () => void;
+}

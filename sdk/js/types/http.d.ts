@@ -1,0 +1,58 @@
+import { RoostError } from './errors.js';
+export type Init = {
+    method?: string;
+    headers?: Record<string, string>;
+    body?: BodyInit;
+};
+export type Exchange = {
+    response: Response;
+    /**
+     * fails with `lost` if the step fails or takes too long
+     */
+    within: <T>(step: Promise<T>) => Promise<T>;
+    /**
+     * frees the connection
+     */
+    end: () => void;
+};
+/** A response with an error status. */
+export declare class HttpError extends RoostError {
+    status: number;
+    /** @param {Response} response @param {string} body */
+    constructor({ status, headers }: Response, body: string);
+}
+/**
+ * Settles as the promise does, or rejects as soon as the signal is aborted.
+ * @template T
+ * @param {Promise<T>} promise
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<T>}
+ */
+export declare const unlessAborted: <T>(promise: Promise<T>, signal?: AbortSignal) => Promise<T>;
+export declare class Http {
+    #private;
+    /** @param {import('./device.js').Device} device */
+    constructor(device: import('./device.js').Device);
+    /** A path's URL at the node that is in use. @param {string} path */
+    url(path: string): string;
+    /** This node serves the device's connection: requests go there too, and waiting ones at once. @param {string} [node] */
+    follow(node?: string): void;
+    /** Fails all requests, now and later. @param {RoostError} why */
+    close(why: RoostError): void;
+    /** One request, until its response begins. @param {string} path @param {Init} init @param {AbortSignal} [signal] @returns {Promise<Exchange>} */
+    open(path: string, init: Init, signal?: AbortSignal): Promise<Exchange>;
+    /** One request, with all of its response. @param {string} path @param {Init} init @param {AbortSignal} [signal] */
+    once(path: string, init: Init, signal?: AbortSignal): Promise<{
+        headers: Headers;
+        body: string;
+    }>;
+    /**
+     * Repeats an attempt for as long as it fails in a way that may pass.
+     * @template T
+     * @param {() => Promise<T>} attempt
+     * @param {AbortSignal} [signal]
+     * @param {(error: RoostError) => void} [failed] called before each pause
+     * @returns {Promise<T>}
+     */
+    persist<T>(attempt: () => Promise<T>, signal?: AbortSignal, failed?: (error: RoostError) => void): Promise<T>;
+}

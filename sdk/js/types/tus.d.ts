@@ -1,0 +1,15 @@
+export type Http = import('./http.js').Http;
+export type Progress = import('./types.js').Progress;
+/** Deletes an upload, or a file that was never sent. @param {Http} http @param {string} id */
+export declare function terminate(http: Http, id: string): Promise<void>;
+export declare class Tus {
+    #private;
+    /** The file's ID, once a node has told it. */
+    id: string;
+    /** @param {Http} http @param {Blob} blob @param {Record<string, string | number | undefined>} metadata with a `client_id` */
+    constructor(http: Http, blob: Blob, metadata: Record<string, string | number | undefined>);
+    /** Uploads what the cluster lacks. @param {AbortSignal} [signal] @param {(progress: Progress) => void} [report] */
+    run(signal?: AbortSignal, report?: (progress: Progress) => void): Promise<void>;
+    /** Deletes whatever the cluster has of it. */
+    remove(): Promise<void>;
+}
