@@ -4,6 +4,8 @@
 export class Cable {
   /** @type {Set<WebSocket>} */
   #sockets = new Set()
+  /** Ends the requests that are under way. */
+  #requests = new AbortController()
   out = false
 
   constructor() {
@@ -20,13 +22,22 @@ export class Cable {
     }
   }
 
+  /** What the SDK takes in the place of the browser's own function. @param {string} url @param {RequestInit} init */
+  fetch = (url, init) =>
+    fetch(url, {
+      ...init,
+      signal: AbortSignal.any([this.#requests.signal, ...(init.signal ? [init.signal] : [])]),
+    })
+
   pull() {
     this.out = true
+    this.#requests.abort()
     for (const socket of this.#sockets) socket.close()
   }
 
   plug() {
     this.out = false
+    this.#requests = new AbortController()
     // What the browser says when its network is back: who waits for the next try begins at once.
     dispatchEvent(new Event('online'))
   }

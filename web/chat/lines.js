@@ -5,13 +5,15 @@ import { Roost } from '/sdk/index.js'
 
 /**
  * @typedef {import('/sdk/index.js').Options} Options
+ * @typedef {import('/sdk/index.js').Attachment} Attachment
  * @typedef {import('/sdk/index.js').Conversation} Conversation
  * @typedef {import('/sdk/index.js').Message} Message
  * @typedef {{ conversation: string, to?: undefined } | { to: string, conversation?: undefined }} Target
  */
 
 /** @param {Options} options */
-const start = ({ nodes, user, token, WebSocket }) => new Roost({ nodes, user, token, WebSocket })
+const start = ({ nodes, user, token, WebSocket, fetch }) =>
+  new Roost({ nodes, user, token, WebSocket, fetch })
 
 /** @param {Roost} roost */
 const steps = (roost) => ({
@@ -19,8 +21,14 @@ const steps = (roost) => ({
   list: (show) => roost.conversations.subscribe(show),
   /** @param {Target} target @param {(messages: Message[]) => void} show */
   messages: (target, show) => roost.history(target).subscribe(show),
-  /** @param {Target & { body: string, content_type?: string, reply_to?: number }} message */
+  /** @param {Target & { body: string, content_type?: string, reply_to?: number, files?: Attachment[] }} message */
   send: (message) => roost.send(message),
+  /** @param {File} file @param {import('/sdk/index.js').UploadOptions} options */
+  upload: (file, { signal, onProgress }) => roost.files.upload(file, { signal, onProgress }),
+  /** @param {Attachment} file */
+  remove: (file) => roost.files.delete(file),
+  /** @param {Attachment} file @param {(url: string | null) => void} show @param {boolean} [thumbnail] */
+  url: (file, show, thumbnail) => roost.files.watchUrl(file, show, { thumbnail }),
   /** @param {string} conversation */
   typing: (conversation) => roost.typing(conversation),
   /** @param {{ conversation: string, seq: number }} message */

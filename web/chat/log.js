@@ -11,6 +11,8 @@ const SPARE = 900
 const GUESS = 52
 /** This close to the end, new messages are followed. */
 const NEAR = 48
+/** What takes the focus in a row. */
+const CONTROLS = 'a, audio, button, video'
 
 /**
  * @template Item
@@ -40,6 +42,7 @@ export class Log {
    * @param {(item: Item) => string} options.key
    * @param {(item: Item, index: number) => string} options.state what the row looks like; it is drawn again when that changes
    * @param {(item: Item, index: number, node: HTMLElement) => void} options.draw fills a row
+   * @param {(node: HTMLElement) => void} options.drop a row is no longer drawn
    * @param {() => void} options.top the oldest row is near
    * @param {(end: boolean) => void} options.moved whether the newest row is in sight
    */
@@ -179,6 +182,7 @@ export class Log {
       if (wanted.has(id)) continue
       this.#observer.unobserve(node)
       node.remove()
+      this.options.drop(node)
       this.#drawn.delete(id)
     }
     if (length && (!within || !wanted.has(this.#current))) this.#current = this.#id(this.#find(distance))
@@ -224,7 +228,7 @@ export class Log {
     if (stale || row.node.tabIndex !== tab) {
       row.node.tabIndex = tab
       // Tab leads to the buttons of one row, not of all.
-      for (const button of row.node.querySelectorAll('button')) button.tabIndex = tab
+      for (const control of row.node.querySelectorAll(CONTROLS)) control.setAttribute('tabindex', String(tab))
     }
     row.node.ariaPosInSet = String(index + 1)
     row.node.ariaSetSize = String(this.#items.length)
@@ -265,6 +269,8 @@ export class Log {
 
   /** Arrow keys go from message to message. @param {KeyboardEvent} event */
   #key(event) {
+    // In a player they set the volume.
+    if (event.target instanceof HTMLMediaElement) return
     const move = { ArrowUp: 1, ArrowDown: -1 }[event.key]
     const place = this.#focused()
     if (!move || place < 0 || !this.#items[this.#items.length - 1 - place - move]) return

@@ -3,6 +3,7 @@
 import { el, icon } from '../shared/dom.js'
 import { languageButton, onLanguage } from '../shared/language.js'
 import { SignInError, signIn, signOut } from '../shared/session.js'
+import { ignoreStrayDrops } from './file-input.js'
 import { showLines } from './how.js'
 import { Nodes } from './nodes.js'
 import { open } from './opening.js'
@@ -31,6 +32,7 @@ signIn('chat').then(
 /** @param {ChatSession} session */
 function start({ people: signedIn, nodes, expires_at_ms, dev }) {
   introduce(signedIn)
+  ignoreStrayDrops()
   const lines = el('ol', { class: 'lines' })
   showLines(lines)
   const tally = new Tally()

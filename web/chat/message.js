@@ -3,6 +3,7 @@
 import { isolate } from '../shared/direction.js'
 import { drawing, el, icon } from '../shared/dom.js'
 import { tag } from '../shared/language.js'
+import { summaryOf } from './file-words.js'
 import { hueOf, nameOf } from './people.js'
 import { find, mayCome } from './quote.js'
 import { choice, keepFocus, reactionsOf, reactionsTold } from './reactions.js'
@@ -142,8 +143,11 @@ export function timeOf({ at_ms }) {
   return clock.format(at_ms)
 }
 
+/** A message in one line: its body, or its files if it has only those. @param {Message} message */
+export const textOf = (message) => bodyOf(message) || summaryOf(message.files)
+
 /** The body, or what can be said of one that is no text. @param {Message} message */
-export const textOf = ({ body, body_base64 = '' }) =>
+const bodyOf = ({ body, body_base64 = '' }) =>
   body ?? say('binary', { n: Math.floor((body_base64.length * 3) / 4) })
 
 /** Why the cluster did not take a message. @param {string} code */
@@ -182,13 +186,15 @@ const drawQuote = ({ name, text, there }, lead) =>
  * @param {() => void} acts.discard
  * @param {() => void} acts.original
  * @param {import('./reactions.js').React} acts.react
+ * @param {HTMLElement} [files] what shows its files
  */
-export function drawMessage(node, message, facts, acts) {
+export function drawMessage(node, message, facts, acts, files) {
   const { name, mine, tick, quote } = facts
   node.className = `row ${mine ? 'mine' : 'theirs'}${facts.first ? ' first' : ''}${facts.last ? ' last' : ''}`
   node.dataset.hue = hueOf(message.sender)
   const refused = message.error && whyNot(message.error)
   const told = [
+    bodyOf(message) && summaryOf(message.files),
     timeOf(message),
     facts.edited && say('edited'),
     refused || (tick && say(tick)),
@@ -229,6 +235,7 @@ export function drawMessage(node, message, facts, acts) {
   }
   node.onpointerenter = node.onfocus = equip
   if (node.matches(':hover, :focus-within')) equip()
+  const focused = /** @type {HTMLElement | null | undefined} */ (files?.querySelector(':focus'))
   node.replaceChildren(
     ...[
       facts.day && divider(facts.day, 'day'),
@@ -244,7 +251,8 @@ export function drawMessage(node, message, facts, acts) {
           { class: 'bubble' },
           el('span', { class: facts.first && facts.named && !mine ? 'sender' : 'hidden-text' }, `${name} `),
           quote && drawQuote(quote, acts.original),
-          el('span', { class: 'text' }, textOf(message)),
+          files,
+          el('span', { class: 'text' }, bodyOf(message)),
           meta,
         ),
       ),
@@ -253,4 +261,5 @@ export function drawMessage(node, message, facts, acts) {
       gone(facts.goneAfter),
     ].filter((child) => child instanceof Node),
   )
+  focused?.focus({ preventScroll: true })
 }

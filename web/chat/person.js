@@ -58,7 +58,13 @@ export class Person {
     this.token = token
     this.page = page
     this.cable = new Cable()
-    const { roost, lines } = connect({ nodes, user, token, WebSocket: this.cable.WebSocket })
+    const { roost, lines } = connect({
+      nodes,
+      user,
+      token,
+      WebSocket: this.cable.WebSocket,
+      fetch: this.cable.fetch,
+    })
     this.roost = roost
     this.lines = lines
     this.talk = new Talk(this)
@@ -174,7 +180,8 @@ export class Person {
   }
 
   /**
-   * @param {Target & { reply_to?: number }} target where to, and which message it answers
+   * @param {Target & { reply_to?: number, files?: import('/sdk/index.js').Attachment[] }} target where to, which message it
+   *   answers, and its files
    * @param {string} body
    * @param {boolean} [byPage] the page wrote it, not a person
    */

@@ -3,10 +3,13 @@
 import { isolate } from '../shared/direction.js'
 import { el, glow, icon } from '../shared/dom.js'
 import { onLanguage, tag } from '../shared/language.js'
+import { Attached } from './attached.js'
+import { fileButton, takeDropped, takePasted } from './file-input.js'
 import { Log } from './log.js'
 import { drawMessage, factsOf, mayChange, textOf } from './message.js'
 import { nameOf, titleOf, unreadOf } from './people.js'
 import { find, mayCome } from './quote.js'
+import { Tray } from './tray.js'
 import { showUnread, unreadBadge } from './unread.js'
 import { say } from './words.js'
 
@@ -66,11 +69,14 @@ export class Talk {
     this.cancel = el('button', { class: 'button quiet small', type: 'button' })
     this.about = el('span')
     this.aboutBar = el('div', { class: 'about', hidden: true }, this.about, this.cancel)
+    this.tray = new Tray(person.lines, { changed: () => this.#fit(), leave: () => this.input.focus() })
+    this.attach = fileButton((files) => this.#attach(files))
     this.form = el(
       'form',
       { class: 'composer' },
       this.aboutBar,
-      el('div', { class: 'box' }, this.input, this.send),
+      this.tray.element,
+      el('div', { class: 'box' }, this.input, this.attach, this.send),
     )
     this.element = el(
       'div',
@@ -80,18 +86,26 @@ export class Talk {
       this.typing,
       this.form,
     )
+    const attached = new Attached(person.lines)
     this.rows = new Log(this.log, {
       key: (/** @type {Message} */ message) => this.#keyOf(message),
       state: (message, index) => JSON.stringify([this.#facts(index), message.error, tag()]),
       draw: (message, index, node) =>
-        drawMessage(node, message, this.#facts(index), {
-          answer: () => this.#answer(message),
-          edit: () => this.#edit(message),
-          recall: () => this.person.lines.recall(message).catch(() => {}),
-          discard: () => this.person.roost.discard(message),
-          original: () => this.#lead(message.reply_to ?? 0).catch(() => {}),
-          react: (text, on) => this.person.lines.react(message, text, on).catch(() => {}),
-        }),
+        drawMessage(
+          node,
+          message,
+          this.#facts(index),
+          {
+            answer: () => this.#answer(message),
+            edit: () => this.#edit(message),
+            recall: () => this.person.lines.recall(message).catch(() => {}),
+            discard: () => this.person.roost.discard(message),
+            original: () => this.#lead(message.reply_to ?? 0).catch(() => {}),
+            react: (text, on) => this.person.lines.react(message, text, on).catch(() => {}),
+          },
+          attached.draw(node, message),
+        ),
+      drop: (node) => attached.drop(node),
       top: () => this.#history?.older(PAGE),
       moved: (end) => {
         this.newest.hidden = end
@@ -126,6 +140,8 @@ export class Talk {
         this.#edit(this.#messages.findLast((message) => mayChange(message, this.person.user)))
       }
     }
+    takeDropped(this.element, (files) => this.#attach(files))
+    takePasted(this.element, (files) => this.#attach(files))
     this.cancel.onclick = () => this.#forget()
     this.newest.onclick = () => this.rows.end()
     this.pin.onclick = () => {
@@ -160,6 +176,7 @@ export class Talk {
     const { body = '', answered } = this.#drafts.get(key(target)) ?? {}
     this.input.value = body
     this.#answered = answered
+    this.tray.open(this.row?.with ?? key(target))
     this.#fit()
     this.rows.clear()
     this.#stop = this.person.lines.messages(target, (messages) => {
@@ -206,6 +223,8 @@ export class Talk {
     this.input.placeholder = say('write')
     this.input.ariaLabel = say('writeTo', { title, name })
     this.send.ariaLabel = say(this.#editing ? 'save' : 'send')
+    this.attach.ariaLabel = this.attach.title = say('attach')
+    this.element.dataset.drop = say('dropHere')
     this.toNewest.textContent = say('newest')
     showUnread(this.below, row?.unread ?? 0)
     this.toList.textContent = say('backToChats')
@@ -281,14 +300,32 @@ export class Talk {
     if (row) glow(row, 'color-mix(in srgb, var(--hue) 35%, transparent)')
   }
 
+  /** Adds files to the next message. @param {File[]} files */
+  #attach(files) {
+    if (!this.target) return
+    // An edit cannot add files.
+    this.#edit()
+    this.tray.add(files)
+    this.person.touched()
+    this.input.focus()
+  }
+
+  get #hasContent() {
+    return Boolean(this.input.value.trim()) || (!this.#editing && this.tray.count > 0)
+  }
+
   #submit() {
     const body = this.input.value.trim()
-    if (!body || !this.target) return
+    if (!this.#hasContent || !this.target) return
     const editing = this.#editing
     if (editing) {
       if (body !== editing.body) this.person.lines.edit(editing, body).catch(() => {})
       this.#edit()
-    } else this.person.send({ ...this.target, reply_to: this.#answered?.seq }, body)
+    } else {
+      const files = this.tray.take()
+      if (!files) return
+      this.person.send({ ...this.target, reply_to: this.#answered?.seq, files }, body)
+    }
     this.#answer()
     this.input.value = ''
     this.#fit()
@@ -300,7 +337,7 @@ export class Talk {
   #fit() {
     this.input.style.height = 'auto'
     this.input.style.height = `${this.input.scrollHeight}px`
-    this.send.disabled = !this.input.value.trim()
+    this.send.disabled = !this.#hasContent
   }
 }
 

@@ -1,18 +1,42 @@
 // How a message is told of in one line, and whole. What users wrote goes in as text and comes out as text.
 
+import { isolate } from '../shared/direction.js'
 import { el } from '../shared/dom.js'
+import { size, visibleName } from '../shared/file.js'
 import { facts } from './parts.js'
 import { count, say, time } from './words.js'
 
 /**
+ * @typedef {{ id: string, name: string, content_type: string, size: number }} Attachment
  * @typedef {{
  *   seq: number, sender: string, at_ms: number, body?: string, body_base64?: string, content_type?: string,
- *   client_id?: string, expires_at_ms?: number,
+ *   client_id?: string, expires_at_ms?: number, files?: Attachment[],
  * }} Message
  */
 
 /** What there is to see of it in one line. @param {Message} message */
-export function line({ body, body_base64: bytes }) {
+export function line(message) {
+  if (!message.files?.length) return bodyLine(message)
+  const names = say('files_named') + message.files.map(nameOf).map(isolate).join(', ')
+  return el('span', { class: 'text' }, el('span', { class: 'hint' }, names), ' ', bodyLine(message))
+}
+
+/** @param {Attachment} file */
+const nameOf = (file) => visibleName(file) || say('unnamed_file')
+
+/** @param {Attachment} file */
+const entry = (file) =>
+  el(
+    'li',
+    {},
+    el('span', { dir: 'auto' }, nameOf(file)),
+    ' ',
+    el('span', { class: 'hint' }, `${size(file.size)}, ${isolate(file.content_type)}`),
+    el('div', { class: 'code' }, file.id),
+  )
+
+/** @param {Message} message */
+function bodyLine({ body, body_base64: bytes }) {
   if (body !== undefined) return el('span', { class: 'text', dir: 'auto' }, body.slice(0, 300))
   if (bytes === undefined) return el('span', { class: 'hint' }, say('taken_back'))
   const length = Math.floor((bytes.length * 3) / 4) - (/=*$/.exec(bytes)?.[0].length ?? 0)
@@ -29,11 +53,12 @@ export function whole(message) {
   if (message.expires_at_ms) known.push([say('expires'), time(message.expires_at_ms)])
   if (message.content_type) known.push([say('type'), message.content_type])
   if (message.client_id) known.push([say('client_id'), el('span', { class: 'code' }, message.client_id)])
-  const text = message.body === undefined ? line(message) : message.body
+  if (message.files?.length) known.push([say('files'), el('ul', {}, ...message.files.map(entry))])
+  const text = message.body === undefined ? bodyLine(message) : message.body
   return el(
     'div',
     { class: 'stack' },
-    el('div', { class: 'letter', dir: 'auto', tabIndex: 0 }, text),
+    text !== '' && el('div', { class: 'letter', dir: 'auto', tabIndex: 0 }, text),
     facts(known),
   )
 }

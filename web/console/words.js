@@ -174,6 +174,9 @@ const EN = {
   sender: 'Sender',
   sent: 'Sent',
   type: 'Type',
+  files: 'Files',
+  unnamed_file: 'Unnamed file',
+  files_named: 'Files: ',
   client_id: 'Idempotency key',
   expires: 'Expires',
   take_back: 'Recall…',
@@ -380,6 +383,9 @@ const ZH = {
   sender: '发送者',
   sent: '发送时间',
   type: '类型',
+  files: '文件',
+  unnamed_file: '未命名文件',
+  files_named: '文件：',
   client_id: '发送者自定 ID',
   expires: '过期时间',
   take_back: '撤回…',
@@ -424,14 +430,7 @@ export const count = (n) => (n == null ? '–' : n.toLocaleString(tag()))
 export const pace = (n) =>
   n === undefined ? '–' : n.toLocaleString(tag(), { maximumFractionDigits: n < 10 ? 1 : 0 })
 
-/** @param {number | undefined} n */
-export function size(n) {
-  if (n === undefined) return '–'
-  const step = Math.min(4, Math.max(0, Math.floor(Math.log2(Math.max(n, 1)) / 10)))
-  const value = n / 1024 ** step
-  const digits = step > 1 && value < 100 ? 1 : 0
-  return `${value.toLocaleString(tag(), { maximumFractionDigits: digits })} ${['B', 'KB', 'MB', 'GB', 'TB'][step]}`
-}
+export { size } from '../shared/file.js'
 
 /** As exact as an operator needs it: to the second, and the day where it is another one. @param {number | Date} at */
 export function time(at) {
