@@ -16,7 +16,7 @@ from typing import Any, cast, get_args
 
 import pytest
 
-from roost_im import Backend, answers, items, model
+from roost_im import Backend, FileRef, answers, items, model
 from roost_im.operations import Operations
 
 DESCRIPTION = Path(__file__).parents[3] / "docs/reference/openapi.json"
@@ -39,12 +39,15 @@ ARGUMENTS: dict[str, Any] = {
     "int": 1,
     "Retention": 1,
     "Iterable[str]": ["a"],
+    "Iterable[File]": [FileRef("a", "a", 1)],
     "Mapping[str, str]": {"a": "b"},
     "Terms": model.Terms("admins", "admins", "admins", "all"),
     "Policies": answers.Policies(user_rate=1, connection_rate=1),
 }
 # These take any fields, or call no operation.
 GENERIC = {"request", "act", "close", "export_user"}
+# These exchange bytes and headers, not JSON.
+TRANSFERS = {"upload", "delete_upload", "download", "stream"}
 
 
 class Recorded(dict[str, Any]):
@@ -65,6 +68,8 @@ class Recorded(dict[str, Any]):
 
 class Node:
     """Responds as the description says, and records the fields that the package uses."""
+
+    origin = "http://node"
 
     def __init__(self, api: model.Json) -> None:
         self.api = api
@@ -141,7 +146,7 @@ class Node:
     def call_all(self, caller: object) -> None:
         """Calls each public method with all its arguments."""
         for name, method in inspect.getmembers(caller, inspect.ismethod):
-            if name.startswith("_") or name in GENERIC:
+            if name.startswith("_") or name in GENERIC | TRANSFERS:
                 continue
             arguments = {
                 one.name: ARGUMENTS.get(one.annotation.removesuffix(" | None"), "a")

@@ -15,15 +15,17 @@ from roost_im.answers import (
     Token,
     Webhook,
 )
+from roost_im.attachments import Attachment, FileRef, FileUrl
 from roost_im.backend import AsyncBackend, Backend
 from roost_im.blocking import Client
-from roost_im.bot import Answer, Bot
+from roost_im.bot import Answer, Bot, Reply
 from roost_im.client import AsyncClient
 from roost_im.errors import (
     AlreadyExists,
     BadRequest,
     Blocked,
     Busy,
+    Cancelled,
     ClientIdReused,
     Closed,
     Forbidden,
@@ -79,11 +81,13 @@ __all__ = [
     "Answer",
     "AsyncBackend",
     "AsyncClient",
+    "Attachment",
     "Backend",
     "BadRequest",
     "Blocked",
     "Bot",
     "Busy",
+    "Cancelled",
     "Changed",
     "Client",
     "ClientIdReused",
@@ -99,6 +103,8 @@ __all__ = [
     "Event",
     "EventsPage",
     "ExpiredItem",
+    "FileRef",
+    "FileUrl",
     "Forbidden",
     "Item",
     "Member",
@@ -127,6 +133,7 @@ __all__ = [
     "Relation",
     "RelationItem",
     "Replaced",
+    "Reply",
     "Restored",
     "RoostError",
     "Sent",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, fields
 from typing import Literal
 
+from roost_im.attachments import FileRef, picture_file
 from roost_im.items import Item
 from roost_im.model import ConversationKind, Json, Member, Message, Terms
 
@@ -38,6 +39,11 @@ class ConversationInfo:
     banned: list[str]
     # Of many, `members` has the first 5,000; `Backend.members` has all.
     member_count: int
+
+    @property
+    def picture_file(self) -> FileRef | None:
+        """Its picture, if that is a file to download."""
+        return picture_file(self.picture, conversation=self.id)
 
     @classmethod
     def parse(cls, found: Json) -> ConversationInfo:

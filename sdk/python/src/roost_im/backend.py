@@ -25,7 +25,10 @@ from roost_im.answers import (
     Token,
     Webhook,
 )
+from roost_im.async_files import AsyncFiles
+from roost_im.attachments import Attachment, File
 from roost_im.errors import NotFound, Unreachable
+from roost_im.files import Files, Transfers
 from roost_im.http import Http, path
 from roost_im.items import parse_item
 from roost_im.model import (
@@ -43,8 +46,8 @@ from roost_im.model import (
     Sent,
     Terms,
     as_written,
-    body_fields,
     change_fields,
+    content_fields,
     extra_fields,
     given,
 )
@@ -57,7 +60,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 
-class Backend:
+class Backend(Files):
     """Calls the HTTP API with a back end's token. Threads may share one."""
 
     def __init__(
@@ -84,6 +87,9 @@ class Backend:
     def close(self) -> None:
         """Closes the connections that were kept for further calls."""
         self._http.close()
+
+    def _transfers(self) -> Transfers:
+        return Transfers(self._http)
 
     def request(
         self, method: str, path: str, body: Json | None = None, query: Json | None = None
@@ -165,7 +171,7 @@ class Backend:
         *,
         version: int | None = None,
         name: str | None = None,
-        picture: str | None = None,
+        picture: str | Attachment | None = None,
         data: Mapping[str, str] | None = None,
         terms: Terms | None = None,
     ) -> Changed:
@@ -218,7 +224,7 @@ class Backend:
 
     def send(
         self,
-        body: str | bytes,
+        body: str | bytes | None = None,
         *,
         sender: str,
         to: str | None = None,
@@ -231,10 +237,12 @@ class Backend:
         data: Mapping[str, str] | None = None,
         silent: bool = False,
         system: bool = False,
+        files: Iterable[File] = (),
     ) -> Sent:
         """Sends in a user's name: `to` another user, or into a `conversation` of the sender.
 
         Neither `silent` nor `system` ones count as unread; in the latter, the application speaks.
+        `files` are the sender's uploads, or files of messages that the sender sees.
         Once this returns, the message is stored on a majority of the nodes. If it raises
         `Unreachable`, repeat it with the same `client_id`, within a day: it is stored once.
         """
@@ -247,7 +255,7 @@ class Backend:
             ttl_ms=ttl_ms,
             system=system or None,
             **extra_fields(reply_to, mentions, data, silent),
-            **body_fields(body),
+            **content_fields(body, files),
         )
         if to is None:
             return self._send(str(conversation), wish)
@@ -436,7 +444,7 @@ def in_thread(
     return method
 
 
-class AsyncBackend:
+class AsyncBackend(AsyncFiles):
     """The same calls as `Backend` has, to be awaited. A call that is cancelled may still happen."""
 
     def __init__(
@@ -451,6 +459,8 @@ class AsyncBackend:
         """Takes what `Backend` takes, and how many calls may be under way at a time."""
         self._core = Backend(nodes, token=token, timeout=timeout, tls=tls)
         self._threads = ThreadPoolExecutor(parallel, thread_name_prefix="roost-http")
+        # Long transfers must not keep other calls waiting.
+        self._transfer_threads = ThreadPoolExecutor(parallel, thread_name_prefix="roost-files")
 
     async def __aenter__(self) -> AsyncBackend:
         return self
@@ -461,7 +471,11 @@ class AsyncBackend:
     async def close(self) -> None:
         """Lets calls under way end, and closes the connections."""
         await asyncio.to_thread(self._threads.shutdown)
+        await asyncio.to_thread(self._transfer_threads.shutdown)
         self._core.close()
+
+    def _transfers(self) -> Transfers:
+        return self._core._transfers()
 
     request = in_thread(Backend.request)
     create_token = in_thread(Backend.create_token)

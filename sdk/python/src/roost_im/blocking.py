@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import math
 import ssl
 import threading
 from collections.abc import Callable, Coroutine, Iterator
@@ -15,6 +16,8 @@ from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from roost_im.client import AsyncClient
 from roost_im.errors import Closed
+from roost_im.files import Files, Transfers
+from roost_im.http import Http
 from roost_im.items import Delivery, Notice
 from roost_im.model import DeviceKind
 from roost_im.nodes import Addresses
@@ -36,7 +39,7 @@ def waiting(
     return method
 
 
-class Client:
+class Client(Files):
     """Sends, and takes the items of the user's queue: `for item in client`.
 
     Made by `with`, or with `start()` and `close()`. Threads may share one, but one of them takes
@@ -58,10 +61,12 @@ class Client:
     ) -> None:
         """Takes what `AsyncClient` takes, and the seconds after which a call is a `TimeoutError`.
 
-        What was sent until then goes on its way all the same.
+        What was sent until then goes on its way all the same. A file's transfer has no such limit:
+        it raises `Unreachable` or `Busy` after that long without progress.
         """
+        addresses = [nodes] if isinstance(nodes, str) else list(nodes)
         self._core = AsyncClient(
-            nodes,
+            addresses,
             token=token,
             store=store,
             device=device,
@@ -71,6 +76,10 @@ class Client:
             tls=tls,
         )
         self._timeout = timeout
+        # Transfers run in the caller's thread, not in the event loop.
+        self._files = Transfers(
+            Http(addresses, token, math.inf if timeout is None else timeout, tls)
+        )
         self._loop: asyncio.AbstractEventLoop | None = None
         self._thread: threading.Thread | None = None
 
@@ -108,10 +117,16 @@ class Client:
         loop, self._loop = self._loop, None
         if loop is None or self._thread is None:
             return
+        self._files.close()
         asyncio.run_coroutine_threadsafe(end_tasks(), loop).result()
         loop.call_soon_threadsafe(loop.stop)
         self._thread.join()
         loop.close()
+
+    def _transfers(self) -> Transfers:
+        if self._loop is None:
+            raise Closed("closed", "the client does not run: use `with`, or `start()`")
+        return self._files
 
     def _wait(self, call: Coroutine[Any, Any, R], timeout: float | None) -> R:
         if self._loop is None:

@@ -12,13 +12,16 @@ import logging
 import re
 import ssl
 from collections import Counter, deque
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from os import PathLike
 from typing import TypeVar
 
+from roost_im.attachments import File
 from roost_im.client import AsyncClient
 from roost_im.errors import ClientIdReused, Refused
+from roost_im.files import Files, Transfers
 from roost_im.inbox import Ticket
 from roost_im.items import MessageItem
 from roost_im.model import Message
@@ -28,7 +31,24 @@ from roost_im.tokens import TokenSource
 
 log = logging.getLogger("roost_im")
 
-Answer = str | bytes | Iterable[str | bytes] | None
+
+@dataclass(frozen=True, slots=True)
+class Reply:
+    """An answer with files: the bot's uploads, or files of messages that it sees."""
+
+    body: str | bytes = ""
+    files: Sequence[File] = ()
+
+    def __post_init__(self) -> None:
+        # Here a mistake is the handler's failure, and does not stop the conversation.
+        object.__setattr__(self, "files", tuple(self.files))
+        if not isinstance(self.body, str | bytes):
+            raise TypeError(f"a reply's body is a text or bytes, not {self.body!r}")
+        if not all(isinstance(file, File) for file in self.files):
+            raise TypeError("a reply's files are what `upload` returns, or those of a message")
+
+
+Answer = str | bytes | Reply | Iterable[str | bytes | Reply] | None
 Handler = Callable[[Message], Answer | Awaitable[Answer]]
 H = TypeVar("H", bound=Handler)
 
@@ -37,8 +57,11 @@ WEEK_S = 7 * 86_400.0
 OF_A_BOT = re.compile(r"re-\d+-\d+$|bot/")
 
 
-class Bot:
-    """Answers what others write to its user, each conversation in order and many at a time."""
+class Bot(Files):
+    """Answers what others write to its user, each conversation in order and many at a time.
+
+    Its calls for files block, and are for plain handlers. `async` ones await those of `client`.
+    """
 
     def __init__(
         self,
@@ -70,7 +93,7 @@ class Bot:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def on_message(self, handler: H) -> H:
-        """Decorates what gets a message and returns the answer: a text, several, or None.
+        """Decorates what gets a message and returns the answer: a text or `Reply`, many, or None.
 
         It may be `async`. If not, it runs in a thread, and may take its time there as well.
         """
@@ -97,6 +120,13 @@ class Bot:
                 for task in self._tasks:
                     task.cancel()
                 await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    def _transfers(self) -> Transfers:
+        try:
+            asyncio.get_running_loop()
+        except RuntimeError:
+            return self.client._transfers()
+        raise RuntimeError("this call would block the event loop: await that of `bot.client`")
 
     def _concerns(self, message: Message, user: str) -> bool:
         young = self.client.now_ms() - message.at_ms <= self._max_age_ms
@@ -143,7 +173,7 @@ class Bot:
                 continue
             for answer in answers:
                 try:
-                    await self.client.answer(item, place, answer)
+                    await self.client.answer(item, place, answer.body, answer.files)
                 except ClientIdReused:
                     log.info("message %d of %s was answered before, in other words", *where(item))
                 except Refused as error:
@@ -156,7 +186,7 @@ def where(item: MessageItem) -> tuple[int, str]:
     return item.message.seq, item.message.conversation
 
 
-async def ask(handler: Handler, message: Message) -> list[str | bytes]:
+async def ask(handler: Handler, message: Message) -> list[Reply]:
     """What a handler answers to a message."""
     if inspect.iscoroutinefunction(handler):
         answer = await handler(message)
@@ -166,8 +196,8 @@ async def ask(handler: Handler, message: Message) -> list[str | bytes]:
             answer = await answer
     if answer is None:
         return []
-    answers = [answer] if isinstance(answer, str | bytes) else list(answer)
+    answers = [answer] if isinstance(answer, str | bytes | Reply) else list(answer)
     for one in answers:
-        if not isinstance(one, str | bytes):
-            raise TypeError(f"an answer is a text or bytes, not {one!r}")
-    return answers
+        if not isinstance(one, str | bytes | Reply):
+            raise TypeError(f"an answer is a text, bytes or a `Reply`, not {one!r}")
+    return [one if isinstance(one, Reply) else Reply(one) for one in answers]

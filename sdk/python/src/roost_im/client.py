@@ -3,31 +3,40 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import ssl
+import threading
 import uuid
 from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from os import PathLike
 from typing import Any
 
+from roost_im.async_files import AsyncFiles
+from roost_im.attachments import File
 from roost_im.errors import Closed, Refused, RoostError, StoreMismatch
+from roost_im.files import Transfers
+from roost_im.http import Http
 from roost_im.inbox import Inbox, Ticket
 from roost_im.items import Delivery, MessageItem, Notice
 from roost_im.link import Link
-from roost_im.model import DeviceKind, Json, Sent, body_fields, extra_fields, given
+from roost_im.model import DeviceKind, Json, Sent, content_fields, extra_fields, given
 from roost_im.nodes import Addresses, Nodes
 from roost_im.notices import Devices, Notices
 from roost_im.operations import Operations
 from roost_im.outbox import Outbox, noticed
 from roost_im.store import Keeper, MemoryStore, Outgoing, SqliteStore, Store
-from roost_im.tokens import AsyncTokens, TokenSource
+from roost_im.tokens import AsyncTokens, TokenSource, for_threads
 
 # An acknowledgement waits this long for further items, and for its answer when the client ends.
 GATHER_S = 0.25
 LAST_S = 2.0
+# Uploads and downloads at a time: as many as a node allows one user.
+TRANSFERS = 8
 
 
-class AsyncClient(Operations):
+class AsyncClient(Operations, AsyncFiles):
     """Sends, and takes the items of the user's queue: `async for item in client`.
 
     Made inside of `async with`, or with `start()` and `close()`. All calls wait until a node
@@ -67,6 +76,7 @@ class AsyncClient(Operations):
         self._started = self._closed = False
         self._owner: str | None = None
         self._last: Ticket | None = None
+        self._files: Transfers | None = None
 
     async def __aenter__(self) -> AsyncClient:
         await self.start()
@@ -82,6 +92,11 @@ class AsyncClient(Operations):
         if self._started:
             raise RuntimeError("a client starts once")
         self._started = True
+        closed = threading.Event()
+        token = for_threads(self._token, asyncio.get_running_loop(), closed)
+        http = Http([node.http for node in self._nodes], token, math.inf, self._tls)
+        self._files = Transfers(http, closed)
+        self._transfer_threads = ThreadPoolExecutor(TRANSFERS, thread_name_prefix="roost-files")
         self._keeper = Keeper(self._store)
         self._owner = await self._keeper.run(self._store.owner)
         self._device = self._device or await self._keeper.run(self._store.device)
@@ -102,7 +117,10 @@ class AsyncClient(Operations):
         """
         if not self._started or self._closed:
             return
+        transfers = self._transfers()
         self._closed = True
+        transfers.close()
+        self._transfer_threads.shutdown(wait=False)
         if self._link.up:
             with suppress(asyncio.TimeoutError):
                 await asyncio.wait_for(self._outbox.flush(), LAST_S)
@@ -115,6 +133,11 @@ class AsyncClient(Operations):
         await self._link.close()
         await asyncio.gather(*tasks, return_exceptions=True)
         await self._keeper.close()
+
+    def _transfers(self) -> Transfers:
+        if self._files is None or self._closed:
+            raise Closed("closed", "the client does not run: use `async with`, or `start()`")
+        return self._files
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         task = asyncio.create_task(work)
@@ -193,9 +216,11 @@ class AsyncClient(Operations):
         """Counts an item of `take` as taken over."""
         await self._inbox.finish(ticket)
 
-    async def answer(self, item: MessageItem, place: int, body: str | bytes) -> Sent:
+    async def answer(
+        self, item: MessageItem, place: int, body: str | bytes, files: Iterable[File] = ()
+    ) -> Sent:
         """Answers a message once, however often this is called: in its name, with its `place`."""
-        fields = {"conversation": item.message.conversation, **body_fields(body)}
+        fields = {"conversation": item.message.conversation, **content_fields(body, files)}
         # A process before this one may have sent it, at the earliest when the question came.
         message = Outgoing(f"re-{item.seq}-{place}", fields, item.message.at_ms)
         return await asyncio.shield(await self._outbox.add(message))
@@ -240,7 +265,7 @@ class AsyncClient(Operations):
 
     async def send(
         self,
-        body: str | bytes,
+        body: str | bytes | None = None,
         *,
         to: str | None = None,
         conversation: str | None = None,
@@ -251,21 +276,23 @@ class AsyncClient(Operations):
         mentions: Iterable[str] = (),
         data: Mapping[str, str] | None = None,
         silent: bool = False,
+        files: Iterable[File] = (),
     ) -> Sent:
         """Sends `to` a user or into a `conversation`, and waits until it is stored.
 
         `reply_to` is the `seq` of the message that it answers, `data` the application's own, and a
-        `silent` one neither counts as unread nor is notified of.
+        `silent` one neither counts as unread nor is notified of. `files` are the user's uploads, or
+        files of other messages, which are forwarded; with any, `body` may be left out.
         Who stops waiting does not stop the message: it goes on its way.
         """
         more = given(content_type=content_type, ttl_ms=ttl_ms)
         more |= extra_fields(reply_to, mentions, data, silent)
-        message = outgoing(body, to, conversation, client_id, more)
+        message = outgoing(content_fields(body, files), to, conversation, client_id, more)
         return await asyncio.shield(await self._outbox.add(message))
 
     async def post(
         self,
-        body: str | bytes,
+        body: str | bytes | None = None,
         *,
         to: str | None = None,
         conversation: str | None = None,
@@ -276,11 +303,12 @@ class AsyncClient(Operations):
         mentions: Iterable[str] = (),
         data: Mapping[str, str] | None = None,
         silent: bool = False,
+        files: Iterable[File] = (),
     ) -> str:
         """Like `send`, but returns the `client_id` once the store has the message."""
         more = given(content_type=content_type, ttl_ms=ttl_ms)
         more |= extra_fields(reply_to, mentions, data, silent)
-        message = outgoing(body, to, conversation, client_id, more)
+        message = outgoing(content_fields(body, files), to, conversation, client_id, more)
         (await self._outbox.add(message)).add_done_callback(noticed)
         return message.client_id
 
@@ -298,7 +326,7 @@ class AsyncClient(Operations):
 
 
 def outgoing(
-    body: str | bytes,
+    content: Json,
     to: str | None,
     conversation: str | None,
     client_id: str | None,
@@ -308,4 +336,4 @@ def outgoing(
     if (to is None) == (conversation is None):
         raise TypeError("name either `to` or `conversation`")
     target = given(to=to, conversation=conversation)
-    return Outgoing(client_id or uuid.uuid4().hex, {**target, **more, **body_fields(body)})
+    return Outgoing(client_id or uuid.uuid4().hex, {**target, **more, **content})

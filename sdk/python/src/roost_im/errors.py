@@ -26,6 +26,10 @@ class Replaced(Closed):
     """The same device has connected elsewhere, and that connection took this one's place."""
 
 
+class Cancelled(RoostError):
+    """An upload or download was stopped by its `cancel` event."""
+
+
 class Restored(RoostError):
     """The cluster was restored from a backup; the sequence in this request was another life's."""
 
@@ -81,7 +85,7 @@ class Blocked(Refused):
 
 
 class NotFound(Refused):
-    """There is no such conversation, message or device."""
+    """There is no such conversation, message or device, or no such file is visible."""
 
 
 class AlreadyExists(Refused):

@@ -11,8 +11,8 @@ import json
 import os
 import ssl
 import time
-from collections.abc import Callable, Iterator
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any, TypeVar
 from urllib.parse import quote, urlencode
 
 import urllib3
@@ -30,6 +30,10 @@ ANSWER_S = 5.0
 KEPT = 32
 # The longest response that is read, except an export.
 MAX_RESPONSE_BYTES = 16 << 20
+NETWORK_ERRORS = (urllib3.exceptions.HTTPError, OSError)
+
+R = TypeVar("R")
+Sleep = Callable[[float], None]
 
 
 def path(*parts: str) -> str:
@@ -71,35 +75,86 @@ class Http:
         query: Json | None = None,
         *,
         wait_s: float = 0.0,
+        sleep: Sleep | None = None,
     ) -> Json:
         """The answer of the first node that has one. Raises `Refused` or `Unreachable`.
 
-        `wait_s` is how long a node may wait on purpose before it answers.
+        `wait_s` is how long a node may wait on purpose before it answers. `sleep` waits between
+        attempts, and may raise to end them.
         """
         if query := {name: value for name, value in (query or {}).items() if value is not None}:
             path = f"{path}?{urlencode(query)}"
-        trouble = Trouble(len(self._nodes), self._timeout + wait_s)
+        trouble = self.trouble(self._timeout + wait_s)
+
+        def attempt(node: Node, token: str) -> Json:
+            timeout = trouble.timeout(CONNECT_S, ANSWER_S + wait_s)
+            try:
+                return self._attempt(node, method, path, body, token, timeout)
+            except NotFound:
+                if method == "DELETE" and trouble.outcome_unknown:
+                    return {}  # an earlier attempt deleted it
+                raise
+
+        return self.repeat(attempt, trouble, sleep)
+
+    def trouble(self, seconds: float | None = None) -> Trouble:
+        """Starts the time of a request: these seconds, or the usual ones."""
+        return Trouble(len(self._nodes), self._timeout if seconds is None else seconds)
+
+    def repeat(
+        self, attempt: Callable[[Node, str], R], trouble: Trouble, sleep: Sleep | None = None
+    ) -> R:
+        """Calls `attempt` with a node and a token until it succeeds, or `trouble` gives up."""
         token = self._tokens.get()
         renewed = False
         while True:
             node = self._nodes.current
             try:
-                timeout = urllib3.Timeout(
-                    connect=min(CONNECT_S, trouble.left()),
-                    read=min(ANSWER_S + wait_s, trouble.left()),
-                )
-                return self._attempt(node, method, path, body, token, timeout)
+                return attempt(node, token)
             except Unauthorized:
                 old, token = token, self._tokens.get(refused=token)
                 if renewed or token == old:
                     raise
                 renewed = True
             except (Refused, urllib3.exceptions.HTTPError, OSError) as error:
-                if method == "DELETE" and trouble.outcome_unknown and isinstance(error, NotFound):
-                    return {}  # an earlier attempt deleted it
                 wait = trouble.wait(error)
                 self._nodes.leave(node)
-                time.sleep(wait)
+                (sleep or time.sleep)(wait)
+                # A long outage may outlast the new token too.
+                renewed = False
+
+    def leave(self, node: Node) -> None:
+        """Sends further requests to the next node."""
+        self._nodes.leave(node)
+
+    @property
+    def origin(self) -> str:
+        """The URL of the node whose turn it is."""
+        return self._nodes.current.http
+
+    def open(
+        self,
+        node: Node,
+        token: str,
+        method: str,
+        path: str,
+        headers: Mapping[str, str],
+        body: bytes | Iterable[bytes] | None,
+        timeout: urllib3.Timeout,
+    ) -> urllib3.BaseHTTPResponse:
+        """Sends one request to one node. The caller reads or closes the response."""
+        if self._process != os.getpid():
+            # A child of this process must not write into its parent's connections.
+            self._pool, self._process = self._new_pool(), os.getpid()
+        return self._pool.request(
+            method,
+            node.http + path,
+            body=body,
+            headers={"Authorization": f"Bearer {token}", **headers},
+            timeout=timeout,
+            redirect=False,
+            preload_content=False,
+        )
 
     def lines(self, path: str) -> list[Json]:
         """A long answer in lines of JSON, from the first node that has it whole."""
@@ -138,21 +193,11 @@ class Http:
         token: str,
         timeout: urllib3.Timeout,
     ) -> Json:
-        if self._process != os.getpid():
-            # A child of this process must not write into its parent's connections.
-            self._pool, self._process = self._new_pool(), os.getpid()
-        headers = {"Authorization": f"Bearer {token}", "Accept": "application/json"}
+        headers = {"Accept": "application/json"}
         if body is not None:
             headers["Content-Type"] = "application/json"
-        response = self._pool.request(
-            method,
-            node.http + path,
-            body=None if body is None else json.dumps(body).encode(),
-            headers=headers,
-            timeout=timeout,
-            redirect=False,
-            preload_content=False,
-        )
+        encoded = None if body is None else json.dumps(body).encode()
+        response = self.open(node, token, method, path, headers, encoded, timeout)
         answer = parsed(read(response))
         if response.status < 300:
             return answer
@@ -187,6 +232,7 @@ class Trouble:
 
     def __init__(self, nodes: int, timeout: float) -> None:
         self._nodes = nodes
+        self._seconds = timeout
         self._ends = time.monotonic() + timeout
         self._waits = Backoff()
         self._failures = 0
@@ -195,6 +241,20 @@ class Trouble:
     def left(self) -> float:
         """The request's time in seconds, with a little for a last attempt."""
         return max(0.01, self._ends - time.monotonic())
+
+    def timeout(self, connect_s: float, read_s: float) -> urllib3.Timeout:
+        """The times of one attempt, within that of the request."""
+        return urllib3.Timeout(connect=min(connect_s, self.left()), read=min(read_s, self.left()))
+
+    def extend(self) -> None:
+        """Starts the time again, for a transfer that has moved."""
+        self._ends = time.monotonic() + self._seconds
+
+    def reset(self) -> None:
+        """Starts the time and the waits again, for a transfer that has stored more."""
+        self.extend()
+        self._waits.reset()
+        self._failures = 0
 
     def wait(self, error: Exception) -> float:
         """Seconds until the next attempt; raises what the caller is told if there is none."""

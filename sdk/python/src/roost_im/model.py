@@ -12,6 +12,8 @@ from dataclasses import asdict, dataclass, field
 from datetime import datetime, timezone
 from typing import Any, Generic, Literal, TypeVar
 
+from roost_im.attachments import Attachment, File, FileRef, file_fields, picture_file
+
 Json = Mapping[str, Any]
 T = TypeVar("T")
 
@@ -77,6 +79,19 @@ def body_fields(body: str | bytes) -> dict[str, str]:
     return {"body_base64": base64.b64encode(body).decode()}
 
 
+def content_fields(body: str | bytes | None, files: Iterable[File]) -> dict[str, Any]:
+    """The body and files of a new message, as requests have them."""
+    attached = file_fields(files)
+    if body is None and not attached:
+        raise TypeError("a message needs a `body` or `files`")
+    return {**body_fields("" if body is None else body), **given(files=attached or None)}
+
+
+def picture_field(picture: str | Attachment | None) -> str | None:
+    """A picture as requests have it."""
+    return picture.as_picture if isinstance(picture, Attachment) else picture
+
+
 def extra_fields(
     reply_to: int | None, mentions: Iterable[str], data: Mapping[str, str] | None, silent: bool
 ) -> dict[str, Any]:
@@ -130,6 +145,7 @@ class Message:
     silent: bool = False
     system: bool = False
     reactions: tuple[Reaction, ...] = ()
+    files: tuple[Attachment, ...] = ()
 
     @property
     def text(self) -> str:
@@ -162,6 +178,10 @@ class Message:
             tuple(
                 Reaction(one["text"], one["count"], one.get("mine", False))
                 for one in message.get("reactions", ())
+            ),
+            tuple(
+                Attachment.parse(one, conversation, message["seq"])
+                for one in message.get("files", ())
             ),
         )
 
@@ -220,7 +240,7 @@ class Changed:
 def change_fields(
     version: int | None,
     name: str | None,
-    picture: str | None,
+    picture: str | Attachment | None,
     data: Mapping[str, str] | None,
     terms: Terms | None,
 ) -> dict[str, Any]:
@@ -228,7 +248,7 @@ def change_fields(
     return given(
         version=version,
         name=name,
-        picture=picture,
+        picture=picture_field(picture),
         data=None if data is None else dict(data),
         terms=None if terms is None else given(**asdict(terms)),
     )
@@ -272,6 +292,11 @@ class Conversation:
     retention: Retention = "forever"
     # While `notifications` are off: whether messages that mention the user still notify.
     mentions_only: bool = False
+
+    @property
+    def picture_file(self) -> FileRef | None:
+        """Its picture, if that is a file to download."""
+        return picture_file(self.picture, conversation=self.id)
 
     @classmethod
     def parse(cls, found: Json, banned: Iterable[str] = ()) -> Conversation:
@@ -335,11 +360,15 @@ class Profile:
     name: str | None = None
     picture: str | None = None
     data: Mapping[str, str] = field(default_factory=dict, hash=False)
+    # Its picture, if that is a file to download.
+    picture_file: FileRef | None = field(default=None, compare=False, repr=False)
 
     @classmethod
-    def parse(cls, found: Json) -> Profile:
-        """Takes an element of `profiles`."""
-        return cls(found.get("name"), found.get("picture"), found.get("data", {}))
+    def parse(cls, found: Json, user: str | None = None) -> Profile:
+        """Takes an element of `profiles`, and whose it is."""
+        picture = found.get("picture")
+        file = picture_file(picture, profile=user)
+        return cls(found.get("name"), picture, found.get("data", {}), file)
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import uuid
 from collections.abc import Iterable, Mapping
 
+from roost_im.attachments import Attachment
 from roost_im.errors import TooLarge
 from roost_im.link import Link
 from roost_im.model import (
@@ -24,6 +25,7 @@ from roost_im.model import (
     body_fields,
     change_fields,
     given,
+    picture_field,
 )
 
 # Users of one request.
@@ -154,7 +156,7 @@ class Operations:
         *,
         version: int | None = None,
         name: str | None = None,
-        picture: str | None = None,
+        picture: str | Attachment | None = None,
         data: Mapping[str, str] | None = None,
         terms: Terms | None = None,
     ) -> Changed:
@@ -207,11 +209,12 @@ class Operations:
         self,
         *,
         name: str | None = None,
-        picture: str | None = None,
+        picture: str | Attachment | None = None,
         data: Mapping[str, str] | None = None,
     ) -> None:
-        """Replaces all that the user shows of itself; `picture` is where that is."""
-        wish = given(name=name, picture=picture, data=None if data is None else dict(data))
+        """Replaces all that the user shows of itself; `picture` is a URL or the user's upload."""
+        own = None if data is None else dict(data)
+        wish = given(name=name, picture=picture_field(picture), data=own)
         await self._link.call("set_profile", wish)
 
     async def profiles(self, users: Iterable[str]) -> dict[str, Profile]:
@@ -228,7 +231,7 @@ class Operations:
                 size = PROFILES_THAT_FIT
                 continue
             start += size
-            found |= {user: Profile.parse(profile) for user, profile in ok.items()}
+            found |= {user: Profile.parse(profile, user) for user, profile in ok.items()}
         return found
 
     async def set_relation(

@@ -4,16 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import concurrent.futures
 import inspect
 import json
 import threading
 import time
 from collections.abc import Awaitable, Callable
 
+from roost_im.errors import Closed
+
 TokenSource = str | Callable[[], str] | Callable[[], Awaitable[str]]
 
 # Fetched anew this long before the end, so that no request meets it on the way.
 MARGIN_S = 30.0
+# How often a thread that waits for a token checks whether its client was closed.
+POLL_S = 0.05
 
 
 def ends_at(token: str) -> float:
@@ -68,6 +73,30 @@ class AsyncTokens:
                     found = await found
             self._token = found.strip()
         return self._token
+
+
+def for_threads(
+    source: TokenSource, loop: asyncio.AbstractEventLoop, closed: threading.Event
+) -> str | Callable[[], str]:
+    """The same source for threads beside `loop`, in which it runs if it is of asyncio."""
+    if isinstance(source, str):
+        return source
+
+    async def awaited(token: Awaitable[str]) -> str:
+        return await token
+
+    def fetch() -> str:
+        found = source()
+        if isinstance(found, str):
+            return found
+        work = asyncio.run_coroutine_threadsafe(awaited(found), loop)
+        while not concurrent.futures.wait([work], POLL_S).done:
+            if closed.is_set() or work.cancelled():
+                work.cancel()
+                raise Closed("closed", "the client was closed")
+        return work.result()
+
+    return fetch
 
 
 def lasts(token: str, refused: str | None) -> bool:

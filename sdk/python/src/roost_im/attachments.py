@@ -1,0 +1,98 @@
+"""Files as typed values: what a message has, where a reader sees it, and its signed URL."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+# A picture that is a file is this prefix and the file's ID.
+PICTURE = "roost-file:"
+
+
+@dataclass(frozen=True, slots=True)
+class FileRef:
+    """A file's ID, and where its reader sees it.
+
+    `conversation` and `seq` name a message; `conversation` alone, or the user in `profile`, a
+    picture. Without any of them it is the user's own upload.
+    """
+
+    id: str
+    conversation: str | None = None
+    seq: int | None = None
+    profile: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Attachment:
+    """A file that was uploaded, or that a message has. `thumbnail`: whether it has one.
+
+    All but `id` and `size` is what the uploader said: `name` is never safe to use as a path.
+    `conversation` and `seq` name the message that it came with. Comparisons ignore those two.
+    """
+
+    id: str
+    name: str
+    content_type: str
+    size: int
+    width: int | None = None
+    height: int | None = None
+    duration_ms: int | None = None
+    thumbnail: bool = False
+    conversation: str | None = field(default=None, compare=False)
+    seq: int | None = field(default=None, compare=False)
+
+    @property
+    def as_picture(self) -> str:
+        """The `picture` of a profile or conversation that shows this file."""
+        return PICTURE + self.id
+
+    @classmethod
+    def parse(cls, found: Mapping[str, Any], conversation: str, seq: int) -> Attachment:
+        """Takes an element of a message's `files`."""
+        return cls(
+            found["id"],
+            found["name"],
+            found["content_type"],
+            found["size"],
+            found.get("width"),
+            found.get("height"),
+            found.get("duration_ms"),
+            found.get("thumbnail", False),
+            conversation,
+            seq,
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class FileUrl:
+    """A URL that needs no token, for `valid_ms`. `url` is at one node; `path` works at all."""
+
+    url: str = field(repr=False)
+    path: str = field(repr=False)
+    valid_ms: int
+
+
+File = Attachment | FileRef
+
+
+def picture_file(
+    picture: str | None, *, conversation: str | None = None, profile: str | None = None
+) -> FileRef | None:
+    """The file that a `picture` names; None for any other picture."""
+    if picture is None or not picture.startswith(PICTURE):
+        return None
+    return FileRef(picture.removeprefix(PICTURE), conversation, profile=profile)
+
+
+def place_fields(file: File) -> dict[str, Any]:
+    """Where a file is seen, as requests have it."""
+    profile = file.profile if isinstance(file, FileRef) else None
+    place = {"conversation": file.conversation, "seq": file.seq, "profile": profile}
+    return {name: value for name, value in place.items() if value is not None}
+
+
+def file_fields(files: Iterable[File]) -> list[dict[str, Any]]:
+    """Files as requests name them."""
+    return [{"id": file.id, **place_fields(file)} for file in files]

@@ -1,0 +1,68 @@
+"""What uploads and downloads share: their progress, their cancellation, and their refusals."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable
+
+import urllib3
+
+from roost_im.errors import Busy, Cancelled, Closed, Refused
+from roost_im.http import parsed, read, refused_by
+from roost_im.nodes import Node
+
+# Gets the bytes that are done, and the file's size.
+Progress = Callable[[int, int], object]
+
+# Read, written and reported at a time.
+PIECE_BYTES = 64 << 10
+# A node that moves no bytes for this long is left.
+STALL_S = 10.0
+# How often a waiting transfer checks whether it was stopped.
+POLL_S = 0.05
+
+
+class Stop:
+    """Ends a transfer when its client is closed, or when any of the other events is set."""
+
+    def __init__(self, closed: threading.Event, *cancels: threading.Event | None) -> None:
+        self._closed = closed
+        self._cancels = [cancel for cancel in cancels if cancel is not None]
+
+    def check(self) -> None:
+        """Raises `Cancelled` or `Closed` if the transfer must end."""
+        if any(cancel.is_set() for cancel in self._cancels):
+            raise Cancelled("the transfer was cancelled")
+        if self._closed.is_set():
+            raise Closed("closed", "the client was closed")
+
+    def sleep(self, seconds: float) -> None:
+        """Waits, but raises as soon as the transfer must end."""
+        ends = time.monotonic() + seconds
+        self.check()
+        while (left := ends - time.monotonic()) > 0:
+            time.sleep(min(left, POLL_S))
+            self.check()
+
+
+def refusal(node: Node, response: urllib3.BaseHTTPResponse) -> Refused:
+    """Reads a response that is an error, from a node or from a proxy."""
+    error = refused_by(node, response.status, parsed(read(response)))
+    if error.code not in {"http_429", "http_503"}:
+        return error
+    wait = response.headers.get("Retry-After", "")
+    retry_after = float(wait) if wait.isdecimal() else None
+    return Busy(error.code, error.message, retry=True, retry_after=retry_after)
+
+
+def number(node: Node, text: str | None) -> int:
+    """A count of bytes in a header."""
+    if text is None or not text.isdecimal():
+        raise unexpected(node)
+    return int(text)
+
+
+def unexpected(node: Node) -> Refused:
+    """The error for a successful response that no node would give."""
+    return Refused("bad_response", f"{node.http} gave no API answer")

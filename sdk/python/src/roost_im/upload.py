@@ -1,0 +1,199 @@
+"""One upload by tus 1.0. After a failure it continues at the next node, at the committed offset."""
+
+from __future__ import annotations
+
+import base64
+import logging
+import uuid
+from collections.abc import Iterable, Iterator, Mapping
+
+from roost_im.errors import Busy, Cancelled, Forbidden, NotFound, RoostError, Unreachable
+from roost_im.http import ANSWER_S, CONNECT_S, Http, Trouble, path, read
+from roost_im.model import Json
+from roost_im.nodes import Node
+from roost_im.source import Content
+from roost_im.transfer import PIECE_BYTES, STALL_S, Progress, Stop, number, refusal, unexpected
+
+log = logging.getLogger("roost_im")
+
+TUS = {"Tus-Resumable": "1.0.0"}
+# The body of one request: what a node commits at a time. It is streamed, not held in memory.
+REQUEST_BYTES = 8 << 20
+# The time for deleting an abandoned upload, and for each node in it. Otherwise it expires in a day.
+DISCARD_S = 5.0
+DISCARD_ANSWER_S = 2.0
+
+
+class LocalError(Exception):
+    """Carries an error of the source or the callback past the handlers for network errors."""
+
+    def __init__(self, error: Exception) -> None:
+        self.error = error
+
+
+class Upload:
+    """Runs once, in one thread."""
+
+    def __init__(
+        self, http: Http, content: Content, metadata: Json, progress: Progress | None, stop: Stop
+    ) -> None:
+        self._http = http
+        self._content = content
+        self._resumable = "client_id" in metadata
+        self._metadata = {"client_id": uuid.uuid4().hex, **metadata}
+        self._progress = progress
+        self._stop = stop
+        self._trouble = http.trouble()
+        self._id = ""
+        # The bytes that are committed, and whether a request may have added to them since.
+        self._offset = 0
+        self._stale = False
+        # The most bytes sent since the last commit, and the most reported.
+        self._sent = 0
+        self._reported = -1
+
+    def run(self) -> str:
+        """Uploads all of the content, and returns the file's ID."""
+        try:
+            self._complete()
+        except Cancelled:
+            self._discard()
+            raise
+        except Unreachable:
+            raise
+        except BaseException:
+            # Without the caller's own client ID nobody can resume it, and it would take up quota.
+            if not self._resumable:
+                self._discard()
+            raise
+        return self._id
+
+    def _complete(self) -> None:
+        self._stop.check()
+        self._http.repeat(self._create, self._trouble, self._stop.sleep)
+        self._report(self._offset)
+        while self._offset < self._content.size:
+            self._trouble.reset()
+            try:
+                self._http.repeat(self._advance, self._trouble, self._stop.sleep)
+            except LocalError as local:
+                raise local.error from local.error.__cause__
+            self._report(self._offset)
+        # It may have been cancelled while the last response was awaited.
+        self._stop.check()
+
+    def _create(self, node: Node, token: str) -> None:
+        """Begins the upload, or finds the one with its client ID."""
+        pairs = (f"{name} {encoded(value)}" for name, value in self._metadata.items())
+        headers = {"Upload-Length": str(self._content.size), "Upload-Metadata": ",".join(pairs)}
+        answer = self._exchange(node, token, "POST", headers)
+        self._id = answer.get("Location", "").rpartition("/")[2]
+        if not self._id:
+            raise unexpected(node)
+        self._committed(node, answer)
+
+    def _advance(self, node: Node, token: str) -> None:
+        """Sends the next request's worth of bytes."""
+        if self._stale:
+            # The response to a real HEAD has no body that could say why it is refused.
+            override = {"X-HTTP-Method-Override": "HEAD"}
+            self._committed(node, self._exchange(node, token, "POST", override))
+        start, end = self._offset, min(self._offset + REQUEST_BYTES, self._content.size)
+        if start == end:
+            return
+        headers = {
+            "Content-Type": "application/offset+octet-stream",
+            "Content-Length": str(end - start),
+            "Upload-Offset": str(start),
+        }
+        self._stale = True
+        answer = self._exchange(node, token, "PATCH", headers, self._pieces(start, end))
+        self._committed(node, answer)
+        if self._offset <= start:
+            raise unexpected(node)
+
+    def _exchange(
+        self,
+        node: Node,
+        token: str,
+        method: str,
+        headers: Mapping[str, str],
+        body: Iterable[bytes] | None = None,
+    ) -> Mapping[str, str]:
+        """The headers of a successful response."""
+        if body is None:
+            timeout = self._trouble.timeout(CONNECT_S, ANSWER_S)
+        else:
+            # urllib3 applies the time for connecting to each write of the body too.
+            timeout = self._trouble.timeout(STALL_S, STALL_S)
+        place = path("uploads", self._id) if self._id else path("uploads")
+        response = self._http.open(node, token, method, place, {**TUS, **headers}, body, timeout)
+        if response.status >= 300:
+            error = refusal(node, response)
+            if response.status == 409 and body is not None:
+                # An earlier request has committed its bytes in the meantime.
+                raise Busy(error.code, error.message, retry=True)
+            raise error
+        read(response)
+        return response.headers
+
+    def _committed(self, node: Node, answer: Mapping[str, str]) -> None:
+        offset = number(node, answer.get("Upload-Offset"))
+        if offset > self._content.size:
+            raise unexpected(node)
+        if offset > self._offset:
+            self._trouble.reset()
+            self._sent = offset
+        self._offset, self._stale = offset, False
+
+    def _pieces(self, offset: int, end: int) -> Iterator[bytes]:
+        try:
+            while offset < end:
+                self._stop.check()
+                piece = self._content.read(offset, min(PIECE_BYTES, end - offset))
+                yield piece
+                offset += len(piece)
+                # The whole size is reported only once it is stored.
+                if offset < self._content.size:
+                    self._report(offset)
+                if offset > self._sent:
+                    self._sent = offset
+                    self._trouble.extend()
+        except Exception as error:
+            raise LocalError(error) from error
+
+    def _report(self, done: int) -> None:
+        if self._progress is not None and done > self._reported:
+            self._reported = done
+            self._progress(done, self._content.size)
+
+    def _discard(self) -> None:
+        if not self._id:
+            return
+        try:
+            delete(self._http, self._id, self._http.trouble(DISCARD_S), DISCARD_ANSWER_S)
+        except (NotFound, Forbidden):
+            pass  # it is gone, or a message has it
+        except RoostError as error:
+            log.warning("upload %s was not deleted, and expires in a day: %s", self._id, error)
+
+
+def delete(
+    http: Http, file: str, trouble: Trouble, answer_s: float = ANSWER_S, stop: Stop | None = None
+) -> None:
+    """Deletes an upload, or a file that was never sent."""
+
+    def attempt(node: Node, token: str) -> None:
+        timeout = trouble.timeout(CONNECT_S, answer_s)
+        response = http.open(node, token, "DELETE", path("uploads", file), TUS, None, timeout)
+        # After an unknown outcome, 404 means that an earlier attempt deleted it.
+        if response.status >= 300 and not (response.status == 404 and trouble.outcome_unknown):
+            raise refusal(node, response)
+        read(response)
+
+    http.repeat(attempt, trouble, None if stop is None else stop.sleep)
+
+
+def encoded(value: object) -> str:
+    """A value of `Upload-Metadata`."""
+    return base64.b64encode(str(value).encode()).decode()
