@@ -53,20 +53,42 @@ impl Attachment {
 
 /// A file to send: one that the sender uploaded, or, with `conversation` and `seq`, one of a message that the sender can see.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(from = "WireFile")]
 #[non_exhaustive]
 pub struct FileRef {
     /// The file's ID.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub id: CompactString,
     /// The conversation of the message that it is forwarded from.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Id))]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub conversation: Option<CompactString>,
     /// That message's sequence.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Seq))]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub seq: Option<u64>,
+}
+
+/// A file to send: the ID of one that the sender uploaded, or one of a message that the sender can see.
+#[derive(Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = FileRef))]
+#[serde(untagged, expecting = "a file's ID, or an object with `id`")]
+enum WireFile {
+    /// The file's ID.
+    Id(String),
+    /// With `conversation` and `seq`, the message that it is forwarded from.
+    Named { id: String, conversation: Option<String>, seq: Option<u64> },
+}
+
+#[cfg(feature = "schema")]
+crate::impl_schema!(FileRef as WireFile);
+
+impl From<WireFile> for FileRef {
+    fn from(file: WireFile) -> Self {
+        match file {
+            WireFile::Id(id) => Self::uploaded(id),
+            WireFile::Named { id, conversation, seq } => {
+                Self { id: id.into(), conversation: conversation.map(Into::into), seq }
+            }
+        }
+    }
 }
 
 impl FileRef {

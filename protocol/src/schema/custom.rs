@@ -50,7 +50,7 @@ struct WireSend {
     /// Whether it neither counts as unread nor causes a notification.
     #[schema(nullable = false)]
     silent: Option<bool>,
-    /// Its files. With any, the body may be left out. A file's ID alone stands for `{"id": …}`.
+    /// Its files. With any, the body may be left out.
     #[schema(nullable = false, max_items = 10)]
     files: Option<Vec<FileRef>>,
 }

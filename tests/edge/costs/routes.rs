@@ -147,7 +147,7 @@ fn files() -> Vec<Case> {
     let (upload, cancel) =
         (|| http("POST /v1/files?user=ann&size=0"), || http("DELETE /v1/uploads/$file"));
     let place = json!({ "id": "$file", "conversation": "$group", "seq": "$seq", "user": "ann" });
-    let message = json!({ "sender": "ann", "client_id": "file-$n", "files": [{ "id": "$file" }] });
+    let message = json!({ "sender": "ann", "client_id": "file-$n", "files": ["$file"] });
     let (send, sign) = (
         || http_with("POST /v1/conversations/$group/messages", message.clone()),
         || http_with("POST /v1/file-urls", json!({ "files": [place] })),

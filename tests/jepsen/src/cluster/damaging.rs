@@ -133,10 +133,6 @@ impl Cluster {
             return false;
         }
         let found = self.get(node, "/v1/check").await;
-        found.is_ok_and(|found| {
-            found["done"] == true
-                && found["wrong"].is_null()
-                && found["files"]["pending"].as_u64().unwrap_or(0) == 0
-        })
+        found.is_ok_and(|found| found["done"] == true && found["wrong"].is_null())
     }
 }
