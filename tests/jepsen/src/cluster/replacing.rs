@@ -109,7 +109,9 @@ impl Cluster {
 
     /// What a new node joins with.
     async fn invite(&self, office: u64) -> anyhow::Result<String> {
-        let (roost, keys) = (self.binary.display(), self.keys());
+        // A node that has joined has keys of its own.
+        let own = Some(self.data(office).join("keys")).filter(|keys| keys.exists());
+        let (roost, keys) = (self.binary.display(), own.unwrap_or_else(|| self.keys()));
         let address = format!("{}:{CLIENT_PORT}", network::address(office));
         let invite = format!("{roost} node invite --addr {address} --keys {}", keys.display());
         let deadline = Instant::now() + PATIENCE;
