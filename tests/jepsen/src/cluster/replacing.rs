@@ -81,14 +81,17 @@ impl Cluster {
 
     /// Takes the member out that is, or was, in this place.
     async fn remove(&self, node: u64) -> anyhow::Result<()> {
-        let there = self.peer_address(node);
+        // By its host: one that has moved may be shown at either port.
+        let host = format!("{}:", network::address(node));
         let deadline = Instant::now() + PATIENCE;
         loop {
             let others = self.numbers().into_iter().filter(|other| *other != node);
             for other in others {
                 let Some(status) = self.status(other).await else { continue };
                 let members = status["nodes"].as_object().context("a status names the members")?;
-                let member = members.iter().find(|(_, member)| member["peer_addr"] == *there);
+                let member = members.iter().find(|(_, member)| {
+                    member["peer_addr"].as_str().is_some_and(|at| at.starts_with(&host))
+                });
                 let Some((id, _)) = member else { return Ok(()) };
                 let url = format!(
                     "http://{}:{CLIENT_PORT}/v1/cluster/nodes/{id}",
