@@ -3,6 +3,7 @@
 //! In the end every node must have exactly the parts that the state names, with the bytes that were uploaded.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,13 +11,13 @@ use roost_cluster::{Cluster, FileError, SubmitError};
 use roost_storage::Fault;
 use roost_storage::command::{Attempt, Command, Reply, Revision, Target, Wanted};
 use roost_storage::fs::Disk as _;
-use roost_storage::fs::sim::CrashPolicy;
+use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{
     Attachment, ClientId, ConversationId, Extras, FileId, FileRecord, FileRef, Files, Holder,
     Keeping, Part, Upload, UserId,
 };
-use roost_storage::parts::{Found, PartName, Parts};
+use roost_storage::parts::{FOLDER, Found, PartName, Parts};
 use roost_storage::store::{HistoryRange, Store};
 use tokio::time::{Instant, sleep};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -176,6 +177,16 @@ impl Uploader {
         // The log says what became of it.
         let _ = self.backend.submit(recall).await;
     }
+}
+
+/// The space that the parts on a disk take, in whole blocks.
+pub(crate) fn bytes_on(disk: &SimDisk) -> u64 {
+    let folders = (0..=u8::MAX).map(|byte| Path::new(FOLDER).join(format!("{byte:02x}")));
+    let names = folders.flat_map(|folder| disk.list(&folder).unwrap_or_default());
+    names
+        .filter_map(|name| PartName::parse(&name))
+        .map(|name| u64::from(name.len).next_multiple_of(4_096))
+        .sum()
 }
 
 /// A file, with its parts.

@@ -315,7 +315,7 @@ impl Node {
             },
             expire_every: EXPIRE_EVERY,
             authority: None,
-            measure_room: Some(disks.measure(self.id)),
+            measure_room: Some(disks.measure(self.id, self.disk.clone())),
         }
     }
 

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use roost_checker::history::Op;
 use roost_cluster::{DiskUsage, MeasureRoom};
 use roost_storage::command::Command;
+use roost_storage::fs::sim::SimDisk;
 use roost_storage::store::Store;
 
 use crate::backend::{Backend, CALLER};
@@ -112,9 +113,14 @@ impl Disks {
     }
 
     /// How a node measures its own.
-    pub(crate) fn measure(&self, node: Place) -> MeasureRoom {
+    pub(crate) fn measure(&self, node: Place, disk: SimDisk) -> MeasureRoom {
         let shared = self.0.clone();
-        Arc::new(move |store: &Store| shared.usage(node, store.tier_stats().cold_bytes))
+        Arc::new(move |store: &Store| {
+            // A node adds the parts of files itself, and takes them off other programs' files.
+            let parts = crate::files::bytes_on(&disk);
+            let usage = shared.usage(node, store.tier_stats().cold_bytes + parts);
+            DiskUsage { store: usage.store - parts, foreign: usage.foreign + parts, ..usage }
+        })
     }
 }
 
