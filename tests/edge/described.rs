@@ -20,7 +20,10 @@ pub(crate) fn check(method: &str, path: &str, asked: Option<&Value>, status: u16
     let call = format!("{method} {template}");
     let response = operation["responses"].get(status.to_string());
     let response = resolved(api, response.unwrap_or_else(|| panic!("{call} answers {status}")));
-    if let Some(schema) = response.pointer("/content/application~1json/schema") {
+    // A response to HEAD has no body.
+    if let Some(schema) = response.pointer("/content/application~1json/schema")
+        && method != "HEAD"
+    {
         let mut own = answer.clone();
         // Any answer may have them, as the API's own description says.
         own.as_object_mut().map(|fields| fields.remove("warnings"));

@@ -166,7 +166,11 @@ async fn a_page_of_one_node_goes_on_at_the_next() {
         assert_eq!(allowed.status(), 200);
         let header = |name| header(allowed.headers(), name);
         assert_eq!(header("access-control-allow-methods"), method);
-        assert_eq!(header("access-control-allow-headers"), "authorization,content-type,if-match");
+        assert_eq!(
+            header("access-control-allow-headers"),
+            "authorization,content-type,if-match,if-none-match,if-range,range,\
+             tus-resumable,upload-length,upload-offset,upload-metadata,x-http-method-override"
+        );
     }
 
     for origin in ["http://evil.example", "http://localhost:1", "null"] {
