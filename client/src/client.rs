@@ -11,10 +11,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roost_protocol::reply::Connected;
-use roost_protocol::{CompactString, Device, DeviceKind, OkBody, Operation, Token, limits};
+use roost_protocol::{
+    AnyAnswer, AnyOperation, CompactString, Device, DeviceKind, OkBody, Operation, Token, limits,
+};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
+use crate::added::{AddedCalls, AddedPushes, Listeners, released};
 use crate::backoff::Backoff;
 use crate::calls::Calls;
 use crate::driver::Driver;
@@ -169,8 +172,8 @@ pub enum Link {
 pub(crate) enum Command {
     /// Carry out an operation.
     Call {
-        operation: Operation,
-        reply: oneshot::Sender<Result<OkBody, ClientError>>,
+        operation: Box<AnyOperation>,
+        reply: oneshot::Sender<Result<AnyAnswer, ClientError>>,
         refusal: Refusal,
     },
     /// Acknowledge what was consumed, then end.
@@ -183,6 +186,7 @@ pub struct Client {
     commands: mpsc::Sender<Command>,
     link: watch::Receiver<Link>,
     notices: Source,
+    listeners: Listeners,
     call_timeout: Duration,
 }
 
@@ -227,8 +231,9 @@ impl Client {
         let (feed, items) = Feed::new(window, commands.clone());
         let call_timeout = options.call_timeout;
         let (presence, notices) = Watched::new();
-        tokio::spawn(Driver::new(options, queue, link, feed, presence).run());
-        Ok((Self { commands, link: watched, notices, call_timeout }, items))
+        let listeners = Listeners::default();
+        tokio::spawn(Driver::new(options, queue, link, feed, presence, listeners.clone()).run());
+        Ok((Self { commands, link: watched, notices, listeners, call_timeout }, items))
     }
 
     /// How the client stands to its cluster, now and as it changes.
@@ -240,6 +245,12 @@ impl Client {
     /// over all connections.
     pub fn notices(&self) -> Notices {
         self.notices.notices()
+    }
+
+    /// Signals, pieces of streaming messages and changes of watched profiles: from now on, and over all connections. A
+    /// watch of profiles ends with its connection, so ask again whenever the [link](Self::link) is up.
+    pub fn added_pushes(&self) -> AddedPushes {
+        self.listeners.listen()
     }
 
     /// Carries out an operation by `deadline`, repeating it where that does no harm. Calls that are
@@ -255,13 +266,22 @@ impl Client {
         operation: Operation,
         deadline: Instant,
     ) -> Result<OkBody, ClientError> {
-        if matches!(operation, Operation::Connect(_)) {
+        released(self.call_any_by(operation.into(), deadline).await?)
+    }
+
+    async fn call_any_by(
+        &self,
+        operation: AnyOperation,
+        deadline: Instant,
+    ) -> Result<AnyAnswer, ClientError> {
+        if matches!(operation, AnyOperation::Released(Operation::Connect(_), _)) {
             return Err(ClientError::Invalid("the client sends `connect` automatically".into()));
         }
         let refusal = Refusal::default();
         let called = async {
             let (reply, answer) = oneshot::channel();
-            let call = Command::Call { operation, reply, refusal: refusal.clone() };
+            let call =
+                Command::Call { operation: Box::new(operation), reply, refusal: refusal.clone() };
             self.commands.send(call).await.map_err(|_| self.ended())?;
             answer.await.unwrap_or_else(|_| Err(self.unanswered()))
         };
@@ -299,5 +319,11 @@ impl Client {
 impl Calls for Client {
     async fn call(&self, operation: Operation) -> Result<OkBody, ClientError> {
         self.call_by(operation, Instant::now() + self.call_timeout).await
+    }
+}
+
+impl AddedCalls for Client {
+    async fn call_any(&self, operation: AnyOperation) -> Result<AnyAnswer, ClientError> {
+        self.call_any_by(operation, Instant::now() + self.call_timeout).await
     }
 }

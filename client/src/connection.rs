@@ -15,16 +15,17 @@ use parking_lot::Mutex;
 use roost_protocol::reply::Connected;
 use roost_protocol::request::Connect;
 use roost_protocol::{
-    CloseCode, Encoding, ErrorBody, ErrorCode, OkBody, Operation, OperationKind, Push, ServerFrame,
-    limits,
+    AnyAnswer, AnyFrame, AnyKind, AnyOperation, AnyPush, CloseCode, Encoding, ErrorBody, ErrorCode,
+    OkBody, Operation, Push, limits,
 };
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::Instant;
 
+use crate::added::{AddedCalls, AddedPushes, Listeners, released};
 use crate::calls::Calls;
 use crate::error::{ClientError, CloseReason};
 use crate::options::{ConnectOptions, Transport};
-use crate::transport::{self, Sink, Source};
+use crate::transport::{self, Asked, Sink, Source};
 
 /// Requests written at once.
 const WRITE_BATCH: usize = 64;
@@ -49,6 +50,7 @@ struct Shared {
     table: Mutex<Table>,
     closed: watch::Sender<Option<CloseReason>>,
     close: Notify,
+    listeners: Listeners,
 }
 
 /// The requests that wait for an answer.
@@ -63,8 +65,8 @@ struct Table {
 
 #[derive(Debug)]
 struct Waiter {
-    kind: OperationKind,
-    reply: oneshot::Sender<Result<OkBody, ErrorBody>>,
+    kind: AnyKind,
+    reply: oneshot::Sender<Result<AnyAnswer, ErrorBody>>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -72,7 +74,7 @@ struct Waiter {
 #[derive(Debug)]
 pub struct PendingReply {
     id: u64,
-    reply: oneshot::Receiver<Result<OkBody, ErrorBody>>,
+    reply: oneshot::Receiver<Result<AnyAnswer, ErrorBody>>,
     deadline: Instant,
     shared: Arc<Shared>,
 }
@@ -96,7 +98,15 @@ impl Connection {
     /// [`ClientError::Refused`] by the node, otherwise [`ClientError::Connect`] or
     /// [`ClientError::Invalid`].
     pub async fn open(options: &ConnectOptions) -> Result<(Self, Pushes), ClientError> {
-        let opening = Self::open_untimed(options);
+        Self::open_for(options, Listeners::default()).await
+    }
+
+    /// The same, for listeners that outlast the connection.
+    pub(crate) async fn open_for(
+        options: &ConnectOptions,
+        listeners: Listeners,
+    ) -> Result<(Self, Pushes), ClientError> {
+        let opening = Self::open_untimed(options, listeners);
         match tokio::time::timeout(options.connect_timeout, opening).await {
             Ok(opened) => opened,
             Err(_) => Err(ClientError::Connect {
@@ -108,10 +118,11 @@ impl Connection {
 
     fn open_untimed(
         options: &ConnectOptions,
+        listeners: Listeners,
     ) -> BoxFuture<'_, Result<(Self, Pushes), ClientError>> {
         Box::pin(async move {
             let (sink, source) = transport::open(options).await?;
-            let shared = Arc::new(Shared::new(options));
+            let shared = Arc::new(Shared::new(options, listeners));
             let (requests, queue) = mpsc::channel(limits::MAX_IN_FLIGHT);
             let window = limits::window_size(options.window) as usize;
             let (pushes, pushed) = mpsc::channel(window + SOFT_PUSHES);
@@ -161,6 +172,13 @@ impl Connection {
     /// # Errors
     /// [`ClientError::Closed`]: the request has no effect.
     pub fn try_submit(&self, operation: &Operation) -> Result<Option<PendingReply>, ClientError> {
+        self.try_submit_any(operation)
+    }
+
+    pub(crate) fn try_submit_any(
+        &self,
+        operation: &impl Asked,
+    ) -> Result<Option<PendingReply>, ClientError> {
         let Ok(slot) = self.requests.try_reserve() else {
             self.shared.check_open()?;
             return Ok(None);
@@ -172,6 +190,11 @@ impl Connection {
         let (pending, bytes) = self.shared.register(operation, permit, deadline)?;
         slot.send(bytes);
         Ok(Some(pending))
+    }
+
+    /// Signals, pieces of streaming messages and changes of watched profiles, from now on.
+    pub fn added_pushes(&self) -> AddedPushes {
+        self.shared.listeners.listen()
     }
 
     /// How long the node has been silent.
@@ -203,6 +226,12 @@ impl Calls for Connection {
     }
 }
 
+impl AddedCalls for Connection {
+    async fn call_any(&self, operation: AnyOperation) -> Result<AnyAnswer, ClientError> {
+        self.shared.submit(&self.requests, &operation).await?.wait_any().await
+    }
+}
+
 /// A connection that ends during `connect` was never there.
 fn connect_failed(options: &ConnectOptions, error: ClientError) -> ClientError {
     match error {
@@ -223,7 +252,7 @@ fn connect_failed(options: &ConnectOptions, error: ClientError) -> ClientError {
 }
 
 impl Shared {
-    fn new(options: &ConnectOptions) -> Self {
+    fn new(options: &ConnectOptions, listeners: Listeners) -> Self {
         Self {
             transport: options.transport,
             call_timeout: options.call_timeout,
@@ -236,6 +265,7 @@ impl Shared {
             }),
             closed: watch::Sender::new(None),
             close: Notify::new(),
+            listeners,
         }
     }
 
@@ -249,7 +279,7 @@ impl Shared {
     async fn submit(
         self: &Arc<Self>,
         requests: &mpsc::Sender<Bytes>,
-        operation: &Operation,
+        operation: &impl Asked,
     ) -> Result<PendingReply, ClientError> {
         let deadline = Instant::now() + self.call_timeout;
         let permit = tokio::select! {
@@ -279,7 +309,7 @@ impl Shared {
     /// Gives the request an id and a place in the table.
     fn register(
         self: &Arc<Self>,
-        operation: &Operation,
+        operation: &impl Asked,
         permit: OwnedSemaphorePermit,
         deadline: Instant,
     ) -> Result<(PendingReply, Bytes), ClientError> {
@@ -295,14 +325,14 @@ impl Shared {
             id
         };
         let pending = PendingReply { id, reply, deadline, shared: self.clone() };
-        let bytes = transport::encode(self.transport, id, operation);
+        let bytes = operation.encode(self.transport, id);
         if bytes.len() > limits::MAX_FRAME_BYTES {
             return Err(ClientError::Invalid("the request exceeds the frame size limit".into()));
         }
         Ok((pending, bytes))
     }
 
-    fn answer(&self, id: u64, answer: Result<OkBody, ErrorBody>) {
+    fn answer(&self, id: u64, answer: Result<AnyAnswer, ErrorBody>) {
         let waiter = self.table.lock().waiting.remove(&id);
         if let Some(waiter) = waiter {
             // A caller that has gone does not want it.
@@ -323,7 +353,11 @@ impl PendingReply {
     ///
     /// # Errors
     /// [`ClientError::Refused`], [`ClientError::Lost`] or [`ClientError::DeadlineExceeded`].
-    pub async fn wait(mut self) -> Result<OkBody, ClientError> {
+    pub async fn wait(self) -> Result<OkBody, ClientError> {
+        released(self.wait_any().await?)
+    }
+
+    pub(crate) async fn wait_any(mut self) -> Result<AnyAnswer, ClientError> {
         match tokio::time::timeout_at(self.deadline, &mut self.reply).await {
             Ok(Ok(answer)) => answer.map_err(ClientError::Refused),
             Ok(Err(_)) => {
@@ -391,11 +425,11 @@ impl Driver {
                 continue;
             }
             let asked = |id| Some(self.shared.table.lock().waiting.get(&id)?.kind);
-            match self.encoding.decode_server(&bytes, &asked) {
-                Ok(Some(ServerFrame::Reply { id, ok })) => self.shared.answer(id, Ok(ok)),
-                Ok(Some(ServerFrame::Error { id, error })) => self.shared.answer(id, Err(error)),
-                Ok(Some(ServerFrame::Push(push))) => self.push(push, pushes).await,
-                Ok(None) => {}
+            match self.encoding.decode_any_server(&bytes, &asked) {
+                Ok(Some(AnyFrame::Outcome(id, outcome))) => self.shared.answer(id, outcome),
+                Ok(Some(AnyFrame::Push(AnyPush::Released(push)))) => self.push(push, pushes).await,
+                Ok(Some(AnyFrame::Push(AnyPush::Added(push)))) => self.shared.listeners.tell(push),
+                Ok(_) => {}
                 Err(error) => return CloseReason::lost(error.to_string()),
             }
         }

@@ -13,6 +13,7 @@ use roost_protocol::{CloseCode, CompactString, ErrorCode, OkBody, Operation, Pus
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
+use crate::added::Listeners;
 use crate::calls::Calls as _;
 use crate::client::{ClientOptions, Command, Link, TokenSource};
 use crate::connection::{Connection, Pushes};
@@ -40,6 +41,7 @@ pub(crate) struct Driver {
     link: watch::Sender<Link>,
     feed: Feed,
     watched: Watched,
+    listeners: Listeners,
     calls: PendingCalls,
     /// The newest applied index that any node showed.
     applied: u64,
@@ -91,6 +93,7 @@ impl Driver {
         link: watch::Sender<Link>,
         feed: Feed,
         watched: Watched,
+        listeners: Listeners,
     ) -> Self {
         Self {
             mark: options.mark.clone(),
@@ -99,6 +102,7 @@ impl Driver {
             link,
             feed,
             watched,
+            listeners,
             calls: PendingCalls::default(),
             applied: 0,
             next_endpoint: 0,
@@ -160,7 +164,7 @@ impl Driver {
         if self.failures.saturating_add(1) < self.nodes() {
             options.connect_timeout = options.connect_timeout.min(FIRST_LOOK);
         }
-        let (connection, pushes) = Connection::open(&options).await?;
+        let (connection, pushes) = Connection::open_for(&options, self.listeners.clone()).await?;
         let connected = connection.connected();
         if connected.restored {
             self.applied = 0;
@@ -225,7 +229,7 @@ impl Driver {
     fn take(&mut self, command: Option<Command>) -> Result<(), ClientError> {
         match command {
             Some(Command::Call { operation, reply, refusal }) => {
-                self.calls.add(operation, reply, refusal);
+                self.calls.add(*operation, reply, refusal);
                 Ok(())
             }
             Some(Command::Close) | None => Err(ClientError::Closed(CloseReason::local())),

@@ -5,7 +5,7 @@
 //! ends when its transport does. A [`Client`] stands on connections, one after the other: it finds
 //! a node that answers, repeats what was not answered, and resumes the pushes, so that its consumer
 //! sees each item once and in order whatever happens to nodes. Both offer the operations by the
-//! trait [`Calls`].
+//! traits [`Calls`] and [`AddedCalls`].
 //!
 //! What it leaves to others: what a request means (the node), and storing items (the application;
 //! with automatic acknowledgement off, it acknowledges what it has stored).
@@ -15,6 +15,8 @@ mod error;
 mod options;
 
 mod calls;
+
+mod added;
 
 mod tls;
 
@@ -34,6 +36,7 @@ mod driver;
 
 mod client;
 
+pub use added::{AddedCalls, AddedPushes};
 pub use calls::{AddMembers, Ask, Calls, RemoveMembers};
 pub use client::{AutoAck, Client, ClientOptions, FetchedToken, Link, TokenSource};
 pub use connection::{Connection, PendingReply, Pushes};

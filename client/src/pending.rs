@@ -8,7 +8,8 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use parking_lot::Mutex;
-use roost_protocol::{Effect, ErrorCode, OkBody, Operation};
+use roost_protocol::added::AddedOperation;
+use roost_protocol::{AnyAnswer, AnyOperation, Effect, ErrorCode, OkBody, Operation};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -26,8 +27,8 @@ pub(crate) type Refusal = Arc<Mutex<Option<ClientError>>>;
 /// A call without an answer.
 #[derive(Debug)]
 struct Call {
-    operation: Operation,
-    reply: oneshot::Sender<Result<OkBody, ClientError>>,
+    operation: AnyOperation,
+    reply: oneshot::Sender<Result<AnyAnswer, ClientError>>,
     attempts: u32,
     /// Whether an earlier attempt may have taken effect.
     unknown: bool,
@@ -38,9 +39,11 @@ struct Call {
 impl Call {
     /// Gives the caller a result. An error that says nothing of an earlier attempt, of which nobody knows
     /// the outcome, is told as lost.
-    fn end(self, result: Result<OkBody, ClientError>) {
+    fn end(self, result: Result<AnyAnswer, ClientError>) {
         // What has no name of its own may be refused because it had been done.
-        let known = !self.unknown || self.operation.kind().effect() == Effect::Named;
+        let is_named =
+            self.operation.kind().released().is_some_and(|kind| kind.effect() == Effect::Named);
+        let known = !self.unknown || is_named;
         let result = result.map_err(|error| match error {
             ClientError::Refused(_) if known => error,
             _ if !self.unknown || error.outcome_unknown() => error,
@@ -54,14 +57,14 @@ impl Call {
 /// How one attempt of a call ended.
 pub(crate) struct Attempt {
     ticket: Ticket,
-    result: Result<OkBody, ClientError>,
+    result: Result<AnyAnswer, ClientError>,
 }
 
 impl Attempt {
     /// What it told of who is online, if it asked that.
     pub(crate) fn online(&self) -> Option<&Presence> {
         match &self.result {
-            Ok(OkBody::Presence(online)) => Some(online),
+            Ok(AnyAnswer::Released(OkBody::Presence(online))) => Some(online),
             _ => None,
         }
     }
@@ -90,8 +93,8 @@ impl PendingCalls {
     /// Takes a new call.
     pub(crate) fn add(
         &mut self,
-        operation: Operation,
-        reply: oneshot::Sender<Result<OkBody, ClientError>>,
+        operation: AnyOperation,
+        reply: oneshot::Sender<Result<AnyAnswer, ClientError>>,
         refusal: Refusal,
     ) {
         let ticket = self.next_ticket;
@@ -117,10 +120,10 @@ impl PendingCalls {
                 self.waiting.remove(&ticket);
                 continue;
             }
-            match connection.try_submit(&call.operation) {
+            match connection.try_submit_any(&call.operation) {
                 Ok(Some(pending)) => {
                     call.refusal.lock().take();
-                    let attempt = pending.wait().map(move |result| Attempt { ticket, result });
+                    let attempt = pending.wait_any().map(move |result| Attempt { ticket, result });
                     self.attempts.push(attempt.boxed());
                     self.sent.extend(self.waiting.remove_entry(&ticket));
                 }
@@ -172,7 +175,8 @@ impl PendingCalls {
                 if node_answered { Settled::Answered(0) } else { Settled::PutOff }
             }
             result => {
-                let applied = result.as_ref().map_or(0, OkBody::applied);
+                let applied =
+                    if let Ok(AnyAnswer::Released(ok)) = &result { ok.applied() } else { 0 };
                 call.end(result);
                 Settled::Answered(applied)
             }
@@ -234,10 +238,17 @@ pub(crate) enum Settled {
 }
 
 /// Whether a request names a message or an item by its sequence; a reply does too.
-fn names_sequence(operation: &Operation) -> bool {
+fn names_sequence(operation: &AnyOperation) -> bool {
     match operation {
-        Operation::Post(post) => post.extras.reply_to.is_some(),
-        other => other.kind().names_sequence(),
+        AnyOperation::Released(Operation::Send(message), _) => {
+            message.body.wanted_thread().is_some()
+        }
+        AnyOperation::Released(Operation::Post(post), _) => {
+            post.extras.reply_to.or(post.message.body.wanted_thread()).is_some()
+        }
+        AnyOperation::Released(other, _) => other.kind().names_sequence(),
+        AnyOperation::Added(AddedOperation::Report(report)) => report.seq.is_some(),
+        AnyOperation::Added(other) => matches!(other, AddedOperation::Append(_)),
     }
 }
 
@@ -266,7 +277,7 @@ mod tests {
             let extras = Box::new(Extras { reply_to, silent: true, ..Extras::default() });
             let (reply, _answer) = oneshot::channel();
             let mut calls = PendingCalls::default();
-            calls.add(Operation::Post(Post { message, extras }), reply, Refusal::default());
+            calls.add(Operation::Post(Post { message, extras }).into(), reply, Refusal::default());
             calls.forget_sequences();
             assert_eq!(calls.len(), left);
         }
@@ -284,7 +295,8 @@ mod tests {
         for (operation, unknown, expected) in cases {
             let (reply, answer) = oneshot::channel();
             let (attempts, not_before, refusal) = (1, None, Refusal::default());
-            let call = Call { operation, reply, attempts, unknown, not_before, refusal };
+            let call =
+                Call { operation: operation.into(), reply, attempts, unknown, not_before, refusal };
             let refusal = ErrorBody::new(ErrorCode::NotAMember, "not a member");
             call.end(Err(ClientError::Refused(refusal)));
             let error = answer.await.unwrap().unwrap_err();
@@ -302,7 +314,7 @@ mod tests {
             let recall = Recall { conversation: "c".into(), seq: 1, client_id: "1".into() };
             let (reply, _answer) = oneshot::channel();
             let call = Call {
-                operation: Operation::Recall(recall),
+                operation: Operation::Recall(recall).into(),
                 reply,
                 attempts: 0,
                 unknown: false,

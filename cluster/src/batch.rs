@@ -24,6 +24,7 @@ impl Size {
     pub(crate) fn of(replica: &Replica, command: &Command) -> Self {
         let joining = match command.unguarded() {
             Command::CreateConversation { members, .. } => members.len() + 1,
+            Command::Create(creation) => creation.members.len() + 1,
             Command::AddMembers { members, .. } => members.len(),
             _ => 0,
         };

@@ -9,6 +9,7 @@ use roost_storage::parts::PartName;
 use roost_storage::{Fault, codec};
 
 use crate::latency::Report;
+use crate::live::{LiveContent, LiveEvent};
 use crate::mending::StatePart;
 use crate::runs::{Greeting, Run};
 use crate::succession::{Granted, Wish};
@@ -62,6 +63,16 @@ pub fn samples() -> Vec<Vec<u8>> {
         calls.push(Call::AskOnline { users: vec![user.clone(); 3] });
         calls.push(Call::Online { users: online.clone() });
         let typing = ConversationId::direct(&user, &user);
+        let piece = LiveContent::Piece { seq: 7, offset: 300, text: "hi".to_owned() };
+        let data = [("a".into(), "b".into())].into();
+        let signal = LiveContent::Signal { to: Some(user.clone()), kind: "call".into(), data };
+        let event = |content| LiveEvent {
+            conversation: typing.clone(),
+            user: user.clone(),
+            device: Some(device.clone()),
+            content,
+        };
+        calls.push(Call::Live { shard, applied: 300, events: [piece, signal].map(event).into() });
         calls.push(Call::Typing { shard, applied: 300, conversation: typing, user: user.clone() });
         let command = Command::Acknowledge { user: user.clone(), device: device.clone(), seq: 7 };
         let origin = Origin { incarnation: 3, batch: 300, attempt: 1 };

@@ -1,5 +1,5 @@
 //! What the cluster lets go of: expired and needless messages, what queues hold beyond what is kept of them, files
-//! that nothing holds, and users and large conversations that were deleted. Large conversations are converted to streams the same way.
+//! that nothing holds, old reports, and users and large conversations that were deleted. Large conversations are converted to streams the same way.
 //!
 //! The leader looks through all that is stored now and then, and proposes what it finds, so that all nodes let go of
 //! the same.
@@ -128,6 +128,29 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
         step: |view, search, now_ms| view.unheld_files(search, now_ms),
         has_ended: FileSearch::has_ended,
     };
+    let reports = Search {
+        every: expire_every,
+        found: "deleted reports that were open for too long",
+        begin: || false,
+        step: |view, is_done, now_ms| {
+            let step = view.expired_reports(now_ms)?;
+            *is_done = step.is_none();
+            Ok(step.into_iter().collect())
+        },
+        has_ended: |is_done| *is_done,
+    };
+    let names = Search {
+        every: expire_every.min(ERASE_EVERY),
+        found: "indexed the names of users and conversations from before the upgrade",
+        begin: || false,
+        step: |view, is_done, _| {
+            *is_done = !view.has_unindexed_names()?;
+            Ok(if *is_done { Vec::new() } else { vec![Command::IndexNames] })
+        },
+        has_ended: |is_done| *is_done,
+    };
+    host::spawn(run(node(), reports));
+    host::spawn(run(node(), names));
     host::spawn(run(node(), files));
     host::spawn(run(node(), members));
     host::spawn(run(node(), streams));

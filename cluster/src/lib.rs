@@ -46,6 +46,7 @@ mod forward;
 mod handover;
 mod latency;
 mod linger;
+mod live;
 mod member;
 mod mending;
 mod newcomer;
@@ -70,6 +71,7 @@ pub use files::{FileError, FileStatus, FileWriter};
 pub use fitness::Unfit;
 pub use latency::{LatencyAdvice, LatencyStatus, PeerLatency};
 pub use letting_go::EXPIRE_EVERY;
+pub use live::{Gap, LiveContent, LiveEvent};
 pub use mending::{fetch_state, state_part};
 pub use nodes::{NodeChange, NodeChangeError, NodeChanged};
 pub use presence::{MAX_USERS_PER_CALL, OnlineDevice, OnlineUser, Silent};
@@ -270,6 +272,13 @@ pub trait Observer: Send + Sync + 'static {
     }
     /// A member of this conversation is typing, at another node.
     fn typing(&self, conversation: &ConversationId, user: &UserId, members: &Members);
+    /// Signals and pieces have come from a peer; returns what is missing before some of the pieces.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the store.
+    fn live(&self, _view: &View<'_>, _events: Vec<LiveEvent>) -> Result<Vec<Gap>, Fault> {
+        Ok(Vec::new())
+    }
     /// This replica is [unfit](Cluster::unfit) to serve: its clients are to go to other nodes.
     fn turn_away(&self) {}
     /// This node stopped at a fault and neither votes nor serves any more.

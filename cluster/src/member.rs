@@ -87,6 +87,7 @@ impl Answers for Member {
             | Call::StorePart { shard, .. }
             | Call::FetchPart { shard, .. }
             | Call::Filled { shard, .. }
+            | Call::Live { shard, .. }
                 if shard != self.route.shard =>
             {
                 Answer::Refused(format!("shard {} is not on this node", shard.0))
@@ -130,6 +131,9 @@ impl Answers for Member {
             Call::FetchPart { name, part, .. } => transfer::give(&self.route, name, part).await,
             Call::Filled { index, ttl_ms, .. } => {
                 Answer::Filled(members::fills(&self.route, index, deadline(ttl_ms)).await)
+            }
+            Call::Live { applied, events, .. } => {
+                crate::live::told(&self.route, Arc::clone(&self.observer), applied, events).await
             }
             Call::Past { .. } => Answer::Past(Past::of(&self.route)),
             Call::Traced { requests, .. } => {

@@ -105,7 +105,12 @@ impl Cluster {
         self.tell(peer, &call, self.inner.route.deadline(TELL_TIMEOUT)).await.map(drop)
     }
 
-    async fn tell(&self, peer: NodeId, call: &Call, deadline: Instant) -> Result<Answer, Silent> {
+    pub(crate) async fn tell(
+        &self,
+        peer: NodeId,
+        call: &Call,
+        deadline: Instant,
+    ) -> Result<Answer, Silent> {
         let route = &self.inner.route;
         let is_lost = || route.upkeep.peers().get(&peer).is_some_and(|it| !it.reached);
         if route.replica.is_replica(peer) && is_lost() {

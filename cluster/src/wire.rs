@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::agreement::Standing;
 use crate::claims::Claim;
 use crate::latency::Report;
+use crate::live::{Gap, LiveEvent};
 use crate::mending::StatePart;
 use crate::newcomer::Past;
 use crate::runs::Greeting;
@@ -102,6 +103,8 @@ pub(crate) enum Call {
     FetchPart { shard: ShardId, name: PartName, part: Part },
     /// Have you every part that was committed up to this entry? Wait for that so long.
     Filled { shard: ShardId, index: u64, ttl_ms: u64 },
+    /// Tell your clients of these, once you have applied this index. It comes with the tenth rules.
+    Live { shard: ShardId, applied: u64, events: Vec<LiveEvent> },
 }
 
 /// Why a leader's work was not done.
@@ -162,6 +165,8 @@ pub(crate) enum Answer {
     Part(Option<Bytes>),
     /// To [`Call::Filled`].
     Filled(bool),
+    /// To [`Call::Live`].
+    Gaps(Vec<Gap>),
 }
 
 /// Which kind of call [`Call::Raft`] is, as `serde` counts them.

@@ -7,7 +7,8 @@ use bytes::{BufMut as _, Bytes, BytesMut};
 use serde::Serialize;
 use serde::de::{DeserializeSeed, IgnoredAny};
 
-use crate::additions::{WholeAnswer, WholeReply, WholeRequest};
+use crate::additions::{WholeAnswer, WholeReply};
+use crate::code::ErrorCode;
 use crate::decode_request::{EnvelopeSeed, RequestError};
 use crate::decode_server::{Pass, ServerSeed};
 use crate::frame::{FrameHeader, HEADER_BYTES};
@@ -17,6 +18,7 @@ use crate::mend::{Mended, mend};
 use crate::reply::{Push, ServerFrame};
 use crate::request::{OperationKind, Request, RequestRef};
 use crate::websocket::{self, Opcode};
+use crate::whole::{AnyAnswer, AnyFrame, AnyKind, AnyOperation, AnyPush, AnyRequest};
 
 /// How envelopes travel on a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -68,6 +70,11 @@ impl Framing {
         self.envelope(|out| self.encoding().encode(&WholeReply { id, ok }, out))
     }
 
+    /// The same for a push of any version.
+    pub fn push(self, push: &AnyPush) -> Bytes {
+        self.envelope(|out| self.encoding().encode(push, out))
+    }
+
     fn envelope(self, encode: impl FnOnce(&mut Vec<u8>)) -> Bytes {
         SCRATCH.with_borrow_mut(|scratch| {
             scratch.clear();
@@ -114,6 +121,21 @@ impl Encoding {
         self.encode(&request, out.writer());
     }
 
+    /// Appends a request for any operation; as a QUIC frame if it is to be `framed`.
+    pub fn encode_any_request(
+        self,
+        id: u64,
+        operation: &AnyOperation,
+        framed: bool,
+        out: &mut BytesMut,
+    ) {
+        let header = framed.then(|| FrameHeader::reserve(out));
+        self.encode(&AnyRequest(id, operation), (&mut *out).writer());
+        if let Some(header) = header {
+            header.fill(out);
+        }
+    }
+
     /// A node's envelope as bytes.
     pub fn server_bytes(self, frame: &ServerFrame) -> Bytes {
         Framing::Bare(self).server_frame(frame)
@@ -153,14 +175,29 @@ impl Encoding {
     /// # Errors
     /// [`RequestError::BadFrame`] ends the connection; [`RequestError::Refused`] is answered.
     pub fn decode_request(self, bytes: &[u8]) -> Result<Request, RequestError> {
-        self.decode_whole_request(bytes).map(|(request, _)| request)
+        match self.decode_any_request(bytes)? {
+            (id, AnyOperation::Released(operation, additions)) if !additions.keeps_body => {
+                Ok(Request { id, operation })
+            }
+            (id, other) => {
+                let operation = other.kind().released();
+                let (code, message) = match operation {
+                    Some(_) => (ErrorCode::BadRequest, "`body` is missing".to_owned()),
+                    None => (
+                        ErrorCode::UnknownOperation,
+                        format!("unknown operation `{}`", other.kind().as_str()),
+                    ),
+                };
+                Err(RequestError::Refused { id, operation, code, message })
+            }
+        }
     }
 
-    /// Reads a request, with the fields that its operation's type has no place for.
+    /// Reads a request for any operation: its ID, and the operation with all its fields.
     ///
     /// # Errors
     /// As [`Encoding::decode_request`].
-    pub fn decode_whole_request(self, bytes: &[u8]) -> Result<WholeRequest, RequestError> {
+    pub fn decode_any_request(self, bytes: &[u8]) -> Result<(u64, AnyOperation), RequestError> {
         match self {
             Self::Json => {
                 let text = std::str::from_utf8(bytes)
@@ -181,6 +218,25 @@ impl Encoding {
         bytes: &[u8],
         operation: &dyn Fn(u64) -> Option<OperationKind>,
     ) -> Result<Option<ServerFrame>, FrameError> {
+        Ok(match self.decode_any_server(bytes, &|id| operation(id).map(AnyKind::Released))? {
+            Some(AnyFrame::Outcome(id, Ok(AnyAnswer::Released(ok)))) => {
+                Some(ServerFrame::Reply { id, ok })
+            }
+            Some(AnyFrame::Outcome(id, Err(error))) => Some(ServerFrame::Error { id, error }),
+            Some(AnyFrame::Push(AnyPush::Released(push))) => Some(ServerFrame::Push(push)),
+            _ => None,
+        })
+    }
+
+    /// The same, with the responses and pushes that were added since [`ServerFrame`] was released.
+    ///
+    /// # Errors
+    /// As [`Encoding::decode_server`].
+    pub fn decode_any_server(
+        self,
+        bytes: &[u8],
+        operation: &dyn Fn(u64) -> Option<AnyKind>,
+    ) -> Result<Option<AnyFrame>, FrameError> {
         let mut id = None;
         // A second pass knows the id, and so does not ask for a third.
         for _ in 0..2 {
@@ -209,7 +265,7 @@ const NO_OBJECT: RequestError =
     RequestError::BadFrame("not an object in this connection's encoding");
 
 /// A request in JSON. What the parser dislikes inside an envelope is mended, or costs that request.
-fn json_request(text: &str) -> Result<WholeRequest, RequestError> {
+fn json_request(text: &str) -> Result<(u64, AnyOperation), RequestError> {
     if let Ok(envelope) = from_json(EnvelopeSeed::default(), text) {
         return envelope.into_request();
     }
@@ -223,7 +279,7 @@ fn json_request(text: &str) -> Result<WholeRequest, RequestError> {
 }
 
 /// A request in MessagePack.
-fn msgpack_request(bytes: &[u8]) -> Result<WholeRequest, RequestError> {
+fn msgpack_request(bytes: &[u8]) -> Result<(u64, AnyOperation), RequestError> {
     use rmp_serde::decode::Error;
 
     let id = Cell::new(None);

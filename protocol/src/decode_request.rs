@@ -1,4 +1,4 @@
-//! From a frame's bytes to a [`Request`], or to the answer that it deserves.
+//! From a frame's bytes to a [`Request`](crate::Request), or to the answer that it deserves.
 //!
 //! A request that cannot be carried out still has an id, and its client waits for an answer: so
 //! this decoder reads the whole envelope first and judges the fields afterwards, by name. Messages
@@ -10,12 +10,12 @@ use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
-use crate::additions::{self, WholeRequest};
 use crate::code::ErrorCode;
 use crate::fields::Refusal;
 use crate::mend::REPLACEMENT;
-use crate::request::{OperationKind, Request};
+use crate::request::OperationKind;
 use crate::value::{Budget, KeySeed, Value, ValueSeed, no_object, skip_value};
+use crate::whole::{AnyKind, AnyOperation};
 
 /// Why bytes are no request that could be carried out.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -28,7 +28,7 @@ pub enum RequestError {
     Refused {
         /// The request's id.
         id: u64,
-        /// What it asks for, if that is known and one thing.
+        /// What it asks for, if that is one released operation.
         operation: Option<OperationKind>,
         /// `bad_request`, `too_large` or `unknown_operation`.
         code: ErrorCode,
@@ -46,7 +46,7 @@ impl RequestError {
 }
 
 /// What people write and read: where half a character was, they see that something is missing.
-const FREE_TEXTS: [&str; 2] = ["body", "name"];
+const FREE_TEXTS: [&str; 3] = ["body", "name", "reason"];
 
 /// Reads an envelope's fields; the caller checks that nothing follows.
 #[derive(Default)]
@@ -58,7 +58,7 @@ pub(crate) struct EnvelopeSeed<'i> {
 /// An envelope whose fields nobody has judged.
 pub(crate) struct Envelope<'de> {
     id: Option<u64>,
-    operation: Option<(OperationKind, Value<'de>)>,
+    operation: Option<(AnyKind, Value<'de>)>,
     /// The first key that is neither `id` nor an operation.
     unknown: Option<Cow<'de, str>>,
     operations: usize,
@@ -90,7 +90,7 @@ impl<'de> Visitor<'de> for EnvelopeSeed<'_> {
                 if let Some(told) = self.id {
                     told.set(envelope.id);
                 }
-            } else if let Some(kind) = OperationKind::from_text(&key) {
+            } else if let Some(kind) = AnyKind::from_text(&key) {
                 let value = map.next_value_seed(ValueSeed::new(&mut budget))?;
                 envelope.operation = Some((kind, value));
                 envelope.operations += 1;
@@ -118,10 +118,10 @@ impl Envelope<'_> {
     }
 
     /// Judges the fields.
-    pub(crate) fn into_request(self) -> Result<WholeRequest, RequestError> {
+    pub(crate) fn into_request(self) -> Result<(u64, AnyOperation), RequestError> {
         let id =
             self.id.ok_or(RequestError::BadFrame("`id` is missing or not an unsigned integer"))?;
-        let operation = self.operation.as_ref().map(|(kind, _)| *kind);
+        let operation = self.operation.as_ref().and_then(|(kind, _)| kind.released());
         let operation = operation.filter(|_| self.operations == 1);
         let refused = |code, message| RequestError::Refused { id, operation, code, message };
         if self.operations > 1 {
@@ -129,9 +129,9 @@ impl Envelope<'_> {
         }
         match (self.operation, self.unknown) {
             (Some((kind, value)), _) => {
-                let (operation, additions) = additions::read(kind, value)
+                let operation = AnyOperation::read(kind, value)
                     .map_err(|Refusal { code, message }| refused(code, message))?;
-                Ok((Request { id, operation }, additions))
+                Ok((id, operation))
             }
             (None, Some(name)) => {
                 let name: String = name.chars().filter(|c| !c.is_control()).take(32).collect();

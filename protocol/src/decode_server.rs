@@ -1,4 +1,4 @@
-//! From a frame's bytes to a [`ServerFrame`], on the client's side.
+//! From a frame's bytes to an [`AnyFrame`], on the client's side.
 //!
 //! A reply's shape depends on the request that it answers, which only the client knows. The decoder
 //! asks for it by id. A node writes the id first, so that one pass does; if `ok` comes before `id`,
@@ -8,22 +8,23 @@ use std::fmt;
 
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, Visitor};
 
-use crate::reply::{ErrorBody, OkBody, Push, ServerFrame};
-use crate::request::OperationKind;
+use crate::added::AddedPush;
+use crate::reply::{ErrorBody, Push};
 use crate::value::KeySeed;
+use crate::whole::{AnyAnswer, AnyFrame, AnyKind};
 
 /// Reads an envelope from a node.
 pub(crate) struct ServerSeed<'f> {
     /// The id, when an earlier pass found it.
     pub(crate) id: Option<u64>,
     /// Which operation a request in flight asked for.
-    pub(crate) operation: &'f dyn Fn(u64) -> Option<OperationKind>,
+    pub(crate) operation: &'f dyn Fn(u64) -> Option<AnyKind>,
 }
 
 /// What one pass found.
 pub(crate) enum Pass {
     /// The envelope.
-    Frame(ServerFrame),
+    Frame(AnyFrame),
     /// An `ok` came before this id: read again.
     Again { id: u64 },
     /// A reply to no request in flight, or an envelope of a later version.
@@ -64,32 +65,38 @@ impl<'de> Visitor<'de> for ServerSeed<'_> {
                     Some(Some(kind)) => ok = Some(map.next_value_seed(OkSeed(kind))?),
                 },
                 "error" => error = Some(map.next_value::<ErrorBody>()?),
-                "items" => push = Some(Push::Items(map.next_value()?)),
-                "typing" => push = Some(Push::Typing(map.next_value()?)),
-                "presence" => push = Some(Push::Presence(map.next_value()?)),
-                "closing" => push = Some(Push::Closing(map.next_value()?)),
+                "items" => push = Some(Push::Items(map.next_value()?).into()),
+                "typing" => push = Some(Push::Typing(map.next_value()?).into()),
+                "presence" => push = Some(Push::Presence(map.next_value()?).into()),
+                "closing" => push = Some(Push::Closing(map.next_value()?).into()),
+                "signal" => push = Some(AddedPush::Signal(map.next_value()?).into()),
+                "piece" => push = Some(AddedPush::Piece(map.next_value()?).into()),
+                "profile" => push = Some(AddedPush::Profile(map.next_value()?).into()),
                 _ => {
                     map.next_value::<de::IgnoredAny>()?;
                 }
             }
         }
         Ok(match (id, ok, error, push) {
-            (Some(id), Some(ok), _, _) => Pass::Frame(ServerFrame::Reply { id, ok }),
-            (Some(id), None, Some(error), _) => Pass::Frame(ServerFrame::Error { id, error }),
+            (Some(id), Some(ok), _, _) => Pass::Frame(AnyFrame::Outcome(id, Ok(ok))),
+            (Some(id), None, Some(error), _) => Pass::Frame(AnyFrame::Outcome(id, Err(error))),
             (Some(id), None, None, _) if early_ok => Pass::Again { id },
-            (None, None, None, Some(push)) => Pass::Frame(ServerFrame::Push(push)),
+            (None, None, None, Some(push)) => Pass::Frame(AnyFrame::Push(push)),
             _ => Pass::Unknown,
         })
     }
 }
 
 /// Reads the answer to one operation.
-struct OkSeed(OperationKind);
+struct OkSeed(AnyKind);
 
 impl<'de> DeserializeSeed<'de> for OkSeed {
-    type Value = OkBody;
+    type Value = AnyAnswer;
 
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<OkBody, D::Error> {
-        self.0.read_ok(deserializer)
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<AnyAnswer, D::Error> {
+        match self.0 {
+            AnyKind::Released(kind) => kind.read_ok(deserializer).map(AnyAnswer::Released),
+            AnyKind::Added(kind) => kind.read_ok(deserializer),
+        }
     }
 }

@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 
 use compact_str::CompactString;
 
+use crate::additions::{Joining, WholeTerms};
 use crate::body::Body;
 use crate::code::ErrorCode;
 use crate::limits::{MAX_ID_BYTES, MAX_MARK_BYTES, MAX_REQUEST_VALUES, MAX_USERS_PER_REQUEST};
-use crate::model::{Device, DeviceKind, Past, Retention, Terms, Who};
+use crate::model::{Device, DeviceKind, Past, Retention, Who};
 use crate::request::Target;
 use crate::value::Value;
 
@@ -110,10 +111,14 @@ impl<'de> Fields<'de> {
         self.take(name).map_or(Ok(Vec::new()), |value| list(name, value, most))
     }
 
+    /// Whether a field is there.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.0.iter().any(|(key, value)| key == name && !matches!(value, Value::Null))
+    }
+
     /// Whether there is no body.
     pub(crate) fn lacks_body(&self) -> bool {
-        let is_body = |key: &str| key == "body" || key == "body_base64";
-        !self.0.iter().any(|(key, value)| is_body(key) && !matches!(value, Value::Null))
+        !self.has("body") && !self.has("body_base64")
     }
 
     /// A small map of texts.
@@ -245,13 +250,18 @@ impl<'de> Fields<'de> {
         })
     }
 
-    pub(crate) fn terms(&mut self) -> Result<Terms, Refusal> {
+    pub(crate) fn terms(&mut self) -> Result<WholeTerms, Refusal> {
         let mut fields = Fields::new("terms", self.take("terms").unwrap_or(Value::Null))?;
-        Ok(Terms {
+        Ok(WholeTerms {
             write: fields.optional_word("write", Who::from_text)?,
             add: fields.optional_word("add", Who::from_text)?,
             change: fields.optional_word("change", Who::from_text)?,
             history: fields.optional_word("history", Past::from_text)?,
+            join: fields.optional_word("join", |text| match text {
+                "added" => Some(Joining::Added),
+                "anyone" => Some(Joining::Anyone),
+                _ => None,
+            })?,
         })
     }
 

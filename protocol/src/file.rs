@@ -119,12 +119,3 @@ impl FileRef {
         f.list("files", MAX_FILES_PER_MESSAGE)?.into_iter().map(read).collect()
     }
 }
-
-/// The files in a body.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Files {
-    /// Of a message to send.
-    Wanted(Vec<FileRef>),
-    /// Of a message that was sent.
-    Attached(Vec<Attachment>),
-}

@@ -10,7 +10,7 @@
 //! is the client's. `docs/protocol.md` describes the protocol in full.
 //!
 //! Reading order: [`limits`], [`code`], [`body`], [`model`], [`message`], [`more`], [`item`], [`operation`], [`request`],
-//! [`reply`], then the
+//! [`reply`], [`added`], then the
 //! codecs.
 
 pub mod limits;
@@ -33,6 +33,8 @@ pub mod request;
 
 pub mod reply;
 
+pub mod added;
+
 mod additions;
 mod codec;
 mod decode_request;
@@ -47,9 +49,10 @@ pub mod size;
 #[cfg(feature = "schema")]
 pub mod schema;
 mod value;
+mod whole;
 
-pub use additions::{Additions, WholeAnswer, WholeRequest};
-pub use body::Body;
+pub use additions::{Additions, Joining, SummaryAdditions, WholeAnswer, WholeTerms};
+pub use body::{Body, Status};
 pub use code::{CloseCode, ErrorCode};
 pub use codec::{Encoding, FrameError, Framing};
 pub use compact_str::{CompactString, format_compact};
@@ -65,6 +68,7 @@ pub use more::{Extras, More, Post, Reaction};
 pub use operation::{Ask, Effect, Operation, OperationKind};
 pub use reply::{ErrorBody, OkBody, Push, ServerFrame};
 pub use request::{Request, RequestRef, Target, Token};
+pub use whole::{AnyAnswer, AnyFrame, AnyKind, AnyOperation, AnyPush};
 
 /// The ALPN protocol name on QUIC.
 pub const ALPN: &[u8] = b"roost/1";

@@ -32,6 +32,16 @@ pub const MAX_MENTIONS: usize = 50;
 pub const MAX_DATA_BYTES: usize = 2 * 1024;
 /// Longest reaction, in bytes.
 pub const MAX_REACTION_BYTES: usize = 64;
+/// Longest key of a conversation, in bytes.
+pub const MAX_CONVERSATION_KEY_BYTES: usize = 256;
+/// Longest reason of a report, in bytes.
+pub const MAX_REASON_BYTES: usize = 1_024;
+/// Most bytes of a signal's data, names included: enough for a WebRTC offer with audio and video.
+pub const MAX_SIGNAL_BYTES: usize = 16 * 1024;
+/// A streaming message is marked as interrupted after this long without an `append`, in milliseconds.
+pub const STREAMING_SILENCE_MS: u64 = 15_000;
+/// How long a message may be streaming, in milliseconds (half an hour).
+pub const MAX_STREAMING_MS: u64 = 30 * 60 * 1_000;
 /// Most users that one request may name.
 pub const MAX_USERS_PER_REQUEST: usize = 1_000;
 /// Most users whose profiles one request may read.

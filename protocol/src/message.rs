@@ -8,7 +8,7 @@ use serde::de::{self, Visitor};
 use serde::ser::SerializeMap as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::body::{Body, serialize_files};
+use crate::body::{Body, Status, serialize_files};
 use crate::file::Attachment;
 use crate::more::{Extras, More, Reaction};
 
@@ -39,6 +39,11 @@ impl Message {
     pub fn files(&self) -> &[Attachment] {
         self.body.attachments()
     }
+
+    /// Where it stands in threads, and whether its text is complete.
+    pub fn status(&self) -> Status {
+        self.body.status().copied().unwrap_or_default()
+    }
 }
 
 impl Serialize for Message {
@@ -47,6 +52,7 @@ impl Serialize for Message {
         let optional = usize::from(self.content_type.is_some())
             + usize::from(self.expires_at_ms.is_some())
             + usize::from(!self.files().is_empty())
+            + self.body.status().map_or(0, Status::fields)
             + self.more.as_ref().map_or(0, |more| more.fields());
         let mut map = serializer.serialize_map(Some(5 + optional))?;
         map.serialize_entry("seq", &self.seq)?;
@@ -64,6 +70,7 @@ impl Serialize for Message {
             more.serialize_entries(&mut map)?;
         }
         serialize_files(&mut map, self.files())?;
+        self.body.status().map_or(Ok(()), |status| status.serialize_entries(&mut map))?;
         map.end()
     }
 }
@@ -122,6 +129,25 @@ pub(crate) struct WireMessage {
     /// Its files.
     #[serde(default)]
     files: Vec<Attachment>,
+    /// The first message of the thread that it is a reply in.
+    #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(value_type = crate::schema::Seq))]
+    thread: Option<u64>,
+    /// How many replies the thread that it starts has; absent for none.
+    #[serde(default)]
+    reply_count: u64,
+    /// The newest reply that was sent in that thread, even if it is gone.
+    #[serde(default)]
+    last_reply: u64,
+    /// Whether its text is still arriving, in `piece` pushes. An edit ends that.
+    #[serde(default)]
+    streaming: bool,
+    /// Whether its text stopped arriving before it was complete.
+    #[serde(default)]
+    interrupted: bool,
+    /// Whether it counts as unread and causes a notification, although it is a `system` message.
+    #[serde(default)]
+    notify: bool,
 }
 
 impl TryFrom<WireMessage> for Message {
@@ -137,13 +163,16 @@ impl TryFrom<WireMessage> for Message {
         };
         let WireMessage { reply_to, mentions, data, silent, .. } = wire;
         let WireMessage { system, edited_at_ms, reactions, .. } = wire;
+        let WireMessage { thread, reply_count, last_reply, streaming, interrupted, notify, .. } =
+            wire;
+        let status = Status { thread, reply_count, last_reply, streaming, interrupted, notify };
         let extras = Extras { reply_to, mentions, data, silent };
         let more = More { extras, system, edited_at_ms, reactions };
         Ok(Self {
             seq: wire.seq,
             sender: wire.sender,
             at_ms: wire.at_ms,
-            body: body.with_attachments(wire.files),
+            body: body.sent_with(wire.files, status),
             content_type: wire.content_type,
             client_id: wire.client_id.ok_or("a message must have a `client_id`")?,
             expires_at_ms: wire.expires_at_ms,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use compact_str::CompactString;
 
-use crate::body::Body;
+use crate::body::{Body, Status};
 use crate::file::Attachment;
 use crate::limits::MAX_FRAME_BYTES;
 use crate::message::Message;
@@ -24,7 +24,7 @@ pub(crate) const MESSAGE_FIELDS: usize = 200;
 /// The same of an item, without its message.
 pub(crate) const ITEM_FIELDS: usize = 160;
 /// The same of a conversation, with its additions, without its last message.
-const SUMMARY_FIELDS: usize = 664;
+const SUMMARY_FIELDS: usize = 680;
 /// The same of a device that is online.
 const ONLINE_FIELDS: usize = 80;
 /// The same of a member, and of what it reacts with.
@@ -59,7 +59,7 @@ impl Message {
             + self.client_id.len()
             + self.content_type.as_ref().map_or(0, |text| text.len());
         let more = self.more.as_ref().map_or(0, |more| more.encoded_most());
-        MESSAGE_FIELDS + LONGEST_BYTE * (texts + self.body.len()) + 16 + more + self.files_bound()
+        MESSAGE_FIELDS + LONGEST_BYTE * (texts + self.body.len()) + 16 + more + self.added_bound()
     }
 
     /// An upper bound of its encoded length, in bytes.
@@ -70,11 +70,12 @@ impl Message {
             + self.content_type.as_deref().map_or(0, text)
             + body(&self.body)
             + self.more.as_ref().map_or(0, |more| more.encoded_bound())
-            + self.files_bound()
+            + self.added_bound()
     }
 
-    fn files_bound(&self) -> usize {
-        self.files().iter().map(Attachment::encoded_bound).sum()
+    fn added_bound(&self) -> usize {
+        let status = self.body.status().map_or(0, |_| Status::BOUND);
+        status + self.files().iter().map(Attachment::encoded_bound).sum::<usize>()
     }
 }
 

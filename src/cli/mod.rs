@@ -14,7 +14,7 @@ use roost_config::quote::{abridge, escape_except};
 use roost_config::variables::without_empty;
 use roost_tools::{
     bench, dev, disk, exit, filter, group, health, history, keys, node, open, output, policy,
-    prove, queue, replay, send, status, tail, token, upgrade, user, wait, webhook,
+    prove, queue, replay, report, send, status, tail, token, upgrade, user, wait, webhook,
 };
 
 mod owner;
@@ -53,6 +53,7 @@ enum Command {
     Queue(queue::Queue),
     Disk(disk::Disk),
     User(user::User),
+    Report(report::Report),
     Check(check::Check),
     Backup(backup::Backup),
     Restore(restore::Restore),
@@ -103,6 +104,7 @@ pub fn main() -> ExitCode {
         Command::Queue(queue) => run(queue.run()),
         Command::Disk(disk) => run(disk.run()),
         Command::User(user) => run(user.run()),
+        Command::Report(report) => run(report.run()),
         Command::Check(check) => run(check.run()),
         Command::Backup(backup) => run(backup.run()),
         Command::Restore(restore) => run(restore.run()),

@@ -4,6 +4,7 @@
 //! deterministic: each command gives a [`Reply`] or a [`Rejection`], the same on every node, and
 //! [`Effect`]s that tell the node which queues grew.
 
+mod application;
 mod condition;
 mod facts;
 mod outcome;
@@ -13,6 +14,7 @@ use bytes::Bytes;
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
+pub use self::application::{Amendment, Creation, Details};
 pub use self::condition::{Condition, Ground, Guarded};
 pub use self::facts::Reach;
 pub use self::outcome::{Effect, Outcome, Rejection, Reply};
@@ -25,8 +27,8 @@ pub use self::parts::{
 use crate::eviction::EvictStep;
 use crate::feed::{Answer, FeedKept, FullAnswer, WebhookSettings};
 use crate::model::{
-    ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, FileId, Part, Retention,
-    Role, Trace, Upload, UserId, WebhookId,
+    ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, FileId, Part, Reported,
+    Retention, Role, Trace, Upload, UserId, WebhookId,
 };
 use crate::note::About;
 
@@ -530,4 +532,32 @@ pub enum Command {
         /// At most as many.
         files: Vec<FileId>,
     },
+    /// Creates a group or channel with a key, picture, data or terms. Since the tenth rules, like those below.
+    Create(Box<Creation>),
+    /// Edits a message's body or data, or interrupts one that is streaming.
+    Amend(Box<Amendment>),
+    /// Makes a user a member of an [open](crate::model::Terms::is_open) conversation, never its owner.
+    Join {
+        /// Who joins.
+        user: UserId,
+        /// What.
+        conversation: ConversationId,
+    },
+    /// Opens a report, unless the reporter has an open one with the same subject and reason.
+    Report {
+        /// Who reports.
+        reporter: UserId,
+        /// Another user, or a message of another user that the reporter sees.
+        subject: Reported,
+        /// Why.
+        reason: CompactString,
+    },
+    /// Deletes the report with this number.
+    CloseReport(u64),
+    /// Deletes those of the [oldest](crate::limits::REPORTS_PER_STEP) reports whose time is up: the nodes' own.
+    ExpireReports,
+    /// Notes that these users are connected, or were a moment ago: the nodes' own. Unknown and deleted ones are passed over.
+    Seen(Vec<UserId>),
+    /// Indexes the next names from before the tenth rules: the nodes' own, once after an upgrade.
+    IndexNames,
 }

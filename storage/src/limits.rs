@@ -128,6 +128,20 @@ pub const DELIVERED_FILE_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
 pub const FILES_PER_STEP: usize = 500;
 /// Parts after which a command deletes no further file.
 pub const DROPPED_PARTS: u32 = 2_048;
+/// Longest key of a conversation, in bytes.
+pub const MAX_CONVERSATION_KEY_BYTES: usize = 256;
+/// Users or conversations at which one page of a list looks, deleted ones included.
+pub const LISTED_PER_PAGE: usize = 4 * MAX_PAGE;
+/// Names from before the tenth rules that one command indexes. Builds that look for bugs take several steps with few.
+pub const NAMES_PER_STEP: usize = if cfg!(feature = "planted") { 3 } else { 500 };
+/// Longest reason of a report, in bytes.
+pub const MAX_REASON_BYTES: usize = 1_024;
+/// Most open reports that one user has made.
+pub const MAX_OPEN_REPORTS: usize = 100;
+/// How long a report stays open at most, in milliseconds (90 days).
+pub const REPORT_KEPT_MS: u64 = 90 * 24 * 60 * 60 * 1_000;
+/// Reports at which one step of their expiry, or of a user's deletion, looks.
+pub const REPORTS_PER_STEP: usize = 16;
 /// Longest note.
 pub const MAX_NOTE_BYTES: usize = 4 * 1024;
 /// Most settings that a cluster's nodes share.
@@ -237,5 +251,7 @@ const _: () = assert!(
         <= MAX_VALUE_BYTES
 );
 const _: () = assert!(MAX_BANNED * (MAX_ID_BYTES + 2) <= MAX_VALUE_BYTES);
+const _: () = assert!(MAX_NAME_BYTES + MAX_ID_BYTES + 5 <= MAX_KEY_BYTES);
+const _: () = assert!(MAX_CONVERSATION_KEY_BYTES + 3 <= MAX_KEY_BYTES);
 const _: () = assert!(CLOCK_SKEW_MS <= EXPIRED_KEPT_MS);
 const _: () = assert!(CLOCK_SKEW_MS < TIME_JUMP_MS);

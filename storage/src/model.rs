@@ -8,6 +8,7 @@ mod id;
 mod item;
 mod more;
 mod people;
+mod report;
 mod retention;
 mod stored;
 
@@ -25,10 +26,11 @@ pub use self::file::{
 };
 pub use self::id::{ClientId, ConversationId, DeviceId, InvalidId, SettingId, UserId, WebhookId};
 pub use self::item::{Item, ItemContent};
-pub use self::more::{Card, Extras, More, Reaction, Tone};
+pub use self::more::{Card, Extras, More, Progress, Reaction, Replies, Tone};
 pub use self::people::{
     Contact, Deletion, Erasing, Relation, Reuse, Stay, Terms, Trace, Who, Wishes,
 };
+pub use self::report::{Report, Reported};
 pub(crate) use self::retention::Lifetimes;
 pub use self::retention::{LetGo, Retention};
 use self::stored::{StoredConversation, StoredDevice, StoredMessage};
@@ -253,7 +255,23 @@ impl Message {
 
     /// Whether it says something that it did not when it was sent.
     pub(crate) fn has_changed(&self) -> bool {
-        self.changed.is_some() || self.more.as_ref().is_some_and(|more| !more.reactions.is_empty())
+        let is_answered = |more: &More| !more.reactions.is_empty() || more.extras.replies.last > 0;
+        self.changed.is_some() || self.more.as_deref().is_some_and(is_answered)
+    }
+
+    /// The first message of the thread that it is a reply in.
+    pub fn thread(&self) -> Option<u64> {
+        self.more.as_ref()?.extras.thread
+    }
+
+    /// The replies in the thread that it starts.
+    pub fn replies(&self) -> Replies {
+        self.more.as_ref().map_or_else(Replies::default, |more| more.extras.replies)
+    }
+
+    /// Whether it is or was streaming.
+    pub fn progress(&self) -> Progress {
+        self.more.as_ref().map_or(Progress::Whole, |more| more.extras.progress)
     }
 
     /// The files that it holds.
@@ -263,7 +281,9 @@ impl Message {
 
     /// Whether it counts as unread, and is notified of.
     pub fn counts(&self) -> bool {
-        self.more.as_ref().is_none_or(|more| more.extras.tone == Tone::Normal)
+        self.more
+            .as_ref()
+            .is_none_or(|more| matches!(more.extras.tone, Tone::Normal | Tone::Notice))
     }
 
     /// Whether its lifetime goes on.
@@ -326,4 +346,6 @@ pub enum UserChange {
     Appeared,
     /// A device was registered or removed.
     Devices,
+    /// Its profile changed. Since the tenth rules.
+    Profile,
 }

@@ -6,7 +6,7 @@ mod websocket;
 use std::net::SocketAddr;
 
 use bytes::{Bytes, BytesMut};
-use roost_protocol::{Encoding, Operation, RequestRef};
+use roost_protocol::{AnyKind, AnyOperation, Encoding, Operation, RequestRef};
 
 pub use quic::QuicSocket;
 
@@ -39,17 +39,42 @@ pub(crate) async fn open(options: &ConnectOptions) -> Result<(Sink, Source), Cli
     }
 }
 
-/// A request as the transport writes it.
-pub(crate) fn encode(transport: Transport, id: u64, operation: &Operation) -> Bytes {
-    let request = RequestRef { id, operation };
-    let mut out = BytesMut::new();
-    match transport {
-        Transport::Quic => Encoding::encode_request_framed(request, &mut out),
-        Transport::WebSocketJson | Transport::WebSocketMessagePack => {
-            transport.encoding().encode_request(request, &mut out);
-        }
+/// An operation that can be sent.
+pub(crate) trait Asked: Sync {
+    /// Which operation it is.
+    fn kind(&self) -> AnyKind;
+    /// A request for it, as the transport carries it.
+    fn encode(&self, transport: Transport, id: u64) -> Bytes;
+}
+
+impl Asked for Operation {
+    fn kind(&self) -> AnyKind {
+        self.kind().into()
     }
-    out.freeze()
+
+    fn encode(&self, transport: Transport, id: u64) -> Bytes {
+        let request = RequestRef { id, operation: self };
+        let mut out = BytesMut::new();
+        match transport {
+            Transport::Quic => Encoding::encode_request_framed(request, &mut out),
+            Transport::WebSocketJson | Transport::WebSocketMessagePack => {
+                transport.encoding().encode_request(request, &mut out);
+            }
+        }
+        out.freeze()
+    }
+}
+
+impl Asked for AnyOperation {
+    fn kind(&self) -> AnyKind {
+        self.kind()
+    }
+
+    fn encode(&self, transport: Transport, id: u64) -> Bytes {
+        let mut out = BytesMut::new();
+        transport.encoding().encode_any_request(id, self, transport == Transport::Quic, &mut out);
+        out.freeze()
+    }
 }
 
 impl Sink {

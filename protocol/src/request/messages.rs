@@ -4,7 +4,7 @@ use compact_str::CompactString;
 use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 
-use crate::body::{Body, serialize_files};
+use crate::body::Body;
 use crate::fields::{Fields, FromFields, Refusal};
 use crate::file::FileRef;
 use crate::limits::{MAX_CONTENT_TYPE_BYTES, MAX_REACTION_BYTES};
@@ -49,7 +49,7 @@ impl SendMessage {
         let (body_key, body) = self.body.field(serializer.is_human_readable());
         let optional = usize::from(self.content_type.is_some())
             + usize::from(self.ttl_ms.is_some())
-            + usize::from(!self.body.wanted_files().is_empty());
+            + self.body.wanted_fields();
         let mut map = serializer.serialize_map(Some(3 + optional + extras.fields()))?;
         match &self.target {
             Target::Conversation(id) => map.serialize_entry("conversation", id)?,
@@ -64,7 +64,7 @@ impl SendMessage {
             map.serialize_entry("ttl_ms", ttl_ms)?;
         }
         extras.serialize_entries(&mut map)?;
-        serialize_files(&mut map, self.body.wanted_files())?;
+        self.body.serialize_wanted(&mut map)?;
         map.end()
     }
 }
@@ -72,11 +72,13 @@ impl SendMessage {
 impl FromFields for SendMessage {
     fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
         let (target, client_id, files) = (f.target()?, f.id("client_id")?, FileRef::list(f)?);
-        let body = if !files.is_empty() && f.lacks_body() { Body::default() } else { f.body()? };
+        let (thread, streaming) = (f.optional_u64("thread")?, f.flag("streaming")?);
+        let is_optional = streaming || !files.is_empty();
+        let body = if is_optional && f.lacks_body() { Body::default() } else { f.body()? };
         Ok(Self {
             target,
             client_id,
-            body: body.with_files(files),
+            body: body.with_files(files).in_thread(thread).streaming(streaming),
             content_type: f.text("content_type", MAX_CONTENT_TYPE_BYTES)?.map(CompactString::from),
             ttl_ms: f.optional_u64("ttl_ms")?,
         })
@@ -105,6 +107,14 @@ impl Serialize for Edit {
         map.serialize_entry("client_id", &self.client_id)?;
         map.serialize_entry(body_key, &body)?;
         map.end()
+    }
+}
+
+impl Edit {
+    /// Reads one that leaves the body as it is.
+    pub(crate) fn without_body(f: &mut Fields<'_>) -> Result<Self, Refusal> {
+        let Recall { conversation, seq, client_id } = Recall::from_fields(f)?;
+        Ok(Self { conversation, seq, client_id, body: Body::default() })
     }
 }
 

@@ -45,7 +45,8 @@ impl FromFields for ChangeConversation {
             name: f.text("name", MAX_NAME_BYTES)?.map(CompactString::from),
             picture: f.text("picture", MAX_PICTURE_BYTES)?.map(CompactString::from),
             data: f.optional_texts("data", MAX_DATA_BYTES)?,
-            terms: f.terms()?,
+            // Read with the additions.
+            terms: Terms::default(),
         })
     }
 }

@@ -12,13 +12,17 @@ use crate::item::WireItem;
 use crate::message::WireMessage;
 use crate::reply::OnlineDevice;
 use crate::request::{Edit, Profile, SendMessage};
-use crate::{ErrorCode, FileRef, Item, Message, Post, Recalled, Retention, impl_schema};
+use crate::{
+    ErrorCode, FileRef, Item, Message, Post, Recalled, Retention, Terms, WholeTerms, impl_schema,
+};
 
 impl_schema!(Item as WireItem);
 impl_schema!(Message as WireMessage);
 impl_schema!(SendMessage as WireSend);
 impl_schema!(Post as WireSend);
 impl_schema!(Edit as WireEdit);
+// `complete` adds the field that they differ in.
+impl_schema!(WholeTerms as Terms);
 
 /// Sends a message into a `conversation`, or `to` a user.
 #[derive(ToSchema)]
@@ -53,9 +57,15 @@ struct WireSend {
     /// Its files. With any, the body may be left out.
     #[schema(nullable = false, max_items = 10)]
     files: Option<Vec<FileRef>>,
+    /// The first message of the thread that it is a reply in.
+    #[schema(nullable = false)]
+    thread: Option<Seq>,
+    /// Whether its text follows by `append`, until an `edit` brings all of it. The body may then be left out.
+    #[schema(nullable = false)]
+    streaming: Option<bool>,
 }
 
-/// Replaces the body of a message.
+/// Replaces the body of a message, its data, or both.
 #[derive(ToSchema)]
 struct WireEdit {
     conversation: Id,
@@ -67,6 +77,12 @@ struct WireEdit {
     body: Option<Text>,
     #[schema(nullable = false)]
     body_base64: Option<Base64>,
+    /// The application's own data, which is replaced as a whole. With it, the body may be left out.
+    #[schema(nullable = false)]
+    data: Option<Data>,
+    /// Ends a streaming message as incomplete. With it, the body may be left out.
+    #[schema(nullable = false)]
+    interrupted: Option<bool>,
 }
 
 pub(crate) fn one_of<'a>(words: impl IntoIterator<Item = &'a str>) -> ObjectBuilder {

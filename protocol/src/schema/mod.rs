@@ -9,16 +9,17 @@ mod values;
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use utoipa::ToSchema;
 use utoipa::openapi::extensions::Extensions;
 use utoipa::openapi::schema::{self, AnyOfBuilder, ObjectBuilder, Type};
 use utoipa::openapi::{Ref, RefOr};
+use utoipa::{PartialSchema as _, ToSchema};
 
 pub use self::custom::ItemMessage;
 pub(crate) use self::custom::{ItemKind, item_example, one_of};
 pub use self::values::*;
+use crate::added::{Append, ProfilePush, SignalPush};
 use crate::reply::{Closing, ItemsPush, PresencePush, TypingPush};
-use crate::{ErrorBody, OperationKind};
+use crate::{AnyKind, ErrorBody, Joining, OperationKind, Terms};
 
 /// A schema, or a reference to one.
 pub type Schema = RefOr<schema::Schema>;
@@ -28,6 +29,7 @@ pub type Found = Vec<(String, Schema)>;
 /// The response types, by their variant of [`OkBody`](crate::OkBody).
 pub(crate) mod ok {
     pub(crate) use super::custom::{Presence, Profiles};
+    pub(crate) use crate::added::{Appended, PartialText};
     pub(crate) use crate::reply::{
         Acked, Changed, Connected, ConversationShown as Conversation,
         ConversationsPage as Conversations, Created, Described, HistoryPage as History,
@@ -73,8 +75,12 @@ pub fn components() -> Found {
         "Exactly one operation that only WebSocket and QUIC clients have, besides those of `UserRequest`.",
     );
     let mut responses = Vec::new();
-    for &kind in OperationKind::ALL {
-        let (mut fields, response) = kind.schemas(&mut found);
+    add::<Joining>(&mut found);
+    for kind in AnyKind::all() {
+        let (mut fields, response) = match kind {
+            AnyKind::Released(kind) => kind.schemas(&mut found),
+            AnyKind::Added(kind) => kind.schemas(&mut found),
+        };
         let response_ref = Ref::from_schema_name(&response);
         if let RefOr::T(schema::Schema::Object(fields)) = &mut fields {
             let text = fields.description.take().unwrap_or_default();
@@ -84,14 +90,10 @@ pub fn components() -> Found {
                 Some(Box::new(schema::AdditionalProperties::FreeForm(true)));
             fields.extensions = Some(Extensions::from_iter([("x-answer", json!(response_ref))]));
         }
-        if kind == OperationKind::SetNotifications {
-            let text = "With `on: false`: still notify of messages that mention the user.";
-            add_flag(&mut fields, "mentions", text);
+        if let Some(kind) = kind.released() {
+            add_fields(kind, &mut fields);
         }
-        if kind == OperationKind::Connect {
-            add_flag(&mut fields, "count", "Whether the client supports items with a `count`.");
-        }
-        if needs_connection(kind) {
+        if kind.released().is_some_and(needs_connection) {
             of_connection = of_connection.property(kind.as_str(), fields);
             continue;
         }
@@ -109,6 +111,9 @@ pub fn components() -> Found {
         ("typing", add::<TypingPush>(&mut found)),
         ("presence", add::<PresencePush>(&mut found)),
         ("closing", add::<Closing>(&mut found)),
+        ("signal", add::<SignalPush>(&mut found)),
+        ("piece", add::<Append>(&mut found)),
+        ("profile", add::<ProfilePush>(&mut found)),
     ] {
         pushes = pushes.property(key, Ref::from_schema_name(name));
     }
@@ -117,6 +122,33 @@ pub fn components() -> Found {
     found.push(("ConnectionRequest".to_owned(), of_connection.into()));
     found.push(("Push".to_owned(), pushes.into()));
     found
+}
+
+/// Adds an operation's [`Additions`](crate::Additions), and a reserved field.
+fn add_fields(kind: OperationKind, fields: &mut Schema) {
+    match kind {
+        OperationKind::SetNotifications => {
+            let text = "With `on: false`: still notify of messages that mention the user.";
+            add_flag(fields, "mentions", text);
+        }
+        OperationKind::Connect => {
+            add_flag(fields, "count", "Whether the client supports items with a `count`.");
+        }
+        OperationKind::Profiles => {
+            let text = "Push changes of these profiles to this connection. Without `users`, that ends for all.";
+            add_flag(fields, "watch", text);
+        }
+        OperationKind::History => {
+            let text = "Only the replies in the thread that starts at this message.";
+            add_field(fields, "thread", values::positive().description(Some(text)));
+        }
+        OperationKind::CreateConversation => {
+            add_field(fields, "picture", Picture::schema());
+            add_field(fields, "data", Data::schema());
+            add_field(fields, "terms", Ref::from_schema_name(Terms::name()));
+        }
+        _ => {}
+    }
 }
 
 /// One of the [`components`].
@@ -133,6 +165,9 @@ pub fn complete(schemas: &mut BTreeMap<String, Schema>) {
         let text = "Present, and true, if notifications are off except for messages that mention the user.";
         add_flag(summary, "mentions_only", text);
     }
+    if let Some(terms) = schemas.get_mut("Terms") {
+        add_field(terms, "join", Ref::from_schema_name(Joining::name()));
+    }
     if let Some(RefOr::T(schema::Schema::Object(item))) = schemas.get_mut("Item") {
         let text = "How many sequences it covers, `seq` being the last. Reserved: nodes do not send it in this version.";
         item.properties
@@ -141,9 +176,13 @@ pub fn complete(schemas: &mut BTreeMap<String, Schema>) {
 }
 
 fn add_flag(object: &mut Schema, name: &str, description: &str) {
+    let flag = ObjectBuilder::new().schema_type(Type::Boolean).default(Some(false.into()));
+    add_field(object, name, flag.description(Some(description)));
+}
+
+fn add_field(object: &mut Schema, name: &str, field: impl Into<Schema>) {
     if let RefOr::T(schema::Schema::Object(object)) = object {
-        let flag = ObjectBuilder::new().schema_type(Type::Boolean).default(Some(false.into()));
-        object.properties.insert(name.to_owned(), flag.description(Some(description)).into());
+        object.properties.insert(name.to_owned(), field.into());
     }
 }
 

@@ -6,9 +6,10 @@ use utoipa::openapi::schema::{ArrayBuilder, KnownFormat, ObjectBuilder, SchemaFo
 
 use super::{Found, add};
 use crate::limits::{
-    DEFAULT_PAGE, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_GREETING_BYTES,
-    MAX_ID_BYTES, MAX_MARK_BYTES, MAX_MENTIONS, MAX_NAME_BYTES, MAX_PAGE, MAX_PICTURE_BYTES,
-    MAX_PROFILES, MAX_PUSH_TOKEN_BYTES, MAX_REACTION_BYTES, MAX_USERS_PER_REQUEST,
+    DEFAULT_PAGE, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_CONVERSATION_KEY_BYTES,
+    MAX_DATA_BYTES, MAX_GREETING_BYTES, MAX_ID_BYTES, MAX_MARK_BYTES, MAX_MENTIONS, MAX_NAME_BYTES,
+    MAX_PAGE, MAX_PICTURE_BYTES, MAX_PROFILES, MAX_PUSH_TOKEN_BYTES, MAX_REACTION_BYTES,
+    MAX_REASON_BYTES, MAX_SIGNAL_BYTES, MAX_USERS_PER_REQUEST,
 };
 
 /// The prefix of a schema that a description shows where it is used, rather than by name.
@@ -75,6 +76,14 @@ values! {
     Data = of(Type::Object)
         .additional_properties(Some(of(Type::String)))
         .description(Some(format!("At most {MAX_DATA_BYTES} bytes, keys included.")));
+    /// The data of a signal.
+    SignalData = of(Type::Object)
+        .additional_properties(Some(of(Type::String)))
+        .description(Some(format!("At most {MAX_SIGNAL_BYTES} bytes, keys included.")));
+    /// The reason of a report.
+    Reason = text(MAX_REASON_BYTES);
+    /// The application's own name for a conversation.
+    Key = text(MAX_CONVERSATION_KEY_BYTES).min_length(Some(1));
     /// The users that a request names.
     Users = ids(MAX_USERS_PER_REQUEST);
     /// The users that a message mentions.

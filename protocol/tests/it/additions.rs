@@ -1,13 +1,15 @@
 //! Fields that answers have beside their released types.
 
 use roost_protocol::reply::{ConversationShown, ConversationsPage, ServerFrame};
-use roost_protocol::{Encoding, Framing, OkBody, OperationKind, WholeAnswer};
+use roost_protocol::{
+    Encoding, Framing, Joining, OkBody, OperationKind, SummaryAdditions, WholeAnswer,
+};
 use serde_json::Value;
 
 use crate::newer::summary;
 
 #[test]
-fn mentions_only_is_one_more_field_that_released_readers_pass_over() {
+fn a_summary_has_added_fields_that_released_readers_pass_over() {
     let page = ConversationsPage {
         conversations: vec![summary()],
         more: true,
@@ -29,10 +31,13 @@ fn mentions_only_is_one_more_field_that_released_readers_pass_over() {
                 (WholeAnswer::from(ok.clone()), encoding.server_bytes(&frame));
             assert_eq!(Framing::Bare(encoding).whole_reply(3, &answer), plain);
 
-            answer.mentions_only.insert(summary().id);
+            let mut additions = SummaryAdditions::default();
+            (additions.mentions_only, additions.join) = (true, Some(Joining::Anyone));
+            answer.additions.insert(summary().id, additions);
             let whole = Framing::Bare(encoding).whole_reply(3, &answer);
             let mut expected = read(&plain);
             expected.pointer_mut(row).unwrap()["mentions_only"] = true.into();
+            expected.pointer_mut(row).unwrap()["terms"]["join"] = "anyone".into();
             assert_eq!(read(&whole), expected);
             assert_eq!(encoding.decode_server(&whole, &|_| Some(kind)), Ok(Some(frame.clone())));
         }

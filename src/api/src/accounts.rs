@@ -67,6 +67,10 @@ pub enum ExportLine {
         head: u64,
         /// The newest sequence of its queue.
         tail: u64,
+        /// When it was last recorded as connected, in milliseconds since the Unix epoch.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[schema(nullable = false)]
+        last_seen_at_ms: Option<u64>,
     },
     /// A device.
     Device {
@@ -109,6 +113,11 @@ pub enum ExportLine {
         /// The reactions.
         #[schema(value_type = Vec<String>)]
         reactions: Vec<CompactString>,
+    },
+    /// An open report that the user made.
+    Report {
+        /// The report, without `message`, which is another user's.
+        report: crate::reports::Report,
     },
     /// The last line. Without it, the export is incomplete.
     End {

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use roost_protocol::schema::{
-    Base64, ClientId, ContentType, Data, Id, Mentions, Name, PageLimit, Picture, Seq, Text, Users,
+    Base64, ClientId, ContentType, Data, Id, Key, Mentions, Name, PageLimit, Picture, Seq, Text,
+    Users,
 };
-use roost_protocol::{CompactString, ConversationKind, Retention, Role, Terms};
+use roost_protocol::{CompactString, ConversationKind, Retention, Role, WholeTerms};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -35,6 +36,22 @@ pub struct NewConversation {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = ClientId)]
     pub client_id: Option<CompactString>,
+    /// The application's own name for a group or channel, such as `order-17`. If one has this key, that one is the
+    /// response, and nothing changes. Clients do not see it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Key)]
+    pub key: Option<CompactString>,
+    /// The address of its picture; not for a direct conversation, like the next two.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Picture)]
+    pub picture: Option<CompactString>,
+    /// The application's own data.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = Data)]
+    pub data: BTreeMap<CompactString, CompactString>,
+    /// Its permissions.
+    #[serde(default, skip_serializing_if = "WholeTerms::are_none")]
+    pub terms: WholeTerms,
 }
 
 /// A conversation and its members.
@@ -82,7 +99,11 @@ pub struct Conversation {
     /// The permissions that were set.
     #[serde(default)]
     #[schema(required)]
-    pub terms: Terms,
+    pub terms: WholeTerms,
+    /// The application's own name for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Key)]
+    pub key: Option<CompactString>,
     /// The banned users.
     #[serde(default)]
     #[schema(value_type = Vec<Id>, required)]
@@ -124,7 +145,7 @@ pub struct ConversationChange {
     pub data: Option<BTreeMap<CompactString, CompactString>>,
     /// Its permissions.
     #[serde(default)]
-    pub terms: Terms,
+    pub terms: WholeTerms,
 }
 
 /// A new retention for a conversation.
@@ -164,9 +185,10 @@ pub struct NotificationsChange {
 /// A message to send. It has either `body` or `body_base64`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct NewMessage {
-    /// The member on whose behalf it is sent.
+    /// The member on whose behalf it is sent. That of a `system` message need not be a member, and is `system` by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Id)]
-    pub sender: CompactString,
+    pub sender: Option<CompactString>,
     /// The sender's idempotency key: the same in each retry.
     #[schema(value_type = ClientId)]
     pub client_id: CompactString,
@@ -204,10 +226,44 @@ pub struct NewMessage {
     /// Like `silent`, and it is from the application rather than the sender.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub system: bool,
+    /// With `system`: it counts as unread and causes a notification all the same.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub notify: bool,
+    /// The first message of the thread that it is a reply in.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Seq)]
+    pub thread: Option<u64>,
+    /// Whether its text follows by `append`, until an edit brings all of it. The body may then be left out.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub streaming: bool,
     /// Its files, which the sender uploaded or can see. With any, the body may be left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(max_items = 10)]
     pub files: Vec<roost_protocol::FileRef>,
+}
+
+/// A change to a message: its body, its data, or both. Omitted fields stay.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct MessageChange {
+    /// The new body. It finishes a message that is streaming.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Text)]
+    pub body: Option<String>,
+    /// The new body in base64.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Base64)]
+    pub body_base64: Option<String>,
+    /// The application's own data, which is replaced as a whole.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Data)]
+    pub data: Option<BTreeMap<CompactString, CompactString>>,
+    /// Ends a streaming message as incomplete.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub interrupted: bool,
+    /// An idempotency key: a retry with the same one changes nothing. All backends share these keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = ClientId)]
+    pub client_id: Option<CompactString>,
 }
 
 /// Which members to list.
@@ -238,6 +294,9 @@ pub struct HistoryQuery {
     /// The oldest messages above this sequence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<u64>,
+    /// Only the replies in the thread that starts at this message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub thread: Option<u64>,
     /// The most elements wanted. A page may be shorter, with `more`: it never exceeds a frame.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = PageLimit)]

@@ -5,6 +5,8 @@ use roost_protocol::{CompactString, Message, Reacted, ReadMarker, Recalled, Rela
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::reports::Report;
+
 /// Which events to read.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -43,8 +45,8 @@ pub struct EventsPage {
 }
 
 /// What happened, as clients see it in their queues, with an `id` instead of a sequence. A `conversation` event has
-/// `change`: `created`, `changed` or `deleted`. A `user` event has `user`, and `change`: `appeared` or `devices`. A
-/// `relation` event has its owner in `user`.
+/// `change`: `created`, `changed` or `deleted`. A `user` event has `user`, and `change`: `appeared`, `devices` or
+/// `profile`. A `relation` event has its owner in `user`.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Event {
     /// Unique among all events.
@@ -79,6 +81,10 @@ pub struct Event {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub relation: Option<Relation>,
+    /// The report that was made.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub report: Option<Box<Report>>,
 }
 
 impl Event {
@@ -94,6 +100,7 @@ impl Event {
             read: None,
             reaction: None,
             relation: None,
+            report: None,
         }
     }
 }
@@ -128,15 +135,17 @@ pub enum EventKind {
     Conversation,
     /// A contact, block or remark changed.
     Relation,
-    /// A user appeared, or its devices changed.
+    /// A user appeared, or its devices or profile changed.
     User,
     /// What the event referred to is gone.
     Expired,
+    /// A user reported a message or another user.
+    Report,
 }
 
 impl EventKind {
     /// The name of each kind, in the order of the variants.
-    pub const NAMES: [&str; 10] = [
+    pub const NAMES: [&str; 11] = [
         "message",
         "edit",
         "recall",
@@ -147,6 +156,7 @@ impl EventKind {
         "relation",
         "user",
         "expired",
+        "report",
     ];
 
     /// Its name.
@@ -175,6 +185,8 @@ pub enum EventChange {
     Appeared,
     /// The user's devices changed.
     Devices,
+    /// The user's profile changed.
+    Profile,
 }
 
 #[cfg(test)]

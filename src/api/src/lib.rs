@@ -8,6 +8,8 @@
 mod common;
 pub mod conversations;
 pub mod users;
+pub mod directory;
+pub mod reports;
 pub mod accounts;
 pub mod access;
 pub mod events;

@@ -64,6 +64,8 @@ fn acting_user(command: &Command) -> Option<UserId> {
         | Command::Read { user, .. }
         | Command::ReadPrivately { user, .. }
         | Command::Leave { user, .. }
+        | Command::Join { user, .. }
+        | Command::Report { reporter: user, .. }
         | Command::Relate { user, .. }
         | Command::Wish { user, .. }
         | Command::BeginFile { owner: user, .. }
@@ -76,6 +78,8 @@ fn acting_user(command: &Command) -> Option<UserId> {
         | Command::Restrain { actor: Actor::User(user), .. }
         | Command::Pin { actor: Actor::User(user), .. }
         | Command::Retain { actor: Actor::User(user), .. } => Some(user.clone()),
+        Command::Create(creation) => Some(creation.owner.clone()),
+        Command::Amend(amendment) => Some(amendment.requester()),
         _ => None,
     }
 }

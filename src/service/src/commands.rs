@@ -1,6 +1,8 @@
 //! From requests to the store's commands, and from their replies to answers. What a request breaks
 //! of the published limits is refused here, before anything is proposed.
 
+pub(crate) mod added;
+
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
@@ -13,7 +15,8 @@ use roost_protocol::request::{
     Profile, React, Recall, SendMessage, SetNotifications, SetRelation, SetRetention, SetRole,
 };
 use roost_protocol::{
-    self as protocol, Additions, ErrorBody, OkBody, Operation, Post, Target as WireTarget,
+    self as protocol, AnyOperation, ErrorBody, Joining, OkBody, Operation, Post,
+    Target as WireTarget, WholeTerms,
 };
 use roost_storage::command::{
     Actor, Attempt, Command, Description, Relating, Reply, Restraint, Revision, Target, Wanted,
@@ -23,7 +26,9 @@ use roost_storage::limits::{
     MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MEMBERS_PER_COMMAND, MAX_MENTIONS, MAX_NAME_BYTES,
     MAX_PICTURE_BYTES, MAX_TTL_MS,
 };
-use roost_storage::model::{ConversationId, DeviceId, Extras, FileId, Retention, Tone, UserId};
+use roost_storage::model::{
+    ConversationId, DeviceId, Extras, FileId, Progress, Retention, Tone, UserId,
+};
 use roost_storage::note::About;
 use serde::Serialize;
 
@@ -45,6 +50,7 @@ const FOREVER_MS: u64 = 8_640_000_000_000_000;
 
 /// What a request asks of a node.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a box would cost each send an allocation")]
 pub enum Work {
     /// To bring a command to the log.
     Submit(Command),
@@ -63,41 +69,53 @@ pub enum Work {
 pub fn work(
     user: &UserId,
     device: Option<&DeviceId>,
-    asked: Operation,
-    additions: Additions,
+    asked: AnyOperation,
     attempt: Attempt,
 ) -> Result<Work, ErrorBody> {
     let user = user.clone();
+    let (asked, additions) = match asked {
+        AnyOperation::Released(asked, additions) => (asked, additions),
+        AnyOperation::Added(asked) => return added::work(user, asked),
+    };
     let command = match asked {
         Operation::Connect(_) => Err(bad_request("`connect` was already sent on this connection")),
         Operation::Ack(ack) => return Ok(Work::Acknowledge { seq: ack.seq }),
         Operation::Ping(_) => return Ok(Work::TellTime),
 
         Operation::Pull(pull) => return Ok(Work::Look(Query::Pull(pull))),
-        Operation::History(history) => return Ok(Work::Look(Query::History(history))),
+        Operation::History(history) => {
+            return Ok(Work::Look(Query::History(history, additions.thread)));
+        }
         Operation::Conversations(page) => return Ok(Work::Look(Query::Conversations(page))),
         Operation::Members(page) => return Ok(Work::Look(Query::Members(page))),
         Operation::Typing(typing) => return Ok(Work::Look(Query::Typing(typing))),
         Operation::Presence(presence) => return Ok(Work::Look(Query::Presence(presence))),
-        Operation::Profiles(wanted) => return Ok(Work::Look(Query::Profiles(wanted))),
+        Operation::Profiles(wanted) => {
+            return Ok(Work::Look(Query::Profiles(wanted, additions.watch)));
+        }
         Operation::Relations(page) => return Ok(Work::Look(Query::Relations(page))),
         Operation::Conversation(wanted) => return Ok(Work::Look(Query::Conversation(wanted))),
         Operation::Unread(wanted) => return Ok(Work::Look(Query::Unread(wanted))),
         Operation::Reactions(page) => return Ok(Work::Look(Query::Reactions(page))),
 
-        Operation::Send(message) if message.body.wanted_files().is_empty() => {
-            send(user, message, attempt)
-        }
+        Operation::Send(message) if !message.body.wants_more() => send(user, message, attempt),
         Operation::Send(message) => {
             post(user, Post { message, extras: Box::default() }, Tone::Normal, attempt)
         }
         Operation::Post(post) => self::post(user, post, Tone::Normal, attempt),
-        Operation::CreateConversation(wanted) => create(user, wanted, attempt),
+        Operation::CreateConversation(wanted) => {
+            added::create((user, false), wanted, added::details(None, additions)?, attempt)
+        }
         Operation::AddMembers(change) => add_members(Actor::User(user), &change),
         Operation::RemoveMembers(change) => remove_members(Actor::User(user), &change),
         Operation::Leave(leave) => conversation_id(&leave.conversation)
             .map(|conversation| Command::Leave { user, conversation }),
         Operation::Read(marker) => read(user, &marker),
+        Operation::Edit(change) if additions.data.is_some() || additions.interrupted => {
+            let (keeps_body, interrupts) = (additions.keeps_body, additions.interrupted);
+            let changes = added::Changes { keeps_body, data: additions.data, interrupts };
+            added::amend(Actor::User(user), change, changes, attempt)
+        }
         Operation::Edit(change) => edit(user, change, attempt),
         Operation::Recall(place) => recall(user, &place, attempt),
         Operation::React(React { conversation, seq, reaction, on }) => {
@@ -109,7 +127,9 @@ pub fn work(
                 on,
             })
         }
-        Operation::ChangeConversation(wanted) => describe(Actor::User(user), wanted),
+        Operation::ChangeConversation(wanted) => {
+            describe(Actor::User(user), wanted, additions.terms.join)
+        }
         Operation::SetRetention(wanted) => retain(Actor::User(user), &wanted),
         Operation::SetRole(wanted) => set_role(Actor::User(user), &wanted),
         Operation::SetProfile(profile) => Ok(set_profile(user, &profile)),
@@ -169,13 +189,27 @@ pub(crate) fn send(
 pub fn post(user: UserId, post: Post, tone: Tone, attempt: Attempt) -> Result<Command, ErrorBody> {
     let Post { message, extras } = post;
     let files = crate::files::asked(message.body.wanted_files())?;
+    let thread = message.body.wanted_thread();
+    let progress =
+        if message.body.wants_streaming() { Progress::Streaming } else { Progress::Whole };
+    if progress == Progress::Streaming && (message.body.text().is_none() || tone != Tone::Normal) {
+        return Err(bad_request("a `streaming` message is text, and no `system` message"));
+    }
     let plain = send(user, message, attempt)?;
     let protocol::Extras { reply_to, mentions, data, silent } = *extras;
     let tone = if silent && tone == Tone::Normal { Tone::Silent } else { tone };
     check_count("mentions", mentions.len(), MAX_MENTIONS)?;
     check_data(&data)?;
-    let extras =
-        Extras { reply_to, mentions: field("mentions", user_ids(&mentions))?, data, tone, files };
+    let extras = Extras {
+        reply_to,
+        mentions: field("mentions", user_ids(&mentions))?,
+        data,
+        tone,
+        files,
+        thread,
+        progress,
+        ..Extras::default()
+    };
     if extras == Extras::default() {
         return Ok(plain);
     }
@@ -255,12 +289,16 @@ pub(crate) fn remove_members(actor: Actor, request: &ChangeMembers) -> Result<Co
 }
 
 /// A `change_conversation`.
-pub fn describe(actor: Actor, request: ChangeConversation) -> Result<Command, ErrorBody> {
+pub fn describe(
+    actor: Actor,
+    request: ChangeConversation,
+    join: Option<Joining>,
+) -> Result<Command, ErrorBody> {
     let ChangeConversation { conversation, version, name, picture, data, terms: say } = request;
     check_text("name", name.as_deref(), MAX_NAME_BYTES)?;
     check_text("picture", picture.as_deref(), MAX_PICTURE_BYTES)?;
     data.as_ref().map_or(Ok(()), check_data)?;
-    let wanted = Description { name, picture, data, terms: terms(say) };
+    let wanted = Description { name, picture, data, terms: terms(WholeTerms::new(say, join)) };
     let conversation = conversation_id(&conversation)?;
     Ok(Command::Describe { actor, conversation, version, wanted })
 }
@@ -405,59 +443,4 @@ pub fn answer(result: Result<Committed, SubmitError>) -> Result<OkBody, ErrorBod
 }
 
 #[cfg(test)]
-mod tests {
-    use roost_protocol::{ConversationKind, ErrorCode};
-
-    use super::*;
-
-    fn alice() -> UserId {
-        UserId::new("alice").unwrap()
-    }
-
-    fn message(body: Vec<u8>, ttl_ms: Option<u64>) -> SendMessage {
-        SendMessage {
-            target: WireTarget::User("bob".into()),
-            client_id: "1".into(),
-            body: body.into(),
-            content_type: None,
-            ttl_ms,
-        }
-    }
-
-    fn group(retention: Option<roost_protocol::Retention>) -> CreateConversation {
-        CreateConversation {
-            kind: ConversationKind::Group,
-            members: vec!["bob".into()],
-            name: None,
-            retention,
-            client_id: "1".into(),
-        }
-    }
-
-    #[test]
-    fn a_body_has_a_limit() {
-        let send = |len| send(alice(), message(vec![b'x'; len], None), Attempt(1));
-        assert!(send(MAX_BODY_BYTES).is_ok());
-        assert_eq!(send(MAX_BODY_BYTES + 1).unwrap_err().code, ErrorCode::TooLarge);
-    }
-
-    #[test]
-    fn a_lifetime_is_neither_nothing_nor_for_ever() {
-        for ttl_ms in [0, MAX_TTL_MS + 1, u64::MAX] {
-            let refused = send(alice(), message(Vec::new(), Some(ttl_ms)), Attempt(1));
-            assert_eq!(refused.unwrap_err().code, ErrorCode::BadRequest);
-            let retention = Some(roost_protocol::Retention::Ttl { ttl_ms });
-            let refused = create(alice(), group(retention), Attempt(1));
-            assert_eq!(refused.unwrap_err().code, ErrorCode::BadRequest);
-        }
-        assert!(send(alice(), message(Vec::new(), Some(MAX_TTL_MS)), Attempt(1)).is_ok());
-    }
-
-    #[test]
-    fn until_delivered_has_an_end() {
-        let retention = Some(protocol::Retention::UntilDelivered);
-        let command = create(alice(), group(retention), Attempt(1)).unwrap();
-        let Command::CreateConversation { retention, .. } = command else { panic!("{command:?}") };
-        assert_eq!(retention, Retention::UntilDelivered { ttl_ms: 30 * 24 * 60 * 60 * 1_000 });
-    }
-}
+mod tests;

@@ -24,6 +24,8 @@ const _: () = {
     assert!(published::MAX_PICTURE_BYTES == taken::MAX_PICTURE_BYTES);
     assert!(published::MAX_GREETING_BYTES == taken::MAX_GREETING_BYTES);
     assert!(published::MAX_FILES_PER_MESSAGE == taken::MAX_FILES_PER_MESSAGE);
+    assert!(published::MAX_CONVERSATION_KEY_BYTES == taken::MAX_CONVERSATION_KEY_BYTES);
+    assert!(published::MAX_REASON_BYTES == taken::MAX_REASON_BYTES);
     assert!(published::MAX_MENTIONS == taken::MAX_MENTIONS);
     assert!(published::MAX_DATA_BYTES == taken::MAX_DATA_BYTES);
     assert!(published::MAX_REACTION_BYTES == taken::MAX_REACTION_BYTES);
@@ -163,17 +165,18 @@ pub(crate) fn role_out(role: model::Role) -> protocol::Role {
 }
 
 /// What a conversation lets its members do, for the store.
-pub(crate) fn terms(terms: protocol::Terms) -> model::Terms {
+pub(crate) fn terms(terms: protocol::WholeTerms) -> model::Terms {
     let who = |who| match who {
         protocol::Who::Members => model::Who::Members,
         protocol::Who::Admins => model::Who::Admins,
     };
-    let protocol::Terms { write, add, change, history } = terms;
+    let protocol::WholeTerms { write, add, change, history, join, .. } = terms;
     model::Terms {
         write: write.map(who),
         add: add.map(who),
         change: change.map(who),
         hides_past: history.map(|history| history == protocol::Past::Joined),
+        is_open: join.map(|join| join == protocol::Joining::Anyone),
     }
 }
 
@@ -183,7 +186,7 @@ pub(crate) fn terms_out(terms: model::Terms) -> protocol::Terms {
         model::Who::Members => protocol::Who::Members,
         model::Who::Admins => protocol::Who::Admins,
     };
-    let model::Terms { write, add, change, hides_past } = terms;
+    let model::Terms { write, add, change, hides_past, is_open: _ } = terms;
     let past = |hides| if hides { protocol::Past::Joined } else { protocol::Past::All };
     protocol::Terms {
         write: write.map(who),
@@ -191,6 +194,27 @@ pub(crate) fn terms_out(terms: model::Terms) -> protocol::Terms {
         change: change.map(who),
         history: hides_past.map(past),
     }
+}
+
+/// Their `join`.
+pub(crate) fn joining_out(terms: model::Terms) -> Option<protocol::Joining> {
+    terms
+        .is_open
+        .map(|is_open| if is_open { protocol::Joining::Anyone } else { protocol::Joining::Added })
+}
+
+/// Both together.
+pub(crate) fn whole_terms_out(terms: model::Terms) -> protocol::WholeTerms {
+    protocol::WholeTerms::new(terms_out(terms), joining_out(terms))
+}
+
+/// A report, for moderators.
+pub(crate) fn report_out(report: model::Report) -> roost_api::reports::Report {
+    let model::Report { id, at_ms, reporter, user, reason, message } = report;
+    let (conversation, message) =
+        message.map(|(id, message)| (id.into(), message_out(message))).unzip();
+    let (reporter, user) = (reporter.into(), user.into());
+    roost_api::reports::Report { id, at_ms, reporter, user, reason, conversation, message }
 }
 
 /// What another user is to a user, for this one.
@@ -216,11 +240,12 @@ fn change_out(change: model::MemberChange) -> protocol::MemberChange {
 /// A message, for clients.
 pub(crate) fn message_out(message: model::Message) -> protocol::Message {
     let files = message.files().iter().map(crate::files::attachment_out).collect();
+    let status = message.more.as_ref().map(|more| status_out(&more.extras)).unwrap_or_default();
     protocol::Message {
         seq: message.seq,
         sender: message.sender.into(),
         at_ms: message.at_ms,
-        body: protocol::Body::from(message.body).with_attachments(files),
+        body: protocol::Body::from(message.body).sent_with(files, status),
         content_type: message.content_type,
         client_id: message.client_id.into(),
         expires_at_ms: message.expires_at_ms,
@@ -228,9 +253,19 @@ pub(crate) fn message_out(message: model::Message) -> protocol::Message {
     }
 }
 
+fn status_out(extras: &model::Extras) -> protocol::Status {
+    let mut status = protocol::Status::default();
+    status.thread = extras.thread;
+    (status.reply_count, status.last_reply) = (extras.replies.count, extras.replies.last);
+    status.streaming = extras.progress == model::Progress::Streaming;
+    status.interrupted = matches!(extras.progress, model::Progress::Interrupted { .. });
+    status.notify = extras.tone == model::Tone::Notice;
+    status
+}
+
 fn more_out(more: model::More) -> protocol::More {
     let model::More { extras, edited_at_ms, reactions } = more;
-    let model::Extras { reply_to, mentions, data, tone, files: _ } = extras;
+    let model::Extras { reply_to, mentions, data, tone, .. } = extras;
     let mentions = mentions.into_iter().map(CompactString::from).collect();
     // One that nobody has any more keeps its place in the store.
     let reactions = reactions
@@ -239,7 +274,7 @@ fn more_out(more: model::More) -> protocol::More {
         .map(|model::Reaction { text, count }| protocol::Reaction { text, count, mine: false });
     protocol::More {
         extras: protocol::Extras { reply_to, mentions, data, silent: tone == model::Tone::Silent },
-        system: tone == model::Tone::System,
+        system: matches!(tone, model::Tone::System | model::Tone::Notice),
         edited_at_ms,
         reactions: reactions.collect(),
     }
@@ -259,7 +294,8 @@ pub(crate) fn item_out(item: model::Item) -> protocol::Item {
                 change: change_out(change),
             }
         }
-        model::ItemContent::Edited { conversation, message } => protocol::ItemContent::Edit {
+        model::ItemContent::Edited { conversation, message }
+        | model::ItemContent::Finished { conversation, message } => protocol::ItemContent::Edit {
             conversation: conversation.into(),
             message: message_out(message),
         },
@@ -289,10 +325,10 @@ pub(crate) fn item_out(item: model::Item) -> protocol::Item {
         model::ItemContent::Relation { other, .. } => protocol::ItemContent::Relation {
             relation: relation_out(other, model::Relation::default()),
         },
-        // The latter is in no user's queue.
-        model::ItemContent::Expired | model::ItemContent::User { .. } => {
-            protocol::ItemContent::Expired
-        }
+        // The last two are in no user's queue.
+        model::ItemContent::Expired
+        | model::ItemContent::User { .. }
+        | model::ItemContent::Report { .. } => protocol::ItemContent::Expired,
     };
     protocol::Item { seq: item.seq, content }
 }

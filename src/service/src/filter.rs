@@ -17,7 +17,7 @@ use roost_config::quote::{remote_error, truncate};
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Wanted};
 use roost_storage::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES};
-use roost_storage::model::{Extras, SettingId};
+use roost_storage::model::{ConversationId, Extras, Message, SettingId};
 use roost_storage::note::About;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -30,7 +30,7 @@ use super::convert::message_body;
 use super::errors::error;
 use super::events::call::{Call, Caller, Outcome};
 use super::limits::{MAX_FILTER_REASON_BYTES, check_bytes, check_text};
-use super::settings::active::Active;
+use super::settings::active::{self, Active};
 
 /// Failures in a row after which nobody waits for the filter any more.
 const FAILURES: u32 = 5;
@@ -196,13 +196,49 @@ pub(crate) async fn ask(
         return Ok(command);
     }
     let files = files_of(service, &command).await?;
+    Ok(match consult(service, settings, kind, &question(kind, &command, &files)).await? {
+        Some(change) => changed(command, change),
+        None => command,
+    })
+}
+
+/// Whether the text that a streaming message would have with its next piece may be shown as it is.
+///
+/// # Errors
+/// What the sender is told of a refusal.
+pub(crate) async fn passes_so_far(
+    service: &Service,
+    by: By,
+    conversation: &ConversationId,
+    message: &Message,
+    text: impl FnOnce() -> Vec<u8>,
+) -> Result<bool, ErrorBody> {
+    let active = active::load(service)?;
+    let Some(settings) = active.filter.as_ref().filter(|set| by == By::User || set.back_ends)
+    else {
+        return Ok(true);
+    };
+    let text = text();
+    let change =
+        consult(service, settings, Kind::Edit, &question::so_far(conversation, message, &text))
+            .await?;
+    Ok(change.is_none_or(|change| change.body == text))
+}
+
+/// Asks a question; returns the change that the filter wants, if it wants one.
+async fn consult(
+    service: &Service,
+    settings: &Settings,
+    kind: Kind,
+    question: &Value,
+) -> Result<Option<Change>, ErrorBody> {
     let began = Instant::now();
-    let verdict = service.filter.hear(settings, kind, &question(kind, &command, &files)).await;
+    let verdict = service.filter.hear(settings, kind, question).await;
     let (outcome, result) = match (verdict, settings.otherwise) {
-        (Ok(Verdict::Pass), _) => ("passed", Ok(command)),
-        (Ok(Verdict::Change(change)), _) => ("changed", Ok(changed(command, change))),
+        (Ok(Verdict::Pass), _) => ("passed", Ok(None)),
+        (Ok(Verdict::Change(change)), _) => ("changed", Ok(Some(change))),
         (Ok(Verdict::Refuse(why)), _) => ("refused", Err(why)),
-        (Err(_), Otherwise::Pass) => ("silent", Ok(command)),
+        (Err(_), Otherwise::Pass) => ("silent", Ok(None)),
         (Err(_), Otherwise::Refuse) => {
             let message = "the message filter is unavailable";
             ("silent", Err(error(ErrorCode::NotAvailable, message)))
@@ -214,14 +250,16 @@ pub(crate) async fn ask(
 
 /// Whether the answer to a request is known already: it will be given again.
 pub(crate) async fn is_repetition(service: &Service, command: &Command) -> Result<bool, ErrorBody> {
-    let (Command::Send { sender: user, client_id, .. }
-    | Command::Post { user, client_id, .. }
-    | Command::Revise { user, client_id, .. }
-    | Command::CreateConversation { owner: user, client_id, .. }) = command
-    else {
-        return Ok(false);
+    let (user, client_id) = match command {
+        Command::Send { sender: user, client_id, .. }
+        | Command::Post { user, client_id, .. }
+        | Command::Revise { user, client_id, .. }
+        | Command::CreateConversation { owner: user, client_id, .. } => (user.clone(), client_id),
+        Command::Create(creation) => (creation.owner.clone(), &creation.client_id),
+        Command::Amend(amendment) => (amendment.requester(), &amendment.client_id),
+        _ => return Ok(false),
     };
-    let (user, client_id, clock_ms) = (user.clone(), client_id.clone(), service.cluster.unix_ms());
+    let (client_id, clock_ms) = (client_id.clone(), service.cluster.unix_ms());
     service.reads.view(move |view| view.remembers(&user, &client_id, clock_ms)).await
 }
 
@@ -340,6 +378,13 @@ fn changed(command: Command, change: Change) -> Command {
         }
         Command::Revise { user, conversation, seq, client_id, attempt, .. } => {
             (user, client_id, attempt, Wanted::Edit { conversation, seq, body })
+        }
+        Command::Amend(mut amendment) => {
+            // One that leaves the body alone was not asked about a body.
+            if amendment.body.is_some() {
+                (amendment.asked, amendment.body) = (Some(asked), Some(body));
+            }
+            return Command::Amend(amendment);
         }
         other => return other,
     };

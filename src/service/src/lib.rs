@@ -15,7 +15,7 @@
 //! | [`reads`] | answers queries: pages, fresh enough and cut to a frame |
 //! | [`files`] | uploads, downloads and signed URLs |
 //! | [`devices`] | admits connected devices, and keeps their commands in order |
-//! | [`signals`] | who is connected, presence, typing, and waking sessions |
+//! | [`signals`] | who is connected, presence, typing, signals, streaming messages, and waking sessions |
 //! | [`events`] | the event feed, webhooks and bots |
 //! | [`filter`], [`policies`] | what the application allows |
 //! | [`settings`] | what administrators set for all nodes at once |
@@ -63,6 +63,7 @@ use std::time::Duration;
 use opentelemetry::trace::SpanContext;
 use roost_cluster::{Cluster, NodeId, host};
 use roost_config::auth::Auth;
+use roost_storage::command::Rejection;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -227,6 +228,9 @@ impl Service {
                 () = waking.stopping() => {}
                 () = waking.hub.run_waves() => {}
                 () = signals::subscribers::run(&waking) => {}
+                () = signals::profiles::run(&waking) => {}
+                () = signals::last_seen::run(&waking) => {}
+                () = signals::live::streaming::run(&waking) => {}
             }
         });
         service
@@ -240,6 +244,20 @@ impl Service {
     /// Waits until this node shows all that was acknowledged to anybody, unless the caller accepts `local` state.
     pub(crate) async fn refreshed(&self, local: bool) -> Result<(), roost_protocol::ErrorBody> {
         if local { Ok(()) } else { events::refresh(self).await }
+    }
+
+    /// Refuses what only newer nodes know, until all are upgraded.
+    pub(crate) fn require_rules(&self, version: u32) -> Result<(), roost_protocol::ErrorBody> {
+        match self.cluster.store().rules() >= version {
+            true => Ok(()),
+            false => Err(errors::submit_error(&Rejection::NotYet(version).into())),
+        }
+    }
+
+    /// Whether this node is the leader.
+    pub(crate) fn leads(&self) -> bool {
+        let status = self.cluster.status();
+        status.leader == Some(status.node)
     }
 
     /// This node's ID.

@@ -26,6 +26,18 @@ pub const TRANSFER_PATIENCE: std::time::Duration = std::time::Duration::from_sec
 pub const MAX_FILE_URLS: usize = 100;
 /// How long a signed URL is valid, in milliseconds.
 pub const FILE_URL_MS: u64 = 10 * 60 * 1_000;
+/// Signals that a user may send at one node in a minute. A sixth of them may come at once.
+pub const SIGNALS_PER_MINUTE: u32 = 600;
+/// Most members of a conversation in which a signal goes to all of them.
+pub const MAX_SIGNAL_MEMBERS: usize = 256;
+/// Memory for the texts of streaming messages at each node, in bytes.
+pub const STREAMING_BYTES: usize = 64 * 1024 * 1024;
+/// Most of it that one sender's take.
+pub const STREAMING_BYTES_PER_USER: usize = 16 * 1024 * 1024;
+/// When a user comes or goes, that is recorded if the last record is older than this, in milliseconds.
+pub const LAST_SEEN_MS: u64 = 60 * 1_000;
+/// All who are connected are recorded this often, in milliseconds.
+pub const LAST_SEEN_REFRESH_MS: u64 = 15 * 60 * 1_000;
 /// A filter's reason for a refusal is cut to this many bytes.
 pub const MAX_FILTER_REASON_BYTES: usize = 1_024;
 /// Longest timeout of the filter, in milliseconds.

@@ -20,7 +20,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 use roost_cluster::{ClockTrust, Cluster};
-use roost_protocol::{ErrorCode, OperationKind};
+use roost_protocol::{AnyKind, ErrorCode};
 use roost_storage::model::WebhookId;
 
 use self::certificate::CertificateMetrics;
@@ -135,7 +135,7 @@ impl Metrics {
         let mut metrics = Self {
             registry: Registry::with_prefix("roost"),
             process,
-            done: OperationKind::ALL.iter().map(|kind| done(&requests, *kind)).collect(),
+            done: AnyKind::all().map(|kind| done(&requests, kind)).collect(),
             requests,
             sessions: Family::default(),
             opened: Family::default(),
@@ -329,12 +329,12 @@ impl Metrics {
     }
 
     /// Counts an answer.
-    pub fn answered(&self, operation: Option<OperationKind>, error: Option<ErrorCode>) {
+    pub fn answered(&self, operation: Option<AnyKind>, error: Option<ErrorCode>) {
         if let (Some(operation), None) = (operation, error) {
-            self.done[operation as usize].inc();
+            self.done[operation.index()].inc();
             return;
         }
-        let operation = operation.map_or("unknown", OperationKind::as_str);
+        let operation = operation.map_or("unknown", AnyKind::as_str);
         let code = error.map_or("ok", ErrorCode::as_str);
         self.requests.get_or_create(&RequestLabels { operation, code }).inc();
     }
@@ -456,7 +456,7 @@ impl Metrics {
     }
 }
 
-fn done(requests: &Family<RequestLabels, Counter>, kind: OperationKind) -> Counter {
+fn done(requests: &Family<RequestLabels, Counter>, kind: AnyKind) -> Counter {
     let labels = RequestLabels { operation: kind.as_str(), code: "ok" };
     requests.get_or_create(&labels).clone()
 }

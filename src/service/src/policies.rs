@@ -18,7 +18,7 @@ use roost_storage::note::About;
 use roost_storage::store::View;
 use tokio::time::Instant;
 
-pub(crate) use self::blocks::{adapt, hide_read_marks, typing_audience};
+pub(crate) use self::blocks::{adapt, are_blocks_strict, hide_read_marks, typing_audience};
 use super::errors::{error, submit_error};
 use super::{Service, filter};
 
@@ -94,7 +94,8 @@ impl Pace {
         Ok(())
     }
 
-    fn is_idle(&self, now: Instant) -> bool {
+    /// Whether it is as if nothing had been taken.
+    pub(crate) fn is_idle(&self, now: Instant) -> bool {
         self.0.is_none_or(|(next, _)| next <= now)
     }
 }
@@ -155,6 +156,11 @@ fn deed(command: &Command) -> Option<Deed<'_>> {
             let is_direct = *kind == ConversationKind::Direct;
             (owner, &members[..], if is_direct { DeedKind::WriteTo } else { DeedKind::MakeGroup })
         }
+        Command::Create(creation) => (&creation.owner, &creation.members[..], DeedKind::MakeGroup),
+        Command::Amend(amendment) => match &amendment.actor {
+            Actor::User(user) => (user, &[][..], DeedKind::EditIn(&amendment.conversation)),
+            Actor::Admin => return None,
+        },
         Command::AddMembers { actor: Actor::User(user), members, .. } => {
             (user, &members[..], DeedKind::Add)
         }

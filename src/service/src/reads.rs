@@ -42,6 +42,7 @@ use super::convert::{conversation_id, mark_out, user_id};
 use super::errors::{bad_request, error, fault, submit_error};
 use crate::devices::resume::Numbers;
 use crate::reads::query::{PushPage, Query};
+pub(crate) use pieces::shown_ms;
 use pieces::{Place, QueuePiece, conversations_piece, history_piece, members_piece, queue_piece};
 
 /// How far below the tail a page may begin to be read in place.
@@ -172,11 +173,12 @@ impl Reads {
         }
     }
 
-    /// A page of a conversation, for a member, or for a back end.
+    /// A page of a conversation or of one of its threads, for a member, or for a back end.
     pub async fn history(
         &self,
         reader: Option<UserId>,
         history: History,
+        thread: Option<u64>,
     ) -> Result<HistoryPage, ErrorBody> {
         let limit = page_limit(history.limit)?;
         let id = conversation_id(&history.conversation)?;
@@ -191,7 +193,9 @@ impl Reads {
         let applied = self.cluster.applied();
         let clock_ms = self.cluster.unix_ms();
         let found = self.view(move |view| match check_reader(view, &id, reader.as_ref())? {
-            Ok(()) => history_piece(view, clock_ms, reader.as_ref(), &id, range, limit).map(Ok),
+            Ok(()) => {
+                history_piece(view, clock_ms, reader.as_ref(), (&id, thread), range, limit).map(Ok)
+            }
             Err(refusal) => Ok(Err(refusal)),
         });
         let (messages, more) = found.await??;

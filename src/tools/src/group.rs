@@ -7,18 +7,22 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use reqwest::Method;
-use roost_api::conversations::{Conversation, RetentionChange};
+use roost_api::conversations::{Conversation, NewConversation, RetentionChange};
 use roost_api::queues::RetentionForecast;
-use roost_client::Calls as _;
-use roost_client::protocol::reply::MembersCount;
+use roost_client::protocol::reply::{Created, MembersCount};
 use roost_client::protocol::request::{Conversations, CreateConversation};
-use roost_client::protocol::{CompactString, ConversationKind, Retention};
+use roost_client::protocol::{
+    Additions, AnyAnswer, AnyOperation, CompactString, ConversationKind, Joining, OkBody,
+    Operation, Retention, WholeTerms,
+};
+use roost_client::{AddedCalls as _, Calls as _};
 use roost_storage::model::{ConversationId, UserId};
 use serde_json::Value;
 use tokio::time::Instant;
 
 use super::api::path_segment;
 use super::connect::{PATIENCE, as_user};
+use super::directory;
 use super::output::{aligned, json_line, name, say, time};
 use super::target::{Actor, Target};
 use super::webhook::ask;
@@ -29,6 +33,10 @@ use super::webhook::ask;
 Examples:
   roost group create --as alice --name Lunch bob carol     prints the group's id
   roost group list --as bob
+  roost group create --as shop --key order-17 ann          the same group each time
+  roost group find --key order-
+  roost group create --as news --kind channel --open
+  roost group join c-0-2 --as bob
   roost group members g-0-1
   roost group add g-0-1 dave erin
   roost group remove g-0-1 carol
@@ -41,7 +49,9 @@ pub struct Group {
 #[derive(Debug, Subcommand)]
 enum GroupCommand {
     List(List),
+    Find(directory::Conversations),
     Create(Create),
+    Join(Join),
     Members(ShowMembers),
     Add(Add),
     Remove(Remove),
@@ -77,9 +87,24 @@ struct Create {
     /// How long each message is retained, such as 30days [default: forever]
     #[arg(long, value_name = "TIME", value_parser = roost_config::duration::parse)]
     ttl: Option<Duration>,
+    /// The application's own name for it; if a conversation has this key, print that one's ID and change nothing
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    key: Option<String>,
+    /// Let any user join by themselves
+    #[arg(long)]
+    open: bool,
     /// Print the response as one line of JSON
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    actor: Actor,
+}
+
+/// Join an open group or channel
+#[derive(Debug, Args)]
+struct Join {
+    /// The conversation ID
+    conversation: ConversationId,
     #[command(flatten)]
     actor: Actor,
 }
@@ -164,6 +189,8 @@ impl Group {
         match self.command {
             GroupCommand::List(list) => list.run().await,
             GroupCommand::Create(create) => create.run().await,
+            GroupCommand::Find(find) => find.run().await,
+            GroupCommand::Join(join) => join.run().await,
             GroupCommand::Members(members) => members.run().await,
             GroupCommand::Add(Add { change }) => change.run(&Method::PUT).await,
             GroupCommand::Remove(Remove { change }) => change.run(&Method::DELETE).await,
@@ -211,7 +238,6 @@ impl List {
 
 impl Create {
     async fn run(self) -> anyhow::Result<()> {
-        let options = self.actor.caller()?;
         let ttl_ms = self.ttl.map(|ttl| u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX));
         let request = CreateConversation {
             kind: match self.kind {
@@ -223,13 +249,65 @@ impl Create {
             retention: ttl_ms.map(|ttl_ms| Retention::Ttl { ttl_ms }),
             client_id: CompactString::new(format!("cli-{:032x}", rand::random::<u128>())),
         };
-        let made =
-            as_user(&options, async |client| client.create_conversation(request.clone()).await);
-        let made = made.await?;
+        let mut terms = WholeTerms::default();
+        terms.join = self.open.then_some(Joining::Anyone);
+        let made = match self.key {
+            Some(key) => create_keyed(&self.actor, request, key, terms).await?,
+            None => {
+                let mut additions = Additions::default();
+                additions.terms = terms;
+                let operation =
+                    AnyOperation::Released(Operation::CreateConversation(request), additions);
+                match as_user(&self.actor.caller()?, async |client| {
+                    client.call_any(operation.clone()).await
+                })
+                .await?
+                {
+                    AnyAnswer::Released(OkBody::Created(made)) => made,
+                    _ => anyhow::bail!("invalid response from the node"),
+                }
+            }
+        };
         if self.json {
             return json_line(&made);
         }
         say!("{}", name(&made.conversation));
+        Ok(())
+    }
+}
+
+/// Creates a conversation as a backend does: only those set keys.
+async fn create_keyed(
+    actor: &Actor,
+    request: CreateConversation,
+    key: String,
+    terms: WholeTerms,
+) -> anyhow::Result<Created> {
+    let CreateConversation { kind, members, name, retention, client_id } = request;
+    let (owner, api) = actor.as_back_end()?;
+    let wanted = NewConversation {
+        owner: Some(owner.into()),
+        kind,
+        members,
+        name,
+        retention,
+        client_id: Some(client_id),
+        key: Some(key.into()),
+        picture: None,
+        data: Default::default(),
+        terms,
+    };
+    let made =
+        ask(&api, Method::POST, "/v1/conversations", Some(serde_json::json!(wanted))).await?;
+    Ok(serde_json::from_slice(&made)?)
+}
+
+impl Join {
+    async fn run(self) -> anyhow::Result<()> {
+        let id = self.conversation.as_str();
+        let now =
+            as_user(&self.actor.caller()?, async |client| client.join(id.into()).await).await?;
+        say!("{} has {} members", name(id), now.members);
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use clap::Args;
 use roost_client::protocol::limits::MAX_PAGE;
 use roost_client::protocol::request::History as Request;
 use roost_client::protocol::{CompactString, Message};
-use roost_client::{Calls as _, Client, ClientError};
+use roost_client::{AddedCalls as _, Calls as _, Client, ClientError};
 use roost_storage::model::ConversationId;
 
 use super::connect::as_user;
@@ -34,6 +34,9 @@ pub struct History {
     /// Show the oldest messages above this sequence number
     #[arg(long, value_name = "SEQUENCE")]
     after: Option<u64>,
+    /// Show only the replies in the thread that starts at this message
+    #[arg(long, value_name = "SEQUENCE")]
+    thread: Option<u64>,
     /// Print each message as one line of JSON
     #[arg(long)]
     json: bool,
@@ -65,7 +68,10 @@ impl History {
             let conversation = CompactString::from(self.conversation.as_str());
             let request =
                 Request { conversation, before, after, limit: Some(limit), applied: None };
-            let page = client.history(request).await?;
+            let page = match self.thread {
+                Some(root) => client.thread(request, root).await?,
+                None => client.history(request).await?,
+            };
             let (Some(first), Some(last)) = (page.messages.first(), page.messages.last()) else {
                 break;
             };

@@ -5,8 +5,11 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
 use clap::{ArgGroup, Args};
-use data_encoding::HEXLOWER;
+use data_encoding::{BASE64, HEXLOWER};
+use reqwest::Method;
+use roost_api::conversations::NewMessage;
 use roost_client::Calls as _;
+use roost_client::protocol::reply::Sent;
 use roost_client::protocol::request::SendMessage;
 use roost_client::protocol::{Body, CompactString, FileRef, Target as Recipient};
 use roost_config::path_parser;
@@ -14,10 +17,13 @@ use roost_storage::limits::{MAX_BODY_BYTES, MAX_FILES_PER_MESSAGE};
 use roost_storage::model::{ClientId, ConversationId, UserId};
 use sha2::{Digest as _, Sha256};
 
+use super::api::messages_path;
 use super::connect::as_user;
 use super::files::Outgoing;
 use super::output::{json_line, name, note, say, time};
+use super::streaming;
 use super::target::{Actor, dashed};
+use super::webhook::ask;
 
 /// Send a message
 ///
@@ -29,6 +35,9 @@ Examples:
   roost send --as alice --to bob \"hi\"
   roost send --as alice --conversation g-0-1 \"hi all\"
   roost send --as alice --to bob --file plan.pdf \"the plan\"
+  roost send --as alice --conversation g-0-1 --thread 7 \"agreed\"
+  roost send --as shop --conversation g-0-1 --system \"order shipped\"
+  roost send --as bot --to bob --stream                     stdin, shown as it comes
   roost send --as alice --to bob --client-id order-17 -     the text from stdin, stored once")]
 pub struct Send {
     /// The recipient of a direct message
@@ -58,8 +67,20 @@ pub struct Send {
     /// Attach this file; may be repeated. A terminal shows the upload's progress
     #[arg(long, value_name = "FILE", value_parser = path_parser())]
     file: Vec<PathBuf>,
+    /// Reply in the thread that starts at this message
+    #[arg(long, value_name = "SEQUENCE")]
+    thread: Option<u64>,
+    /// Send a system message, as a backend does; the sender need not be a member
+    #[arg(long, conflicts_with_all = ["to", "file", "stream"])]
+    system: bool,
+    /// Count the system message as unread, and notify members of it
+    #[arg(long, requires = "system")]
+    notify: bool,
+    /// Stream the text from stdin: members who are online see it grow until stdin ends
+    #[arg(long, conflicts_with = "text")]
+    stream: bool,
     /// The message text; - reads it from stdin
-    #[arg(allow_hyphen_values = true, required_unless_present = "file")]
+    #[arg(allow_hyphen_values = true, required_unless_present_any = ["file", "stream"])]
     text: Option<String>,
     #[command(flatten)]
     actor: Actor,
@@ -77,13 +98,24 @@ impl Send {
             Some(id) => id.as_str().into(),
             None => CompactString::new(format!("cli-{:032x}", rand::random::<u128>())),
         };
-        let options = self.actor.caller()?;
         let body = body(self.text.clone().unwrap_or_default())?;
-        let body = body.with_files(self.upload(&client_id).await?);
+        let body = body
+            .with_files(self.upload(&client_id).await?)
+            .in_thread(self.thread)
+            .streaming(self.stream);
         let message =
             SendMessage { target: recipient, client_id, body, content_type: None, ttl_ms: None };
         // A repetition stores no second message, since the client id stays.
-        let sent = as_user(&options, async |client| client.send(message.clone()).await).await?;
+        let sent = match &self.conversation {
+            Some(conversation) if self.system => self.announce(conversation, message).await?,
+            _ => {
+                as_user(&self.actor.caller()?, async |client| client.send(message.clone()).await)
+                    .await?
+            }
+        };
+        if self.stream {
+            streaming::from_stdin(&self.actor.caller()?, &sent).await?;
+        }
         if self.json {
             json_line(&sent)?;
         } else {
@@ -94,6 +126,27 @@ impl Send {
             note!("already sent with the same --client-id");
         }
         Ok(())
+    }
+
+    /// Sends a system message.
+    async fn announce(
+        &self,
+        conversation: &ConversationId,
+        message: SendMessage,
+    ) -> anyhow::Result<Sent> {
+        let (sender, api) = self.actor.as_back_end()?;
+        let wanted = NewMessage {
+            sender: Some(sender.into()),
+            client_id: message.client_id,
+            body_base64: Some(BASE64.encode(message.body.as_bytes())),
+            system: true,
+            notify: self.notify,
+            thread: self.thread,
+            ..NewMessage::default()
+        };
+        let path = messages_path(conversation.as_str());
+        let sent = ask(&api, Method::POST, &path, Some(serde_json::json!(wanted))).await?;
+        serde_json::from_slice(&sent).context("invalid response from the node")
     }
 
     /// Uploads the files. Their client IDs follow from the message's, so a repeated command resumes or finds them.

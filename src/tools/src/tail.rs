@@ -426,10 +426,18 @@ fn body(message: &Message) -> String {
         .files()
         .iter()
         .map(|it| format!("[file {} {}, {} bytes]", name(&it.id), name(&it.name), it.size));
+    let status = message.status();
+    let marks = [
+        status.thread.map(|root| format!("[in thread {root}]")),
+        (status.reply_count > 0).then(|| format!("[replies: {}]", status.reply_count)),
+        status.streaming.then(|| "[streaming]".to_owned()),
+        status.interrupted.then(|| "[interrupted]".to_owned()),
+    ];
     Some(body)
         .filter(|body| !body.is_empty())
         .into_iter()
         .chain(files)
+        .chain(marks.into_iter().flatten())
         .collect::<Vec<_>>()
         .join(" ")
 }

@@ -170,6 +170,11 @@ impl Actor {
         Api::new(&self.target.addresses()?, &Access { token: token.into(), ..self.target.guest() })
     }
 
+    /// The user, and the HTTP API with a backend's rights.
+    pub(crate) fn as_back_end(&self) -> anyhow::Result<(UserId, Api)> {
+        Ok((self.user.clone().context("--as is needed")?, self.target.api()?))
+    }
+
     /// How to connect for calls alone, without the queue. The device is not that of `roost tail`, which would lose its
     /// connection to them.
     pub(crate) fn caller(&self) -> anyhow::Result<ClientOptions> {

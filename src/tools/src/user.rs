@@ -12,18 +12,20 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::api::path_segment;
-use super::files;
 use super::output::{json_line, name, note, say};
 use super::target::Target;
 use super::webhook::ask;
+use super::{directory, files};
 
 /// Between two looks at how far a deletion is.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Sign out, suspend or delete users, and export their data
+/// List, sign out, suspend or delete users, and export their data
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
+  roost user list --name ann                 those whose name begins so
+  roost user presence alice                  online, or when last seen
   roost user sign-out alice --device phone   a lost phone
   roost user sign-out alice                  on all devices
   roost user suspend alice                   until `roost user unsuspend alice`
@@ -38,6 +40,8 @@ pub struct User {
 
 #[derive(Debug, Subcommand)]
 enum UserCommand {
+    List(directory::Users),
+    Presence(directory::Presence),
     Delete(Delete),
     Restore(Restore),
     Export(Export),
@@ -108,7 +112,7 @@ struct Restore {
 
 /// Export everything that a user has or wrote
 ///
-/// Prints one JSON object per line, with a `kind`: user, device, relation, conversation, message, reactions.
+/// Prints one JSON object per line, with a `kind`: user, device, relation, conversation, message, reactions, report.
 #[derive(Debug, Args)]
 struct Export {
     /// The user ID
@@ -124,6 +128,8 @@ impl User {
     /// Does what is asked for.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.command {
+            UserCommand::List(list) => list.run().await,
+            UserCommand::Presence(presence) => presence.run().await,
             UserCommand::Delete(delete) => delete.run().await,
             UserCommand::Restore(restore) => restore.run().await,
             UserCommand::Export(export) => export.run().await,

@@ -1,9 +1,11 @@
 //! What everybody may know of a command before it is applied: its size, whose queues it writes to, which rules know it.
 
-use super::{Command, Condition, Fingerprint, Revision, Target, Wanted};
+use super::{Actor, Command, Condition, Fingerprint, Revision, Target, Wanted};
 use crate::codec;
 use crate::feed::{Answer, FullAnswer};
-use crate::limits::{ERASE_WORK, MAX_FAN_OUT, MAX_MEMBERS_TOLD_OF_READS, MEMBERS_PER_STEP};
+use crate::limits::{
+    ERASE_WORK, MAX_FAN_OUT, MAX_MEMBERS_TOLD_OF_READS, MEMBERS_PER_STEP, NAMES_PER_STEP,
+};
 use crate::model::{ConversationId, FileId, Files, Retention};
 use crate::note::About;
 use crate::store::{revision_fingerprint, send_fingerprint};
@@ -34,6 +36,15 @@ impl Command {
         match self {
             Self::If { condition: Condition::Grounds { .. }, then } => then.as_ref().rules().max(7),
             Self::If { then, .. } => then.as_ref().rules().max(6),
+            Self::Create(_)
+            | Self::Amend(_)
+            | Self::Join { .. }
+            | Self::Report { .. }
+            | Self::CloseReport(_)
+            | Self::ExpireReports
+            | Self::Seen(_)
+            | Self::IndexNames => 10,
+            _ if self.is_extended() => 10,
             Self::BeginFile { .. }
             | Self::AddParts { .. }
             | Self::CancelFile { .. }
@@ -85,6 +96,23 @@ impl Command {
         }
     }
 
+    /// Whether it is an older command with a value that came with the tenth rules.
+    pub(crate) fn is_extended(&self) -> bool {
+        let announces = |target: &Target| matches!(target, Target::Announcement(_));
+        match self {
+            Self::Send { target, .. } => announces(target),
+            Self::Post { wanted: Wanted::Message { target, extras, .. }, .. } => {
+                announces(target) || extras.is_extended()
+            }
+            Self::Deliver { answers, .. } => answers.iter().any(|it| announces(&it.target)),
+            Self::DeliverFull { answers, .. } => {
+                answers.iter().any(|it| announces(&it.answer.target) || it.extras.is_extended())
+            }
+            Self::Describe { wanted, .. } => wanted.terms.is_open.is_some(),
+            _ => false,
+        }
+    }
+
     /// Whether it is a send with files, or makes one a conversation's picture.
     fn names_files(&self) -> bool {
         match self {
@@ -113,11 +141,25 @@ impl Command {
             | Self::RemoveMembers { conversation, members, .. } => {
                 Reach::Changes(conversation, members.len())
             }
-            Self::Restrain { conversation, .. } => Reach::Changes(conversation, 1),
-            Self::Send { target: Target::Conversation(conversation), .. }
+            Self::Restrain { conversation, .. } | Self::Join { conversation, .. } => {
+                Reach::Changes(conversation, 1)
+            }
+            Self::Create(creation) => Reach::Users(creation.members.len() + 1),
+            Self::Amend(amendment) => Reach::Members(&amendment.conversation),
+            Self::Report { .. } | Self::CloseReport(_) | Self::ExpireReports => Reach::Users(0),
+            // Each changes a note for each user, at a similar cost.
+            Self::Seen(users) => Reach::Users(users.len()),
+            Self::IndexNames => Reach::Users(NAMES_PER_STEP),
+            Self::Send {
+                target: Target::Conversation(conversation) | Target::Announcement(conversation),
+                ..
+            }
             | Self::Post {
                 wanted:
-                    Wanted::Message { target: Target::Conversation(conversation), .. }
+                    Wanted::Message {
+                        target: Target::Conversation(conversation) | Target::Announcement(conversation),
+                        ..
+                    }
                     | Wanted::Edit { conversation, .. },
                 ..
             }
@@ -176,6 +218,9 @@ impl Command {
 
     /// Whether it is refused where a disk is full: it says something, or makes queues longer for good.
     pub fn adds(&self) -> bool {
+        if let Self::Amend(amendment) = self.unguarded() {
+            return !(amendment.interrupts && amendment.actor == Actor::Admin);
+        }
         matches!(
             self.unguarded(),
             Self::Send { .. }
@@ -185,6 +230,9 @@ impl Command {
                 | Self::CreateConversation { .. }
                 | Self::AddMembers { .. }
                 | Self::BeginFile { .. }
+                | Self::Create(_)
+                | Self::Join { .. }
+                | Self::Report { .. }
         )
     }
 
@@ -202,6 +250,7 @@ impl Command {
                 };
                 Some(revision_fingerprint(conversation, *seq, body))
             }
+            Self::Amend(amendment) => Some(amendment.fingerprint()),
             Self::Post { asked: Some(asked), .. } => Some(*asked),
             Self::Post { user, wanted, .. } => Some(wanted.fingerprint(user)),
             _ => None,

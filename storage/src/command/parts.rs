@@ -68,6 +68,8 @@ pub enum Target {
     Conversation(ConversationId),
     /// The direct conversation with a user, made if there is none.
     User(UserId),
+    /// A conversation that exists, of which the sender need not be a member: a back end's. Since the tenth rules.
+    Announcement(ConversationId),
 }
 
 /// How a message changes.
@@ -190,7 +192,9 @@ impl Target {
     /// The conversation that it leads this sender to.
     pub fn conversation(&self, sender: &UserId) -> ConversationId {
         match self {
-            Self::Conversation(conversation) => conversation.clone(),
+            Self::Conversation(conversation) | Self::Announcement(conversation) => {
+                conversation.clone()
+            }
             Self::User(peer) => ConversationId::direct(sender, peer),
         }
     }

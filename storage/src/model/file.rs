@@ -90,7 +90,7 @@ pub struct FileRef {
 }
 
 /// A message's files. Since the ninth rules.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Files {
     /// It has none.
     #[default]

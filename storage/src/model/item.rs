@@ -89,6 +89,18 @@ pub enum ItemContent {
         /// What.
         change: UserChange,
     },
+    /// A message stopped streaming; in the feed alone, where members' queues have [`ItemContent::Edited`].
+    Finished {
+        /// Its conversation.
+        conversation: ConversationId,
+        /// The message as it is now.
+        message: Message,
+    },
+    /// Somebody made a report; in the feed alone. It may have been closed since.
+    Report {
+        /// Its number.
+        id: u64,
+    },
     /// What it referred to is gone: past its lifetime, or its conversation was deleted.
     Expired,
 }

@@ -21,21 +21,71 @@ pub struct Extras {
     pub tone: Tone,
     /// Its files.
     pub files: Files,
+    /// The first message of the thread that it is a reply in. Since the tenth rules, like those below.
+    pub thread: Option<u64>,
+    /// The replies in the thread that it starts. Only the store sets this.
+    pub replies: Replies,
+    /// Whether it is or was streaming.
+    pub progress: Progress,
+}
+
+impl Extras {
+    /// Whether it has something that came with the tenth rules.
+    pub fn is_extended(&self) -> bool {
+        self.tone == Tone::Notice
+            || self.thread.is_some()
+            || self.replies != Replies::default()
+            || self.progress != Progress::Whole
+    }
+}
+
+/// The replies in a thread.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Replies {
+    /// How many of them still have their content.
+    pub count: u64,
+    /// The newest one that was sent, whatever has become of it; 0 for none.
+    pub last: u64,
+}
+
+/// Whether a message's body arrives piece by piece. The pieces are not stored. Times are in milliseconds since the Unix epoch.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Progress {
+    /// It was sent whole.
+    #[default]
+    Whole,
+    /// An edit will bring its body.
+    Streaming,
+    /// One did.
+    Finished {
+        /// When it stopped streaming.
+        at_ms: u64,
+    },
+    /// Its body is incomplete.
+    Interrupted {
+        /// When it stopped streaming.
+        at_ms: u64,
+    },
 }
 
 /// The last field of encoded [`Extras`]. Fields are encoded by position, so what came later is in further variants of it.
 #[derive(Serialize, Deserialize)]
-enum Ending<R, A> {
+enum Ending<R, A, F> {
     Normal,
     Silent,
     System,
     Asked(Tone, R),
     Attached(Tone, A),
+    Extended(Tone, F, Option<u64>, Replies, Progress),
 }
 
 impl Serialize for Extras {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let extended =
+            || Ending::Extended(self.tone, &self.files, self.thread, self.replies, self.progress);
         let ending = match (&self.files, self.tone) {
+            (_, Tone::Notice) => extended(),
+            _ if self.is_extended() => extended(),
             (Files::None, Tone::Normal) => Ending::Normal,
             (Files::None, Tone::Silent) => Ending::Silent,
             (Files::None, Tone::System) => Ending::System,
@@ -48,16 +98,19 @@ impl Serialize for Extras {
 
 impl<'de> Deserialize<'de> for Extras {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let (reply_to, mentions, data, ending): (_, _, _, Ending<Vec<FileRef>, Vec<Attachment>>) =
-            Deserialize::deserialize(from)?;
-        let (tone, files) = match ending {
-            Ending::Normal => (Tone::Normal, Files::None),
-            Ending::Silent => (Tone::Silent, Files::None),
-            Ending::System => (Tone::System, Files::None),
-            Ending::Asked(tone, files) => (tone, Files::Asked(files)),
-            Ending::Attached(tone, files) => (tone, Files::Attached(files)),
-        };
-        Ok(Self { reply_to, mentions, data, tone, files })
+        type Owned = Ending<Vec<FileRef>, Vec<Attachment>, Files>;
+        let (reply_to, mentions, data, ending): (_, _, _, Owned) = Deserialize::deserialize(from)?;
+        let plain = Self { reply_to, mentions, data, ..Self::default() };
+        Ok(match ending {
+            Ending::Normal => plain,
+            Ending::Silent => Self { tone: Tone::Silent, ..plain },
+            Ending::System => Self { tone: Tone::System, ..plain },
+            Ending::Asked(tone, files) => Self { tone, files: Files::Asked(files), ..plain },
+            Ending::Attached(tone, files) => Self { tone, files: Files::Attached(files), ..plain },
+            Ending::Extended(tone, files, thread, replies, progress) => {
+                Self { tone, files, thread, replies, progress, ..plain }
+            }
+        })
     }
 }
 
@@ -71,6 +124,8 @@ pub enum Tone {
     Silent,
     /// The same; and it is the application that speaks, not the sender.
     System,
+    /// The application speaks, and it counts like a normal message. Since the tenth rules.
+    Notice,
 }
 
 /// All that few messages have besides their content.

@@ -3,6 +3,7 @@
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
+use super::stored::StoredTerms;
 use super::{ConversationId, ConversationKind, Role, UserId};
 
 /// What another user is to a user, as this one's own record has it; the other one has its own.
@@ -44,6 +45,7 @@ pub enum Who {
 /// What a conversation lets its members do. What is not said goes by its [kind](ConversationKind): in a channel its
 /// owner and admins do all, else all members.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(from = "StoredTerms", into = "StoredTerms")]
 pub struct Terms {
     /// Who writes.
     pub write: Option<Who>,
@@ -53,6 +55,8 @@ pub struct Terms {
     pub change: Option<Who>,
     /// Whether who joins sees only what is said from then on.
     pub hides_past: Option<bool>,
+    /// Whether anybody may join it. Since the tenth rules.
+    pub is_open: Option<bool>,
 }
 
 impl Terms {
@@ -64,6 +68,7 @@ impl Terms {
             add: self.add.or(known.add),
             change: self.change.or(known.change),
             hides_past: self.hides_past.or(known.hides_past),
+            is_open: self.is_open.or(known.is_open),
         }
     }
 }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::{
     Change, ClientId, ConversationKind, ConversationRecord, DeviceKind, DeviceRecord, Existence,
-    LetGo, Message, More, Retention, Terms, UserId,
+    LetGo, Message, More, Retention, Terms, UserId, Who,
 };
 
 /// A message in the tables: the first release knew no changes, and its bytes stay.
@@ -184,5 +184,40 @@ impl From<StoredDevice> for DeviceRecord {
             }
         };
         Self { kind, cursor, registered_at_ms, used_at_ms: registered_at_ms }
+    }
+}
+
+/// Terms in the tables and in commands.
+#[derive(Serialize, Deserialize)]
+pub(super) struct StoredTerms([Option<Who>; 3], TermsEnd);
+
+/// The first two are what the optional `hides_past` was.
+#[derive(Serialize, Deserialize)]
+enum TermsEnd {
+    Unset,
+    HidesPast(bool),
+    /// Since the tenth rules.
+    Open(Option<bool>, bool),
+}
+
+impl From<Terms> for StoredTerms {
+    fn from(Terms { write, add, change, hides_past, is_open }: Terms) -> Self {
+        let end = match (hides_past, is_open) {
+            (None, None) => TermsEnd::Unset,
+            (Some(hides_past), None) => TermsEnd::HidesPast(hides_past),
+            (hides_past, Some(is_open)) => TermsEnd::Open(hides_past, is_open),
+        };
+        Self([write, add, change], end)
+    }
+}
+
+impl From<StoredTerms> for Terms {
+    fn from(StoredTerms([write, add, change], end): StoredTerms) -> Self {
+        let (hides_past, is_open) = match end {
+            TermsEnd::Unset => (None, None),
+            TermsEnd::HidesPast(hides_past) => (Some(hides_past), None),
+            TermsEnd::Open(hides_past, is_open) => (hides_past, Some(is_open)),
+        };
+        Self { write, add, change, hides_past, is_open }
     }
 }

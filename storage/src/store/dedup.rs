@@ -211,6 +211,11 @@ pub(crate) fn extras_fingerprint(plain: Fingerprint, extras: &Extras) -> Fingerp
     Print::of(b"extras").field(&plain).field(&codec::encode(extras)).finish()
 }
 
+/// The fingerprint of a request of this kind with these fields.
+pub(crate) fn fields_fingerprint(kind: &[u8], fields: &impl Serialize) -> Fingerprint {
+    Print::of(kind).field(&codec::encode(fields)).finish()
+}
+
 /// The fingerprint of a message's change; taking it back has no body.
 pub(crate) fn revision_fingerprint(
     conversation: &ConversationId,

@@ -94,6 +94,14 @@ impl<'a, L: Lookup> Due<'a, L> {
             to = self.extend(id, to, last, |message| message.at_ms <= past_ms)?;
         }
         if to < last && matches!(retention, Retention::UntilDelivered { .. }) {
+            // Nobody has a message whose body is still to come.
+            let (streaming, mut last) = (keys::streaming_in(id), last);
+            if self.state.since(10)
+                && let Some((key, _)) =
+                    self.store.notes_after(streaming, &keys::streaming(id, to), 1)?.pop()
+            {
+                last = last.min(keys::last_number(&key)? - 1);
+            }
             to = self.delivered_to(id, to, last, cache)?;
         }
         Ok(to)

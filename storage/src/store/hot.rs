@@ -17,8 +17,8 @@
 //! Sizes are estimates of what the generation takes in memory, from above for what clients can
 //! influence. Left to others: who may change what, and the digest.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -187,6 +187,8 @@ pub(super) struct Generation {
     pub(super) endings: BTreeMap<ConversationId, BTreeMap<u64, Arc<EndingBlock>>>,
     /// Notes by their keys; `None` for one that was removed.
     pub(super) notes: BTreeMap<Vec<u8>, Option<Bytes>>,
+    /// The keys of the users and conversations that were created in this generation, for lists in their order.
+    pub(super) created: BTreeSet<Vec<u8>>,
     /// Memberships, `None` for one that ended; users' entries lead to them.
     memberships: Vec<Option<MembershipRecord>>,
     pub(super) dedup: Window,

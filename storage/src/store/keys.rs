@@ -9,10 +9,12 @@
 //! them, so a reader that meets a half-written checkpoint finds a record's older value or the whole
 //! of what the newer one promises.
 
+mod application;
 mod files;
 mod reach;
 mod streams;
 
+pub(super) use self::application::*;
 pub(super) use self::files::{
     all_delivered, all_files, all_parts, all_pictures, all_unheld, conversation_picture, delivered,
     delivered_message, delivered_of, file, file_usage, last_file, named_upload, owned, owned_by,
@@ -109,7 +111,7 @@ fn numbered(table: Table, id: &str, number: u64) -> Vec<u8> {
     key
 }
 
-fn single(table: Table, id: &str) -> Vec<u8> {
+pub(super) fn single(table: Table, id: &str) -> Vec<u8> {
     let mut key = start(table);
     key.extend_from_slice(id.as_bytes());
     key

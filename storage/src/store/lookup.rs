@@ -226,6 +226,48 @@ pub(super) trait Lookup {
         Ok(there)
     }
 
+    /// At most so many notes from the key `start` up to (not with) `end`, the last one first.
+    fn notes_before(
+        &self,
+        start: &[u8],
+        mut end: Vec<u8>,
+        limit: usize,
+    ) -> Result<Vec<(Vec<u8>, Bytes)>, Fault> {
+        let step = limit.max(MIN_STEP);
+        let mut there = Vec::new();
+        while there.len() < limit && start < end.as_slice() {
+            // From each tier its last ones: all are known from where the first of them was broken off.
+            let mut known_from = start.to_vec();
+            let mut notes: BTreeMap<Vec<u8>, Option<Bytes>> = BTreeMap::new();
+            self.in_hot(|hot| {
+                let range = (Bound::Included(start), Bound::Excluded(&*end));
+                for tier in hot.generations().rev() {
+                    let last = tier.notes.range::<[u8], _>(range).rev().take(step);
+                    for (count, (key, note)) in (1..).zip(last) {
+                        notes.insert(key.clone(), note.clone());
+                        if count == step && *key > known_from {
+                            known_from.clone_from(key);
+                        }
+                    }
+                }
+            });
+            let stored = self.cold().scan_back(&known_from, &end, step)?;
+            if let Some((first, _)) = stored.last().filter(|_| stored.len() == step) {
+                known_from.clone_from(first);
+            }
+            for (key, bytes) in stored {
+                let note = records::record("a note", &bytes)?;
+                notes.entry(key).or_insert(Some(note));
+            }
+            let notes = notes.split_off(&known_from);
+            self.count_read(notes.len().max(1));
+            there.extend(notes.into_iter().rev().filter_map(|(key, note)| Some((key, note?))));
+            end = known_from;
+        }
+        there.truncate(limit);
+        Ok(there)
+    }
+
     /// All devices of a user, in the order of their ids.
     fn devices(&self, user: &UserId) -> Result<Vec<(DeviceId, DeviceRecord)>, Fault> {
         let mut devices: BTreeMap<DeviceId, Option<DeviceRecord>> = self.in_hot(|hot| {

@@ -75,7 +75,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::{Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 
-pub(crate) use self::dedup::{extras_fingerprint, revision_fingerprint, send_fingerprint};
+pub(crate) use self::dedup::{
+    extras_fingerprint, fields_fingerprint, revision_fingerprint, send_fingerprint,
+};
 pub use self::evicting::{EvictionPlan, EvictionSurvey};
 pub use self::expiry::ExpirySearch;
 pub use self::files::jobs::FileSearch;
@@ -86,8 +88,10 @@ pub use self::inspect::{Inspection, Share};
 pub use self::lineage::Lineage;
 pub use self::maintenance::{OutgoingSnapshot, check_snapshot_file};
 pub use self::query::View;
+pub use self::query::directory::{Listing, Prefix};
 pub use self::query::extras::Reacting;
 use self::query::messages::SegmentCache;
+pub use self::query::threads::Streaming;
 pub use self::query::writings::{Reading, Writings};
 use self::recent::Recent;
 use self::records::State;

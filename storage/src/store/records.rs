@@ -21,8 +21,10 @@ use crate::{Fault, codec};
 
 /// The version of the tables: which keys there are, and what their values mean. It stands before the
 /// checkpoint's state, so that nobody reads the tables of another one.
-const LAYOUT: u8 = 11;
-/// The layout under the eighth rules: this one, without files.
+const LAYOUT: u8 = 12;
+/// The layout under the ninth rules: this one, without threads, streaming messages, reports and the indexes of lists.
+const LAYOUT_OF_NINTH_RULES: u8 = 11;
+/// The layout under the eighth rules: that one, without files.
 const LAYOUT_OF_EIGHTH_RULES: u8 = 10;
 /// The layout under the seventh rules: that one, without streams.
 const LAYOUT_OF_SEVENTH_RULES: u8 = 9;
@@ -137,7 +139,8 @@ impl State {
             6 => LAYOUT_OF_SIXTH_RULES,
             7 => LAYOUT_OF_SEVENTH_RULES,
             8 => LAYOUT_OF_EIGHTH_RULES,
-            9.. => LAYOUT,
+            9 => LAYOUT_OF_NINTH_RULES,
+            10.. => LAYOUT,
         };
         let mut bytes = vec![layout];
         codec::encode_into(self, &mut bytes);
@@ -163,7 +166,7 @@ impl State {
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, Fault> {
         let what = "the layout of the stored state";
         match bytes.split_first() {
-            Some((&(LAYOUT_OF_EIGHTH_RULES | LAYOUT), body)) => {
+            Some((&(LAYOUT_OF_EIGHTH_RULES..=LAYOUT), body)) => {
                 let (state, rules, feed, settings_version, turn): (Self, _, Feed, _, _) =
                     codec::decode_bare(what, body, MAX_VALUE_BYTES)?;
                 Ok(Self { rules, feed: Arc::new(feed), settings_version, turn, ..state })
@@ -327,7 +330,7 @@ mod tests {
         bytes[0] = LAYOUT + 1;
         let found = State::decode(&bytes);
         assert!(
-            matches!(found, Err(Fault::Version { found: 12, supported: LAYOUT, .. })),
+            matches!(found, Err(Fault::Version { found: 13, supported: LAYOUT, .. })),
             "{found:?}"
         );
     }

@@ -5,7 +5,7 @@
 //! that are not there, members whose membership is missing. It reads one checkpoint, which stands
 //! still meanwhile, page by page.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -24,7 +24,7 @@ use crate::Fault;
 use crate::cold::Pairs;
 use crate::model::{
     ConversationId, ConversationRecord, DeviceId, DeviceRecord, Member, MembershipRecord, Message,
-    UserId,
+    Progress, UserId,
 };
 
 /// Pairs read at once.
@@ -52,8 +52,8 @@ pub(super) fn each_pair(
 /// Scans the cold tier, whose state is `state`.
 pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, StoredCounts), Fault> {
     let streams = StreamCheck::new(cold)?;
-    let (sum, counts, files) = Default::default();
-    let mut scan = Scan { cold, sum, counts, streams, files };
+    let (sum, counts, files, leads) = Default::default();
+    let mut scan = Scan { cold, sum, counts, streams, files, leads };
     let ends = scan.conversations()?;
     scan.members()?;
     scan.messages(&ends)?;
@@ -64,6 +64,7 @@ pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, Sto
     scan.endings()?;
     scan.departures()?;
     scan.notes()?;
+    scan.leads()?;
     scan.streams.finish(cold, state.turn, |id| ends.get(id).map(|(_, tail)| *tail))?;
     scan.files.finish(cold)?;
     Ok((scan.sum, scan.counts))
@@ -97,6 +98,8 @@ struct Scan<'a> {
     counts: StoredCounts,
     streams: StreamCheck,
     files: FileCheck,
+    /// The notes that lead to the replies in threads, and to the messages that are streaming.
+    leads: BTreeSet<Vec<u8>>,
 }
 
 /// The first and the last message of each conversation.
@@ -226,6 +229,10 @@ impl Scan<'_> {
                 let now = revised.remove(&(id.clone(), message.seq)).unwrap_or(message);
                 scan.sum.add(digest::message(hash, &now));
                 scan.files.message(&now);
+                scan.leads.extend(now.thread().map(|root| keys::reply(&id, root, now.seq)));
+                if now.progress() == Progress::Streaming {
+                    scan.leads.insert(keys::streaming(&id, now.seq));
+                }
                 scan.counts.messages += 1;
                 *due += 1;
             }
@@ -312,6 +319,16 @@ impl Scan<'_> {
         })
     }
 
+    fn leads(&mut self) -> Result<(), Fault> {
+        let wrong = || Fault::corrupt("replies or streaming messages are others than are noted");
+        for prefix in [keys::all_replies(), keys::all_streaming()] {
+            self.each_between((prefix.clone(), keys::after_prefix(prefix)), |scan, key, _| {
+                if scan.leads.remove(key) { Ok(()) } else { Err(wrong()) }
+            })?;
+        }
+        if self.leads.is_empty() { Ok(()) } else { Err(wrong()) }
+    }
+
     fn departures(&mut self) -> Result<(), Fault> {
         self.each(Table::Departure, |scan, mut key, value| {
             let user: UserId = key.id()?;
@@ -364,7 +381,7 @@ impl Scan<'_> {
             return Err(Fault::corrupt("the dedup window ends elsewhere"));
         }
         self.each(Table::Dedup, |_, key, value| {
-            let number = records::record("a place in the dedup index", value)?;
+            let number: u64 = records::record("a place in the dedup index", value)?;
             match newest.remove(&key.last_hash()?) {
                 Some(known) if known == number => Ok(()),
                 _ => Err(Fault::corrupt("the dedup index leads to no record in the window")),

@@ -87,6 +87,18 @@ pub(super) enum SpanContent<C = ConversationId, U = UserId> {
     },
     /// Events of streams. [`Lookup::spans`](super::lookup::Lookup::spans) gives the references that they stand for.
     Stretch(Stretch),
+    /// A message stopped streaming; in the feed alone, since the tenth rules, like the next one.
+    Finished {
+        /// The conversation.
+        conversation: C,
+        /// The message's sequence.
+        seq: u64,
+    },
+    /// Somebody made a report.
+    Report {
+        /// Its number.
+        id: u64,
+    },
 }
 
 /// Where a span's content leads.
@@ -113,6 +125,8 @@ pub(super) enum Tells<'a> {
     New,
     /// That it changed.
     Revision,
+    /// That it stopped streaming.
+    Finished,
     /// That this user reacts to it so, or no longer does.
     Reaction { user: &'a UserId, place: u8, on: bool },
 }
@@ -129,7 +143,9 @@ impl<C, U> SpanContent<C, U> {
             | Self::Conversation { .. }
             | Self::User { .. }
             | Self::Reaction { .. }
-            | Self::Relation { .. } => 1,
+            | Self::Relation { .. }
+            | Self::Finished { .. }
+            | Self::Report { .. } => 1,
         }
     }
 
@@ -157,6 +173,10 @@ impl<C, U> SpanContent<C, U> {
             }
             Self::Relation { user, other } => SpanContent::Relation { user, other },
             Self::Stretch(runs) => SpanContent::Stretch(runs.clone()),
+            Self::Finished { conversation, seq } => {
+                SpanContent::Finished { conversation, seq: *seq }
+            }
+            Self::Report { id } => SpanContent::Report { id: *id },
         }
     }
 
@@ -196,6 +216,10 @@ impl<C, U> SpanContent<C, U> {
                 SpanContent::Relation { user: other(user)?, other: other(with)? }
             }
             Self::Stretch(runs) => SpanContent::Stretch(runs),
+            Self::Finished { conversation, seq } => {
+                SpanContent::Finished { conversation: named(conversation)?, seq }
+            }
+            Self::Report { id } => SpanContent::Report { id },
         })
     }
 
@@ -255,6 +279,10 @@ impl SpanContent {
             Self::Relation { user, other } => {
                 Leads::Nowhere(ItemContent::Relation { user: user.clone(), other: other.clone() })
             }
+            Self::Finished { conversation, seq } => {
+                Leads::Messages { conversation, first_seq: *seq, count: 1, tells: Tells::Finished }
+            }
+            Self::Report { id } => Leads::Nowhere(ItemContent::Report { id: *id }),
             Self::Stretch(_) => unreachable!("a reader's spans are expanded"),
         }
     }
@@ -269,9 +297,12 @@ impl SpanContent {
                 Some((conversation, 0))
             }
             Self::Revision { conversation, seq }
+            | Self::Finished { conversation, seq }
             | Self::Read { conversation, seq, .. }
             | Self::Reaction { conversation, seq, .. } => Some((conversation, *seq)),
-            Self::User { .. } | Self::Relation { .. } | Self::Stretch(_) => None,
+            Self::User { .. } | Self::Relation { .. } | Self::Stretch(_) | Self::Report { .. } => {
+                None
+            }
         }
     }
 
@@ -289,6 +320,8 @@ impl SpanContent {
             | Self::User { .. }
             | Self::Reaction { .. }
             | Self::Relation { .. }
+            | Self::Finished { .. }
+            | Self::Report { .. }
             | Self::Stretch(_) => None,
         }
     }
@@ -337,6 +370,7 @@ impl SpanContent<u128, u128> {
                 let change = match change {
                     UserChange::Appeared => 8,
                     UserChange::Devices => 9,
+                    UserChange::Profile => 20,
                 };
                 each(digest::reference(user, first, |fields| {
                     fields.byte(change).hash(named);
@@ -351,6 +385,16 @@ impl SpanContent<u128, u128> {
             Self::Relation { user: whose, other } => {
                 each(digest::reference(user, first, |fields| {
                     fields.byte(12).hash(whose).hash(other);
+                }));
+            }
+            Self::Finished { conversation, seq } => {
+                each(digest::reference(user, first, |fields| {
+                    fields.byte(21).hash(conversation).number(seq);
+                }));
+            }
+            Self::Report { id } => {
+                each(digest::reference(user, first, |fields| {
+                    fields.byte(22).number(id);
                 }));
             }
             // Or sealing would cost as much as all that the stretch stands for.

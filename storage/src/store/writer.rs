@@ -7,14 +7,14 @@ use bytes::Bytes;
 
 use super::crowd::Crowd;
 use super::dedup::{DedupOutcome, DedupRecord};
-use super::digest;
-use super::hot::{Generation, Hot, memory_of, slot};
+use super::hot::{Generation, Hot, TREE_RECORD_BYTES, memory_of, slot};
 use super::reference::SpanContent;
 use super::runs::Span;
 use super::spans::HotContent;
 use super::streams::Streams;
 use super::summaries::Journals;
 use super::tx::{Ledger, SenderPlace, Ticket};
+use super::{digest, keys};
 use crate::command::Effect;
 use crate::model::{
     Change, ConversationChange, ConversationId, ConversationRecord, DeviceId, DeviceRecord,
@@ -44,6 +44,7 @@ impl<'a> Writer<'a> {
     pub(super) fn create_user(&mut self, id: &UserId) -> usize {
         let record = UserRecord { head: 1, tail: 0, devices: 0 };
         let user = self.active.insert_user(id.clone(), record.into());
+        self.list(&keys::user(id));
         self.ledger.state.counts.users += 1;
         self.ledger.state.digest.add(digest::user(self.active.users[user].hash, &record));
         self.report(HotContent::User { user: slot(user), change: UserChange::Appeared });
@@ -56,6 +57,7 @@ impl<'a> Writer<'a> {
         id: &ConversationId,
         record: ConversationRecord,
     ) -> usize {
+        self.list(&keys::conversation(id));
         let conversation = self.active.insert_conversation(id.clone(), record);
         let entry = &mut self.active.conversations[conversation];
         entry.members = Some(Crowd::default());
@@ -65,6 +67,12 @@ impl<'a> Writer<'a> {
         state.digest.add(digest::conversation(entry.hash, &entry.record));
         self.report_conversation(conversation, ConversationChange::Created);
         conversation
+    }
+
+    /// Has lists find a new record that the cold tier does not have yet.
+    fn list(&mut self, key: &[u8]) {
+        self.active.bytes += TREE_RECORD_BYTES + key.len();
+        self.active.created.insert(key.to_vec());
     }
 
     /// Tells the feed what became of a conversation.
@@ -206,6 +214,14 @@ impl<'a> Writer<'a> {
         let content = HotContent::Revision { conversation: slot(conversation), seq };
         self.broadcast(conversation, &content);
         self.report(content);
+    }
+
+    /// The same for the version with which it stops streaming. The feed tells that from an edit.
+    pub(super) fn finish(&mut self, conversation: usize, old: &Message, new: Message) {
+        let (place, seq) = (slot(conversation), new.seq);
+        self.replace(conversation, old, new);
+        self.broadcast(conversation, &HotContent::Revision { conversation: place, seq });
+        self.report(HotContent::Finished { conversation: place, seq });
     }
 
     /// Puts another version of a message in its place.

@@ -51,7 +51,7 @@ pub(super) fn routes() -> Vec<Route> {
             .summary("Export everything that a user has or wrote")
             .details(
                 "Lines of JSON, each an `ExportLine` with a `kind`: `user`, `device`, `relation`, `conversation`, \
-                 `message`, `reactions`. The last one is `end`: without it, the export is incomplete.",
+                 `message`, `reactions`, `report`. The last one is `end`: without it, the export is incomplete.",
             )
             .ok(200, "One line after another")
             .with(|shape| {

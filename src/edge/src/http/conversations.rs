@@ -6,8 +6,8 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use roost_api::conversations::{
-    Conversation, ConversationChange, HistoryQuery, MembersQuery, NewConversation, NewMessage,
-    NewMute, NotificationsChange, RetentionChange, RoleChange,
+    Conversation, ConversationChange, HistoryQuery, MembersQuery, MessageChange, NewConversation,
+    NewMessage, NewMute, NotificationsChange, RetentionChange, RoleChange,
 };
 use roost_api::{Deleted, Freshness};
 use roost_protocol::reply::{
@@ -109,15 +109,19 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "The page")
             .errors(&[404]),
         post("/v1/conversations/{id}/messages", "sendMessage", send)
-            .summary("Send a message on behalf of a member")
+            .summary("Send a message on behalf of a member, or a system message")
             .ok(200, "An earlier request with this `client_id` had stored it")
             .ok(201, "It is in every member's queue")
+            .errors(&[404, 409, 429]),
+        patch("/v1/conversations/{id}/messages/{seq}", "editMessage", edit)
+            .summary("Change a message's body or data")
+            .details("Like its sender's `edit`, whoever sent it. Members get an `edit` item.")
+            .ok(200, "It took effect")
             .errors(&[404, 409, 429]),
         delete("/v1/conversations/{id}/messages/{seq}", "recallMessage", recall)
             .summary("Recall a message for all members")
             .details(
-                "Like its sender's `recall`, whoever sent it. 404 if it is gone already, or if nobody remains who \
-                 could recall it: neither the sender, nor an owner or admin.",
+                "Like its sender's `recall`, whoever sent it. 404 if it is gone already, or if the conversation has no members.",
             )
             .ok(200, "It is recalled")
             .errors(&[404, 429]),
@@ -255,6 +259,15 @@ async fn send(
 ) -> Result<(StatusCode, Json<Sent>), ApiError> {
     let sent = context.send_message(&by, &id, wanted).await?;
     Ok((created(sent.duplicate), Json(sent)))
+}
+
+async fn edit(
+    State(context): State<Arc<Context>>,
+    By(by): By<Backend>,
+    Path((id, seq)): Path<(String, u64)>,
+    JsonBody(wanted): JsonBody<MessageChange>,
+) -> Result<Json<Noted>, ApiError> {
+    Ok(Json(context.edit_message(&by, &id, seq, wanted).await?))
 }
 
 async fn recall(

@@ -20,6 +20,8 @@ mod health;
 mod tokens;
 mod conversations;
 mod users;
+mod directory;
+mod reports;
 mod accounts;
 mod access;
 mod files;
@@ -70,10 +72,12 @@ fn routes() -> Vec<Route> {
         links::routes,
         dev::routes,
         conversations::routes,
+        directory::routes,
         accounts::routes,
         access::routes,
         users::routes,
         files::routes,
+        reports::routes,
         feed::routes,
         // Operators.
         webhooks::routes,

@@ -351,12 +351,17 @@ impl<L: Link> Driver<L> {
             }
             Action::Read { id, query, seen } => {
                 let operation = query.operation();
-                let user = &self.terminal.as_ref().expect("reads follow an admission").user;
+                let Terminal { user, device, .. } =
+                    &**self.terminal.as_ref().expect("reads follow an admission");
                 if let Some(result) = self.context.reads.answer_now(user, &query, seen) {
                     let event = Event::Answered { id, operation, result: result.map(Into::into) };
                     return ControlFlow::Continue(Some(event));
                 }
-                let asker = Asker { user: user.clone(), signal: Arc::clone(&self.signal) };
+                let asker = Asker {
+                    user: user.clone(),
+                    device: Some(device.clone()),
+                    signal: Arc::clone(&self.signal),
+                };
                 let (context, deadline) = (Arc::clone(&self.context), self.deadline());
                 self.start(async move {
                     let result = answer(&context, asker, query, seen, deadline).await;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use roost_cluster::{Committed, SubmitError};
-use roost_protocol::request::{Connect, OperationKind};
-use roost_protocol::{CloseCode, ErrorBody, ErrorCode, Push, WholeAnswer};
+use roost_protocol::request::Connect;
+use roost_protocol::{AnyKind, AnyPush, CloseCode, ErrorBody, ErrorCode, WholeAnswer};
 use roost_service::devices::admit::Admission;
 use roost_service::reads::query::{PushPage, Query};
 use roost_service::submit::Failure;
@@ -40,7 +40,7 @@ pub(crate) enum Event {
         /// Its request.
         id: u64,
         /// Which operation it was.
-        operation: OperationKind,
+        operation: AnyKind,
         /// What came of it.
         result: Result<WholeAnswer, ErrorBody>,
     },
@@ -49,7 +49,7 @@ pub(crate) enum Event {
         /// Its request.
         id: u64,
         /// Which operation it was.
-        operation: OperationKind,
+        operation: AnyKind,
         /// Why.
         error: ErrorBody,
     },
@@ -66,7 +66,7 @@ pub(crate) enum Event {
     /// Something is in the mailbox.
     Mail,
     /// What was in the mailbox.
-    Pushes(Vec<Arc<Push>>),
+    Pushes(Vec<Arc<AnyPush>>),
     /// The transport took over so much of what was sent.
     Written {
         /// Frames.
@@ -94,7 +94,7 @@ pub(crate) enum Job {
         /// Its id.
         id: u64,
         /// Which operation it was.
-        operation: OperationKind,
+        operation: AnyKind,
     },
     /// Acknowledgements that travel together.
     Acks {
@@ -124,6 +124,7 @@ impl Job {
 
 /// Something to do.
 #[derive(Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "a box would cost each send an allocation")]
 pub(crate) enum Action {
     /// See whether the client may come in; [`Event::Admitted`] or [`Event::Refused`] follows.
     Admit {
@@ -162,7 +163,7 @@ pub(crate) enum Action {
     /// Count an answer.
     Count {
         /// The operation, if it has one.
-        operation: Option<OperationKind>,
+        operation: Option<AnyKind>,
         /// Its error.
         error: Option<ErrorCode>,
     },

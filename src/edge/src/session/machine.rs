@@ -19,8 +19,8 @@ use roost_cluster::{Committed, SubmitError};
 use roost_protocol::limits::MAX_IN_FLIGHT;
 use roost_protocol::reply::{Closing, ItemsPush, Pong};
 use roost_protocol::{
-    CloseCode, ErrorBody, ErrorCode, Framing, OkBody, Operation, OperationKind, Push, Request,
-    RequestError, ServerFrame, WholeAnswer, WholeRequest,
+    AnyAnswer, AnyKind, AnyOperation, CloseCode, ErrorBody, ErrorCode, Framing, OkBody, Operation,
+    OperationKind, Push, RequestError, ServerFrame, WholeAnswer,
 };
 use roost_service::commands;
 use roost_service::commands::Work;
@@ -191,7 +191,7 @@ impl Session {
             }
             Event::Pushes(pushes) => {
                 for push in pushes {
-                    self.send(&ServerFrame::Push(Push::clone(&push)), out);
+                    self.send_bytes(self.framing.push(&push), out);
                 }
             }
             Event::Written { frames, bytes } => {
@@ -225,6 +225,11 @@ impl Session {
         let Phase::Open(open) = &mut self.phase else { return };
         open.submit_acks(may_hold, out);
         while room && open.reading < MAX_READS {
+            // What tells others something must not overtake an earlier request.
+            let is_due = |(_, query): &(u64, Query)| open.reading == 0 || !query.is_ordered();
+            if !open.reads.front().is_some_and(is_due) {
+                break;
+            }
             let Some((id, query)) = open.reads.pop_front() else { break };
             open.reading += 1;
             out.push(Action::Read { id, query, seen: open.seen });
@@ -242,9 +247,9 @@ impl Session {
     }
 
     fn frame(&mut self, bytes: &[u8], out: &mut Vec<Action>) {
-        match self.framing.encoding().decode_whole_request(bytes) {
+        match self.framing.encoding().decode_any_request(bytes) {
             Ok(request) if self.is_open() => self.request(request, out),
-            Ok((request, _)) => self.first_request(request, out),
+            Ok(request) => self.first_request(request, out),
             Err(RequestError::BadFrame(_)) => self.close(CloseCode::BadFrame, out),
             // One that can't be read at all may have been `connect`.
             Err(RequestError::Refused { id, operation, code, .. })
@@ -252,23 +257,23 @@ impl Session {
                     && operation != Some(OperationKind::Connect)
                     && (operation, code) != (None, ErrorCode::BadRequest) =>
             {
-                self.answer(id, operation, Err(not_connected()), out);
+                self.answer(id, operation.map(Into::into), Err(not_connected()), out);
             }
             Err(RequestError::Refused { id, operation, code, message }) => {
-                self.answer(id, operation, Err(error(code, message)), out);
+                self.answer(id, operation.map(Into::into), Err(error(code, message)), out);
             }
         }
     }
 
-    fn first_request(&mut self, request: Request, out: &mut Vec<Action>) {
-        let operation = request.operation.kind();
-        match (request.operation, &self.phase) {
-            (Operation::Connect(connect), Phase::Waiting) => {
+    fn first_request(&mut self, (id, asked): (u64, AnyOperation), out: &mut Vec<Action>) {
+        let operation = asked.kind();
+        match (asked, &self.phase) {
+            (AnyOperation::Released(Operation::Connect(connect), _), Phase::Waiting) => {
                 self.phase = Phase::Admitting;
                 self.in_flight += 1;
-                out.push(Action::Admit { id: request.id, connect });
+                out.push(Action::Admit { id, connect });
             }
-            _ => self.answer(request.id, Some(operation), Err(not_connected()), out),
+            _ => self.answer(id, Some(operation), Err(not_connected()), out),
         }
     }
 
@@ -291,34 +296,24 @@ impl Session {
             known: tail,
         }));
         let ok = OkBody::Connected(Box::new(connected));
-        self.finish(id, OperationKind::Connect, Ok(ok.into()), out);
+        self.finish(id, OperationKind::Connect.into(), Ok(ok.into()), out);
     }
 
     fn refused(&mut self, id: u64, error: ErrorBody, out: &mut Vec<Action>) {
         self.phase = Phase::Waiting;
         let unauthorized = error.code == ErrorCode::Unauthorized;
-        self.finish(id, OperationKind::Connect, Err(error), out);
+        self.finish(id, OperationKind::Connect.into(), Err(error), out);
         if unauthorized {
             self.close(CloseCode::Unauthorized, out);
         }
     }
 
     /// A connected client's request.
-    fn request(
-        &mut self,
-        (Request { id, operation }, additions): WholeRequest,
-        out: &mut Vec<Action>,
-    ) {
+    fn request(&mut self, (id, operation): (u64, AnyOperation), out: &mut Vec<Action>) {
         let kind = operation.kind();
         let Phase::Open(open) = &mut self.phase else { return };
         self.attempt = self.attempt.wrapping_add(1);
-        match commands::work(
-            &open.user,
-            Some(&open.device),
-            operation,
-            additions,
-            Attempt(self.attempt),
-        ) {
+        match commands::work(&open.user, Some(&open.device), operation, Attempt(self.attempt)) {
             Ok(Work::Submit(command)) => {
                 self.in_flight += 1;
                 // Writes take effect in their order.
@@ -384,13 +379,14 @@ impl Session {
     fn finish_command(
         &mut self,
         id: u64,
-        operation: OperationKind,
+        operation: AnyKind,
         result: Result<WholeAnswer, ErrorBody>,
         out: &mut Vec<Action>,
     ) {
         if let Phase::Open(open) = &mut self.phase {
             open.hold.commands -= 1;
-            open.hold.echo |= self.busy && operation == OperationKind::Send && result.is_ok();
+            open.hold.echo |=
+                self.busy && operation == OperationKind::Send.into() && result.is_ok();
         }
         self.finish(id, operation, result, out);
     }
@@ -399,7 +395,7 @@ impl Session {
     fn finish(
         &mut self,
         id: u64,
-        operation: OperationKind,
+        operation: AnyKind,
         result: Result<WholeAnswer, ErrorBody>,
         out: &mut Vec<Action>,
     ) {
@@ -410,14 +406,16 @@ impl Session {
     fn answer(
         &mut self,
         id: u64,
-        operation: Option<OperationKind>,
+        operation: Option<AnyKind>,
         result: Result<WholeAnswer, ErrorBody>,
         out: &mut Vec<Action>,
     ) {
         let error = result.as_ref().err().map(|error| error.code);
         let bytes = match result {
             Ok(mut answer) => {
-                self.numbers.show_answer(&mut answer.ok);
+                if let AnyAnswer::Released(ok) = &mut answer.ok {
+                    self.numbers.show_answer(ok);
+                }
                 self.framing.whole_reply(id, &answer)
             }
             Err(error) => self.framing.server_frame(&ServerFrame::Error { id, error }),

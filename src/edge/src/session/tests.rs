@@ -59,7 +59,10 @@ impl Script {
     /// The command of request `id` is done.
     fn committed(&mut self, id: u64, operation: OperationKind, reply: Reply) -> Vec<String> {
         let result = Ok(Committed { reply, index: 40 + id });
-        self.step(Event::Committed { job: Job::Request { id, operation }, result })
+        self.step(Event::Committed {
+            job: Job::Request { id, operation: operation.into() },
+            result,
+        })
     }
 
     fn acked(&mut self, ids: &[u64], cursor: u64) -> Vec<String> {
@@ -263,7 +266,7 @@ fn a_failed_command_says_why_and_the_connection_goes_on() {
         (SubmitError::Overloaded, "overloaded"),
     ] {
         s.client(&send(2, "a"));
-        let job = Job::Request { id: 2, operation: OperationKind::Send };
+        let job = Job::Request { id: 2, operation: OperationKind::Send.into() };
         let answer = s.step(Event::Committed { job, result: Err(why) });
         assert_eq!(answer, [format!("< 2 error {code}")]);
     }
@@ -289,7 +292,7 @@ fn few_reads_run_at_once() {
     assert_eq!(s.client(&pull(3)), ["read 3: pull seen 7"]);
     assert!(s.client(&pull(4)).is_empty());
     let result = Err(ErrorBody::new(ErrorCode::DeadlineExceeded, ""));
-    let answered = Event::Answered { id: 2, operation: OperationKind::Pull, result };
+    let answered = Event::Answered { id: 2, operation: OperationKind::Pull.into(), result };
     assert_eq!(s.step(answered), ["< 2 error deadline_exceeded", "read 4: pull seen 7"]);
 }
 
@@ -340,7 +343,7 @@ fn what_is_in_the_mailbox_waits_for_a_client_that_does_not_read() {
     let shown = r#"< push {"typing":{"conversation":"c","user":"bob"}}"#;
     let mut s = Script::connected(10, 0, 0);
     assert_eq!(s.step(Event::Mail), ["take mail"]);
-    assert_eq!(s.step(Event::Pushes(vec![Arc::new(typing)])), [shown]);
+    assert_eq!(s.step(Event::Pushes(vec![Arc::new(typing.into())])), [shown]);
     s.0.set_room(1);
     assert!(s.step(Event::Mail).is_empty());
     assert_eq!(s.written(), ["take mail"]);
@@ -476,5 +479,7 @@ fn answers_that_come_after_the_end_are_dropped() {
     s.step(Event::End(CloseCode::Replaced));
     assert!(s.committed(2, OperationKind::Send, sent(1)).is_empty());
     let result = Ok(OkBody::Pong(roost_protocol::reply::Pong { server_time_ms: 1 }).into());
-    assert!(s.step(Event::Answered { id: 3, operation: OperationKind::Pull, result }).is_empty());
+    assert!(
+        s.step(Event::Answered { id: 3, operation: OperationKind::Pull.into(), result }).is_empty()
+    );
 }

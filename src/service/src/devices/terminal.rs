@@ -25,7 +25,8 @@ use crate::signals::signal::Signal;
 pub struct Terminal {
     /// The user whose device it is.
     pub user: UserId,
-    pub(crate) device: DeviceId,
+    /// Which of the user's devices it is.
+    pub device: DeviceId,
     pub(crate) kind: DeviceKind,
     /// The connection's rate limit.
     pub(crate) pace: Mutex<Allowances>,

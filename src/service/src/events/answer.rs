@@ -9,7 +9,7 @@ use roost_protocol::{Encoding, Operation, Post, RequestError};
 use roost_storage::command::{Attempt, Command, Wanted};
 use roost_storage::feed::{Answer, FullAnswer};
 use roost_storage::limits::MAX_ANSWERS;
-use roost_storage::model::{Tone, UserId};
+use roost_storage::model::{Files, Tone, UserId};
 use serde_json::value::{RawValue, to_raw_value};
 
 use crate::commands;
@@ -49,6 +49,15 @@ pub(super) fn read(answer: &[u8], user: &UserId, client_id: impl Fn(usize) -> St
     answered
 }
 
+/// The oldest rules that know all of a reply, if they are newer than the seventh.
+pub(super) fn rules(reply: &FullAnswer) -> u32 {
+    match &reply.extras {
+        extras if extras.is_extended() => 10,
+        extras if extras.files != Files::None => 9,
+        _ => 7,
+    }
+}
+
 /// The elements of an answer's `replies`.
 fn list(answer: &[u8]) -> Result<Vec<&RawValue>, &'static str> {
     let text = std::str::from_utf8(answer).map_err(|_| "is not UTF-8")?;
@@ -81,6 +90,9 @@ fn message(user: &UserId, client_id: &str, reply: &RawValue) -> Result<FullAnswe
         Err(RequestError::Refused { message, .. }) => return Err(message),
         _ => return Err("it is not a message".to_owned()),
     };
+    if post.message.body.wants_streaming() {
+        return Err("`streaming` needs a connection, or the HTTP API".to_owned());
+    }
     match commands::post(user.clone(), post, tone, Attempt(0)).map_err(|why| why.message)? {
         Command::Send { target, client_id, body, content_type, ttl_ms, .. } => {
             Ok(Answer { target, client_id, body, content_type, ttl_ms }.into())

@@ -8,7 +8,7 @@ use roost_storage::model::{ConversationChange, Item, ItemContent, UserChange, Us
 use roost_storage::store::View;
 
 use super::{Filter, digest};
-use crate::convert::{item_out, relation_out};
+use crate::convert::{item_out, relation_out, report_out};
 
 /// Items that are read at a time.
 const PIECE: usize = 50;
@@ -65,6 +65,7 @@ impl Source {
         let subject = match &item.content {
             ItemContent::Message { conversation, message }
             | ItemContent::Edited { conversation, message }
+            | ItemContent::Finished { conversation, message }
             | ItemContent::Recalled { conversation, message } => {
                 format!("message {conversation} {} {}", message.seq, message.at_ms)
             }
@@ -83,6 +84,7 @@ impl Source {
             ItemContent::Relation { other: user, .. } | ItemContent::User { user, .. } => {
                 format!("user {user}")
             }
+            ItemContent::Report { id } => format!("report {id}"),
             ItemContent::Expired => String::new(),
         };
         event_id(salt ^ digest(&[&subject]), item.seq)
@@ -140,8 +142,10 @@ pub(super) fn batch(
         let Some(newest) = page.items.last().map(|item| item.seq) else { break };
         for item in page.items.into_iter().filter(|item| item.seq <= end && source.tells(item)) {
             bytes += message_bytes(&item);
-            let id = source.item_id(&item);
-            batch.events.extend(Some(event(view, id, item)?).filter(|event| filter.wants(event)));
+            let event = event(view, source.item_id(&item), item)?;
+            let copy = event.report.as_ref().and_then(|report| report.message.as_ref());
+            bytes += copy.map_or(0, protocol::Message::encoded_bound);
+            batch.events.extend(Some(event).filter(|event| filter.wants(event)));
         }
         batch.last = newest.min(end);
     }
@@ -151,9 +155,9 @@ pub(super) fn batch(
 
 fn message_bytes(item: &Item) -> usize {
     match &item.content {
-        ItemContent::Message { message, .. } | ItemContent::Edited { message, .. } => {
-            roost_storage::codec::encoded_len(message)
-        }
+        ItemContent::Message { message, .. }
+        | ItemContent::Edited { message, .. }
+        | ItemContent::Finished { message, .. } => roost_storage::codec::encoded_len(message),
         _ => 0,
     }
 }
@@ -182,9 +186,18 @@ fn event(view: &View<'_>, id: String, item: Item) -> Result<Event, Fault> {
             let change = Some(match change {
                 UserChange::Appeared => EventChange::Appeared,
                 UserChange::Devices => EventChange::Devices,
+                UserChange::Profile => EventChange::Profile,
             });
             Event { user: Some(user.into()), change, ..new(EventKind::User) }
         }
+        ItemContent::Report { id } => match view.report(id)?.map(report_out) {
+            Some(report) => Event {
+                conversation: report.conversation.clone(),
+                report: Some(Box::new(report)),
+                ..new(EventKind::Report)
+            },
+            None => new(EventKind::Expired),
+        },
         content => as_clients_see(item_out(Item { seq: item.seq, content }).content, new),
     })
 }

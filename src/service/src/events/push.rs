@@ -12,7 +12,7 @@ use roost_protocol::CompactString;
 use roost_protocol::request::SetPush;
 use roost_storage::Fault;
 use roost_storage::model::{
-    ConversationId, DeviceId, Item, ItemContent, MemberChange, Message, UserId,
+    ConversationId, DeviceId, Item, ItemContent, MemberChange, Message, Progress, UserId,
 };
 use roost_storage::note::About;
 use roost_storage::store::View;
@@ -141,19 +141,37 @@ pub(super) struct Notices {
 pub(super) fn due(view: &View<'_>, after: u64, most: usize, now_ms: u64) -> Result<u64, Fault> {
     let page = view.queue_page(&UserId::feed(), after, most, now_ms)?;
     let is_due = |item: &&Item| match &item.content {
-        ItemContent::Message { message, .. } => {
-            now_ms.saturating_sub(message.at_ms) >= GRACE.as_millis() as u64
+        ItemContent::Message { message, .. } | ItemContent::Finished { message, .. } => {
+            let at_ms = match (&item.content, message.progress()) {
+                (
+                    ItemContent::Finished { .. },
+                    Progress::Finished { at_ms } | Progress::Interrupted { at_ms },
+                ) => at_ms,
+                _ => message.at_ms,
+            };
+            now_ms.saturating_sub(at_ms) >= GRACE.as_millis() as u64
         }
         _ => true,
     };
     Ok(page.items.iter().take_while(is_due).last().map_or(after, |item| item.seq))
 }
 
+/// Whether an event is the one that members are notified of its message by: its sending, or the end of its streaming.
+fn notifies(event: &ItemContent) -> bool {
+    match event {
+        ItemContent::Message { message, .. } => {
+            message.counts() && message.progress() == Progress::Whole
+        }
+        ItemContent::Finished { message, .. } => message.counts(),
+        _ => false,
+    }
+}
+
 /// Whether an event concerns all members of a conversation that has a stream.
 fn is_large(view: &View<'_>, event: &ItemContent) -> bool {
     match event {
-        ItemContent::Message { conversation, message } => {
-            message.counts() && view.has_stream(conversation)
+        ItemContent::Message { conversation, .. } | ItemContent::Finished { conversation, .. } => {
+            notifies(event) && view.has_stream(conversation)
         }
         ItemContent::Recalled { conversation, .. }
         | ItemContent::Conversation { conversation, .. } => view.has_stream(conversation),
@@ -197,9 +215,11 @@ pub(super) fn look(
     let mut look = Look { view, id: &id, style, notices: Notices::default() };
     let is_skipped = style.skips_large && is_large(view, &item.content);
     look.notices.is_large = is_skipped;
+    let notifies = notifies(&item.content);
     let lowered = match item.content {
-        ItemContent::Message { conversation, message } => {
-            if message.counts() && !is_skipped {
+        ItemContent::Message { conversation, message }
+        | ItemContent::Finished { conversation, message } => {
+            if notifies && !is_skipped {
                 look.message(&conversation, &message, after)?;
             }
             // Whoever writes has read all that came before.
@@ -207,7 +227,7 @@ pub(super) fn look(
         }
         ItemContent::Read { conversation, user, seq } if !style.has_badges => {
             let fields = json!({ "conversation": conversation, "withdrawn": seq });
-            look.user(&user, (&conversation, seq), &fields, || Ok(true))?;
+            look.user(&user, (&conversation, seq, false), &fields, || Ok(true))?;
             Vec::new()
         }
         ItemContent::Member { change: MemberChange::Joined, .. } => Vec::new(),
@@ -258,6 +278,9 @@ impl Look<'_> {
             "conversation": conversation, "seq": seq, "sender": message.sender,
             "at_ms": message.at_ms,
         });
+        if let Some(thread) = message.thread() {
+            fields["thread"] = thread.into();
+        }
         let mut texts = vec![("preview", beginning(message).filter(|_| style.preview))];
         if style.context {
             let profile = view.note(&About::User(message.sender.clone()))?;
@@ -276,6 +299,7 @@ impl Look<'_> {
         }
         // Only members have wishes: those of the next ones are among the next wishes.
         let wishes = view.wishes_of_members(conversation, after, MEMBERS)?;
+        let was_streaming = message.progress() != Progress::Whole;
         let mentions = message.more.as_ref().map_or(&[][..], |more| &more.extras.mentions);
         for user in self.members(conversation, after)? {
             let is_mentioned = mentions.contains(&user);
@@ -296,18 +320,19 @@ impl Look<'_> {
                     && !(style.blocks == Blocks::Strict
                         && view.relation(&user, &message.sender)?.blocks))
             };
-            if self.user(&user, (conversation, seq), &fields, is_wanted)? {
+            if self.user(&user, (conversation, seq, was_streaming), &fields, is_wanted)? {
                 self.notices.lowered.extend(message.expires_at_ms.map(|ms| (user, ms)));
             }
         }
         Ok(())
     }
 
-    /// Adds a user's devices that have a push token and have not acknowledged a message; says whether there were any.
+    /// Adds a user's devices that have a push token and have not acknowledged a message, or the end of one that was
+    /// streaming; says whether there were any.
     fn user(
         &mut self,
         user: &UserId,
-        (conversation, seq): (&ConversationId, u64),
+        (conversation, seq, was_streaming): (&ConversationId, u64, bool),
         fields: &Value,
         is_wanted: impl FnOnce() -> Result<bool, Fault>,
     ) -> Result<bool, Fault> {
@@ -316,9 +341,10 @@ impl Look<'_> {
         if notes.is_empty() || !is_wanted()? {
             return Ok(false);
         }
+        let awaits = if was_streaming { View::awaits_change } else { View::awaits };
         for (device, note) in notes {
             if let Some(token) = PushToken::read(view, self.style.tokens, (user, &device), &note)?
-                && view.awaits(user, &device, conversation, seq)?
+                && awaits(view, user, &device, conversation, seq)?
             {
                 let id = format!("{}-{}", self.id, name(user, &device));
                 let event = token.event(&id, (user, &device), fields.clone());

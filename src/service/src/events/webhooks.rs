@@ -85,7 +85,7 @@ pub(crate) async fn run(service: Arc<Service>, caller: Caller) {
     let mut tasks: HashMap<WebhookId, tokio::task::JoinHandle<()>> = HashMap::new();
     loop {
         let hooks =
-            if leads(&service) { service.cluster.store().feed().webhooks } else { Vec::new() };
+            if service.leads() { service.cluster.store().feed().webhooks } else { Vec::new() };
         tasks.retain(|_, task| !task.is_finished());
         for (id, _) in hooks.into_iter().filter(|(_, hook)| hook.settings.paused.is_none()) {
             let (service, caller) = (Arc::clone(&service), caller.clone());
@@ -97,11 +97,6 @@ pub(crate) async fn run(service: Arc<Service>, caller: Caller) {
         }
     }
     tasks.into_values().for_each(|task| task.abort());
-}
-
-fn leads(service: &Service) -> bool {
-    let status = service.cluster.status();
-    status.leader == Some(status.node)
 }
 
 /// Calls one webhook as long as it is there and this node leads.
@@ -157,7 +152,7 @@ fn current(service: &Service, id: &WebhookId) -> Option<(Webhook, FeedStatus)> {
     let status = service.cluster.store().feed();
     let (_, hook) = status.webhooks.iter().find(|(known, _)| known == id)?;
     let hook = hook.clone();
-    (leads(service) && hook.settings.paused.is_none()).then_some((hook, status))
+    (service.leads() && hook.settings.paused.is_none()).then_some((hook, status))
 }
 
 /// Waits before the next try, unless somebody changes the webhook meanwhile.
@@ -287,6 +282,11 @@ impl Turn<'_> {
         let link = chains.lock().link(events, |user| bots.clone().any(|it| it.as_str() == user));
         let Answered { mut replies, mut unusable } =
             answer::read(answer, bot, |place| link.client_id(id, next, place));
+        let rules = self.to.service.cluster.store().rules();
+        let too_new = replies.extract_if(.., |reply| answer::rules(reply) > rules.max(7));
+        unusable.extend(
+            too_new.map(|_| "a reply was not sent: not all nodes are upgraded yet".to_owned()),
+        );
         let is_admitted = chains.lock().admit(link, replies.len(), max_bot_chain);
         if !is_admitted {
             let why = format!("a reply to a bot was not sent: `max_bot_chain` is {max_bot_chain}");

@@ -2,8 +2,10 @@
 
 use roost_api::filter::FilterKind as Kind;
 use roost_protocol::{Attachment, ErrorBody};
-use roost_storage::command::{Actor, Command, Description, Relating, Revision, Target, Wanted};
-use roost_storage::model::{Extras, Files, Tone};
+use roost_storage::command::{
+    Actor, Amendment, Command, Creation, Description, Relating, Revision, Target, Wanted,
+};
+use roost_storage::model::{ConversationId, Extras, Files, Message, Progress, Tone, UserId};
 use roost_storage::note::About;
 use serde_json::{Value, json};
 
@@ -23,7 +25,17 @@ pub(super) fn kind_of(command: &Command) -> Option<Kind> {
         Command::Note { about: About::User(_), value: Some(_) } | Command::SetProfile { .. } => {
             Kind::Profile
         }
+        Command::Amend(amendment) if amendment.body.is_some() || amendment.data.is_some() => {
+            Kind::Edit
+        }
         Command::CreateConversation { name: Some(_), .. } => Kind::Conversation,
+        Command::Create(creation)
+            if creation.name.is_some()
+                || creation.details.picture.is_some()
+                || !creation.details.data.is_empty() =>
+        {
+            Kind::Conversation
+        }
         Command::Describe { wanted: Description { name, picture, data, terms: _ }, .. }
             if name.is_some() || picture.is_some() || data.is_some() =>
         {
@@ -66,7 +78,9 @@ pub(super) fn question(kind: Kind, command: &Command, files: &[Attachment]) -> V
             ..
         } => {
             let place = match target {
-                Target::Conversation(id) => ("conversation", id.as_str()),
+                Target::Conversation(id) | Target::Announcement(id) => {
+                    ("conversation", id.as_str())
+                }
                 Target::User(id) => ("to", id.as_str()),
             };
             let (field, body) = body_field(body);
@@ -101,14 +115,28 @@ pub(super) fn question(kind: Kind, command: &Command, files: &[Attachment]) -> V
         Command::CreateConversation { owner, members, name, client_id, .. } => {
             json!({ "sender": owner, "client_id": client_id, "members": members, "name": name })
         }
+        Command::Create(creation) => {
+            let Creation { owner, members, name, client_id, details, .. } = &**creation;
+            json!({
+                "sender": owner, "client_id": client_id, "members": members, "name": name,
+                "picture": details.picture, "data": (!details.data.is_empty()).then_some(&details.data),
+            })
+        }
+        Command::Amend(amendment) => {
+            let Amendment { actor, conversation, seq, client_id, body, data, .. } = &**amendment;
+            let mut told = json!({
+                "sender": user_of(actor), "client_id": client_id, "conversation": conversation, "seq": seq,
+                "data": data,
+            });
+            if let Some((field, body)) = body.as_deref().map(body_field) {
+                told[field] = body;
+            }
+            told
+        }
         Command::Describe { actor, conversation, wanted, .. } => {
             let Description { name, picture, data, terms: _ } = wanted;
-            let sender = match actor {
-                Actor::User(user) => Some(user),
-                Actor::Admin => None,
-            };
             json!({
-                "sender": sender, "conversation": conversation, "name": name, "picture": picture,
+                "sender": user_of(actor), "conversation": conversation, "name": name, "picture": picture,
                 "data": data,
             })
         }
@@ -121,17 +149,35 @@ pub(super) fn question(kind: Kind, command: &Command, files: &[Attachment]) -> V
         _ => json!({}),
     };
     if let Command::Post { wanted: Wanted::Message { extras, .. }, .. } = command {
-        let Extras { reply_to, mentions, data, tone, files: _ } = extras;
+        let Extras { reply_to, mentions, data, tone, thread, progress, .. } = extras;
+        told["thread"] = json!(thread);
+        told["streaming"] = json!((*progress == Progress::Streaming).then_some(true));
         told["files"] = json!((!files.is_empty()).then_some(files));
         told["reply_to"] = json!(reply_to);
         told["mentions"] = json!((!mentions.is_empty()).then_some(mentions));
         told["data"] = json!((!data.is_empty()).then_some(data));
         told["silent"] = json!((*tone == Tone::Silent).then_some(true));
-        told["system"] = json!((*tone == Tone::System).then_some(true));
+        told["system"] = json!(matches!(tone, Tone::System | Tone::Notice).then_some(true));
     }
     told["kind"] = json!(kind);
     if let Some(fields) = told.as_object_mut() {
         fields.retain(|_, value| !value.is_null());
     }
     told
+}
+
+fn user_of(actor: &Actor) -> Option<&UserId> {
+    match actor {
+        Actor::User(user) => Some(user),
+        Actor::Admin => None,
+    }
+}
+
+/// The question about the text that a streaming message would have with its next piece.
+pub(super) fn so_far(conversation: &ConversationId, message: &Message, text: &[u8]) -> Value {
+    let (field, body) = body_field(text);
+    json!({
+        "kind": Kind::Edit, "sender": message.sender, "client_id": message.client_id,
+        "conversation": conversation, "seq": message.seq, field: body, "streaming": true,
+    })
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures_util::stream::{BoxStream, try_unfold};
 use roost_api::Freshness;
 use roost_api::accounts::{DeletedMessages, Deletion, DeletionQuery, ExportLine, Restored};
+use roost_api::reports::Report;
 use roost_cluster::host::unix_ms;
 use roost_protocol::request::{Conversations, Relations};
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
@@ -13,7 +14,7 @@ use roost_storage::model::{Erasing, UserId};
 use roost_storage::note::About;
 use roost_storage::store::{Reading, Writings};
 
-use crate::convert::{device_kind_out, message_out, user_id};
+use crate::convert::{device_kind_out, message_out, report_out, user_id};
 use crate::errors::error;
 use crate::notes::decode_profile;
 use crate::{Backend, Service};
@@ -27,6 +28,7 @@ enum Part {
     Relations(Option<CompactString>),
     Conversations(Option<CompactString>),
     Written(Reading),
+    Reports,
     End,
 }
 
@@ -142,8 +144,21 @@ async fn read(
             });
             match look.await? {
                 (Some(found), reading) => (written(found), Some(Part::Written(reading))),
-                (None, _) => (Vec::new(), Some(Part::End)),
+                (None, _) => (Vec::new(), Some(Part::Reports)),
             }
+        }
+        Part::Reports => {
+            let look = service.reads.view(move |view| {
+                let mut lines = Vec::new();
+                for id in view.reports_by(&user)? {
+                    // The message is another user's.
+                    let report =
+                        view.report(id)?.map(|it| Report { message: None, ..report_out(it) });
+                    lines.extend(report.map(|report| ExportLine::Report { report }));
+                }
+                Ok(lines)
+            });
+            (look.await?, Some(Part::End))
         }
         Part::End => (vec![ExportLine::End { lines: count }], None),
     })
@@ -153,11 +168,23 @@ async fn read(
 async fn about(service: &Service, user: UserId) -> Result<Vec<ExportLine>, ErrorBody> {
     let look = service.reads.view(move |view| {
         let profile = view.note(&About::User(user.clone()))?;
-        Ok((view.devices(&user)?, view.queue_bounds(&user)?, profile, user))
+        Ok((
+            view.devices(&user)?,
+            view.queue_bounds(&user)?,
+            profile,
+            view.last_seen_ms(&user)?,
+            user,
+        ))
     });
-    let (devices, bounds, profile, user) = look.await?;
+    let (devices, bounds, profile, last_seen_at_ms, user) = look.await?;
     let profile = profile.and_then(|note| decode_profile(&note));
-    let own = ExportLine::User { user: user.into(), profile, head: bounds.head, tail: bounds.tail };
+    let own = ExportLine::User {
+        user: user.into(),
+        profile,
+        head: bounds.head,
+        tail: bounds.tail,
+        last_seen_at_ms,
+    };
     let devices = devices.into_iter().map(|(id, device)| ExportLine::Device {
         id: id.into(),
         device: device_kind_out(device.kind),

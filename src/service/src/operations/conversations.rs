@@ -1,8 +1,8 @@
 //! Conversations, their members, and messages on behalf of users.
 
 use roost_api::conversations::{
-    Conversation, ConversationChange, HistoryQuery, MembersQuery, Membership, NewConversation,
-    NewMessage, NewMute, NotificationsChange, RetentionChange, RoleChange,
+    Conversation, ConversationChange, HistoryQuery, MembersQuery, Membership, MessageChange,
+    NewConversation, NewMessage, NewMute, NotificationsChange, RetentionChange, RoleChange,
 };
 use roost_api::{Deleted, Freshness};
 use roost_cluster::host::unix_ms;
@@ -11,24 +11,28 @@ use roost_protocol::reply::{
     Created, Described, HistoryPage, MembersCount, MembersPage, Noted, Sent,
 };
 use roost_protocol::request::{
-    Ban, ChangeConversation, ChangeMembers, CreateConversation, History, Members, Mute,
+    Ban, ChangeConversation, ChangeMembers, CreateConversation, Edit, History, Members, Mute,
     SendMessage, SetNotifications, SetRetention, SetRole,
 };
-use roost_protocol::{ErrorBody, ErrorCode, Extras, Post, Target};
-use roost_storage::command::{Actor, Attempt, Command, Revision};
+use roost_protocol::{Additions, ErrorBody, ErrorCode, Extras, Post, Target, Terms, WholeTerms};
+use roost_storage::command::{Actor, Attempt, Command, Revision, Target as Recipient, Wanted};
 use roost_storage::model::Tone;
 use roost_storage::store::HistoryRange;
 
 use super::field;
+use crate::commands::added::{self, Changes};
 use crate::convert::{
     client_id, conversation_id, conversation_kind_out, message_body, retention_out, role_out,
-    terms_out, user_id,
+    user_id, whole_terms_out,
 };
 use crate::errors::{bad_request, error};
 use crate::{Backend, Service, commands};
 
 /// Members that a conversation is shown with; all are in pages.
 const MEMBERS_NAMED: usize = 5_000;
+
+/// The sender of a system message that names none.
+const SYSTEM_SENDER: &str = "system";
 
 /// An idempotency key that no other request has.
 fn unique_key(attempt: Attempt) -> String {
@@ -42,7 +46,18 @@ impl Service {
         _: &Backend,
         wanted: NewConversation,
     ) -> Result<Created, ErrorBody> {
-        let NewConversation { owner, kind, members, name, retention, client_id } = wanted;
+        let NewConversation {
+            owner,
+            kind,
+            members,
+            name,
+            retention,
+            client_id,
+            key,
+            picture,
+            data,
+            terms,
+        } = wanted;
         let owner = owner.as_ref().or(members.first());
         let owner = owner
             .ok_or_else(|| bad_request("`owner` or at least one entry in `members` is required"))?;
@@ -51,7 +66,11 @@ impl Service {
         let attempt = Attempt(rand::random());
         let client_id = client_id.unwrap_or_else(|| unique_key(attempt).into());
         let request = CreateConversation { kind, members, name, retention, client_id };
-        self.execute_as::<CreateConversation>(commands::create(owner, request, attempt)?).await
+        let mut additions = Additions::default();
+        (additions.picture, additions.data, additions.terms) = (picture, Some(data), terms);
+        let command =
+            added::create((owner, true), request, added::details(key, additions)?, attempt)?;
+        self.execute_as::<CreateConversation>(command).await
     }
 
     /// A conversation, with its first members.
@@ -86,7 +105,8 @@ impl Service {
                 data: card.data,
                 version: card.version,
                 pins: card.pinned,
-                terms: terms_out(record.terms),
+                terms: whole_terms_out(record.terms),
+                key: view.key_of(&id)?,
                 banned: view.banned(&id)?.into_iter().map(Into::into).collect(),
                 id: id.into(),
                 applied,
@@ -103,9 +123,11 @@ impl Service {
         change: ConversationChange,
     ) -> Result<Described, ErrorBody> {
         let ConversationChange { version, name, picture, data, terms } = change;
+        let WholeTerms { write, add, change, history, join, .. } = terms;
+        let terms = Terms { write, add, change, history };
         let change =
             ChangeConversation { conversation: id.into(), version, name, picture, data, terms };
-        self.execute_as::<ChangeConversation>(commands::describe(Actor::Admin, change)?).await
+        self.execute_as::<ChangeConversation>(commands::describe(Actor::Admin, change, join)?).await
     }
 
     /// Deletes a conversation for all of its members.
@@ -215,33 +237,73 @@ impl Service {
         id: &str,
         query: HistoryQuery,
     ) -> Result<HistoryPage, ErrorBody> {
-        let HistoryQuery { before, after, limit, local } = query;
+        let HistoryQuery { before, after, thread, limit, local } = query;
         self.refreshed(local).await?;
         let page = History { conversation: id.into(), before, after, limit, applied: None };
-        self.reads.history(None, page).await
+        self.reads.history(None, page, thread).await
     }
 
-    /// Sends a message on behalf of a member.
+    /// Sends a message on behalf of a member, or a system message in any name.
     pub async fn send_message(
         &self,
         _: &Backend,
         id: &str,
         wanted: NewMessage,
     ) -> Result<Sent, ErrorBody> {
-        let sender = field("sender", user_id(&wanted.sender))?;
-        let is_files_alone = !wanted.files.is_empty() && wanted.body_base64.is_none();
-        let body = wanted.body.or_else(|| is_files_alone.then(String::new));
+        let sender = wanted.sender.as_deref().or(wanted.system.then_some(SYSTEM_SENDER));
+        let sender =
+            field("sender", user_id(sender.ok_or_else(|| bad_request("`sender` is missing"))?))?;
+        if wanted.notify && (wanted.silent || !wanted.system) {
+            return Err(bad_request("`notify` is for `system` messages that are not `silent`"));
+        }
+        let needs_no_body =
+            (wanted.streaming || !wanted.files.is_empty()) && wanted.body_base64.is_none();
+        let body = wanted.body.or_else(|| needs_no_body.then(String::new));
         let message = SendMessage {
             target: Target::Conversation(id.into()),
             client_id: wanted.client_id,
-            body: message_body(body, wanted.body_base64)?.with_files(wanted.files),
+            body: message_body(body, wanted.body_base64)?
+                .with_files(wanted.files)
+                .in_thread(wanted.thread)
+                .streaming(wanted.streaming),
             content_type: wanted.content_type,
             ttl_ms: wanted.ttl_ms,
         };
-        let NewMessage { reply_to, mentions, data, silent, system, .. } = wanted;
+        let NewMessage { reply_to, mentions, data, silent, system, notify, .. } = wanted;
         let post = Post { message, extras: Box::new(Extras { reply_to, mentions, data, silent }) };
-        let tone = if system { Tone::System } else { Tone::Normal };
-        self.execute_as::<Post>(commands::post(sender, post, tone, Attempt(rand::random()))?).await
+        let tone = match (system, notify) {
+            (true, true) => Tone::Notice,
+            (true, false) => Tone::System,
+            (false, _) => Tone::Normal,
+        };
+        let mut command = commands::post(sender, post, tone, Attempt(rand::random()))?;
+        // Until all nodes are upgraded, its sender must be a member.
+        if system
+            && self.cluster.store().rules() >= 10
+            && let Command::Post { wanted: Wanted::Message { target, .. }, .. } = &mut command
+        {
+            *target = Recipient::Announcement(conversation_id(id)?);
+        }
+        self.execute_as::<Post>(command).await
+    }
+
+    /// Edits a message, whoever sent it.
+    pub async fn edit_message(
+        &self,
+        _: &Backend,
+        id: &str,
+        seq: u64,
+        change: MessageChange,
+    ) -> Result<Noted, ErrorBody> {
+        let MessageChange { body, body_base64, data, interrupted, client_id } = change;
+        let keeps_body = body.is_none() && body_base64.is_none();
+        let body = if keeps_body { Default::default() } else { message_body(body, body_base64)? };
+        let attempt = Attempt(rand::random());
+        let client_id = client_id.unwrap_or_else(|| unique_key(attempt).into());
+        let edit = Edit { conversation: id.into(), seq, client_id, body };
+        let changes = Changes { keeps_body, data, interrupts: interrupted };
+        let command = added::amend(Actor::Admin, edit, changes, attempt)?;
+        Ok(Noted { applied: self.execute_as::<Edit>(command).await?.applied })
     }
 
     /// Recalls a message for all members, whoever sent it.
@@ -264,7 +326,9 @@ impl Service {
             if view.role_of(&message.sender, &place)?.is_some() {
                 return Ok(Some(Some(message.sender)));
             }
-            Ok(Some(view.owner(&place)?))
+            // One that users joined by themselves may have none.
+            let any = view.members_after(&place, None, 1)?.pop().map(|(user, _)| user);
+            Ok(Some(view.owner(&place)?.or(any)))
         });
         let not_found = |what: &str| error(ErrorCode::NotFound, what);
         let user = found.await?.ok_or_else(|| not_found("message not found"))?;

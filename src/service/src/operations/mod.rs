@@ -4,6 +4,8 @@
 
 mod conversations;
 mod users;
+mod directory;
+mod reports;
 mod accounts;
 mod access;
 mod feed;

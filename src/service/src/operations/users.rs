@@ -14,7 +14,8 @@ use roost_protocol::limits::{MAX_ID_BYTES, MAX_PLACE_BYTES, MAX_PUSH_TOKEN_BYTES
 use roost_protocol::reply::{Noted, Page};
 use roost_protocol::request::{Conversations, Pull, SetPush};
 use roost_protocol::{
-    Additions, ConversationOrder, Encoding, ErrorBody, ErrorCode, OkBody, Operation, RequestError,
+    AnyOperation, ConversationOrder, Encoding, ErrorBody, ErrorCode, OkBody, Operation,
+    RequestError,
 };
 use roost_storage::command::{Attempt, Command};
 use roost_storage::note::About;
@@ -79,7 +80,7 @@ impl Service {
         self.refreshed(local).await?;
         let page = Conversations { order, after, limit, applied: None };
         let page = self.reads.conversations(user.clone(), page).await?;
-        self.reads.whole(user, OkBody::Conversations(page)).await.map(ConversationList)
+        self.reads.whole(user, OkBody::Conversations(page).into()).await.map(ConversationList)
     }
 
     /// A user's devices.
@@ -164,32 +165,31 @@ impl Service {
         request: UserRequest,
     ) -> Result<UserResponse, ErrorBody> {
         let user = field("user", user_id(user))?;
-        let (operation, additions) = decode(request)?;
+        let operation = decode(request)?;
         let deadline = self.deadline();
-        let response =
-            match commands::work(&user, None, operation, additions, Attempt(rand::random()))? {
-                Work::Submit(command) => self.execute(Caller::Backend, command).await?.into(),
-                Work::Look(query) => {
-                    self.refreshed(false).await?;
-                    let asker = Asker { user, signal: Arc::new(Signal::default()) };
-                    answer(self, asker, query, 0, deadline).await?
-                }
-                Work::Acknowledge { .. } | Work::TellTime => return Err(devices_own()),
-            };
+        let response = match commands::work(&user, None, operation, Attempt(rand::random()))? {
+            Work::Submit(command) => self.execute(Caller::Backend, command).await?.into(),
+            Work::Look(query) => {
+                self.refreshed(false).await?;
+                let asker = Asker { user, device: None, signal: Arc::new(Signal::default()) };
+                answer(self, asker, query, 0, deadline).await?
+            }
+            Work::Acknowledge { .. } | Work::TellTime => return Err(devices_own()),
+        };
         Ok(UserResponse(response))
     }
 }
 
 /// Reads a request's one field as the client protocol does.
-fn decode(UserRequest(mut request): UserRequest) -> Result<(Operation, Additions), ErrorBody> {
+fn decode(UserRequest(mut request): UserRequest) -> Result<AnyOperation, ErrorBody> {
     request.insert("id".to_owned(), 0.into());
     let bytes = serde_json::to_vec(&request).map_err(|why| bad_request(why.to_string()))?;
-    match Encoding::Json.decode_whole_request(&bytes) {
-        Ok((read, additions)) => match read.operation {
-            // They concern a device or a connection, and there is none.
-            Operation::Connect(_) | Operation::Presence(_) => Err(devices_own()),
-            operation => Ok((operation, additions)),
-        },
+    match Encoding::Json.decode_any_request(&bytes) {
+        // They concern a device or a connection, and there is none.
+        Ok((_, AnyOperation::Released(Operation::Connect(_) | Operation::Presence(_), _))) => {
+            Err(devices_own())
+        }
+        Ok((_, operation)) => Ok(operation),
         Err(RequestError::Refused { code, message, .. }) => Err(error(code, message)),
         Err(RequestError::BadFrame(why)) => Err(bad_request(why)),
     }

@@ -23,7 +23,7 @@ pub(crate) fn adapt(service: &Service, set: &Policies, command: Command) -> Comm
 }
 
 /// Whether blocks are strict, by the same state that the blocks are read from.
-fn are_blocks_strict(view: &View<'_>) -> Result<bool, Fault> {
+pub(crate) fn are_blocks_strict(view: &View<'_>) -> Result<bool, Fault> {
     let set: Option<Policies> = settings::decode(view.note(&super::about())?.as_ref());
     Ok(set.is_some_and(|set| set.blocks == Blocks::Strict))
 }

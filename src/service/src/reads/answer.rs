@@ -3,15 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use roost_protocol::{ErrorBody, ErrorCode, OkBody, WholeAnswer};
-use roost_storage::model::UserId;
+use roost_protocol::limits::MAX_PROFILES;
+use roost_protocol::{AnyAnswer, ErrorBody, ErrorCode, OkBody, WholeAnswer};
+use roost_storage::model::{DeviceId, UserId};
 use tokio::time::{Instant, timeout_at};
 
 use crate::Service;
+use crate::convert::user_ids;
 use crate::errors::{OVERLOADED_RETRY_MS, error};
 use crate::reads::query::Query;
 use crate::signals::signal::Signal;
-use crate::signals::{presence, typing};
+use crate::signals::{live, presence, typing};
 
 /// What an answer may take longer than it may wait for the cluster.
 const LITTLE_MORE: Duration = Duration::from_millis(100);
@@ -20,6 +22,8 @@ const LITTLE_MORE: Duration = Duration::from_millis(100);
 pub struct Asker {
     /// Its user.
     pub user: UserId,
+    /// Its device; `None` for a back end that asks for the user.
+    pub device: Option<DeviceId>,
     /// Where its session is told of what comes later.
     pub signal: Arc<Signal>,
 }
@@ -53,18 +57,18 @@ async fn answer_untimed(
     query: Query,
     seen: u64,
     deadline: Instant,
-) -> Result<OkBody, ErrorBody> {
-    let Asker { user, signal } = asker;
+) -> Result<AnyAnswer, ErrorBody> {
+    let user = asker.user.clone();
     let reads = &service.reads;
     let fresh = async |applied| {
         reads.wait(seen, deadline).await?;
         reads.catch_up(applied, deadline).await
     };
-    match query {
+    let ok = match query {
         Query::Pull(pull) => reads.pull(user, pull, seen, deadline).await.map(OkBody::Page),
-        Query::History(history) => {
+        Query::History(history, thread) => {
             fresh(history.applied).await?;
-            reads.history(Some(user), history).await.map(OkBody::History)
+            reads.history(Some(user), history, thread).await.map(OkBody::History)
         }
         Query::Conversations(page) => {
             fresh(page.applied).await?;
@@ -74,8 +78,18 @@ async fn answer_untimed(
             fresh(page.applied).await?;
             reads.members(Some(user), page).await.map(OkBody::MembersPage)
         }
-        Query::Profiles(request) => {
+        Query::Profiles(request, watch) => {
             fresh(None).await?;
+            // Before the profiles are read, so that no change is missed.
+            if watch && asker.device.is_some() && !asker.signal.is_quiet() {
+                match request.users.len() {
+                    0 => service.hub.profiles.unwatch(&asker.signal),
+                    1..=MAX_PROFILES => {
+                        service.hub.profiles.watch(&asker.signal, &user_ids(&request.users)?)?;
+                    }
+                    _ => {}
+                }
+            }
             reads.profiles(&request).await.map(OkBody::Profiles)
         }
         Query::Relations(page) => {
@@ -96,7 +110,20 @@ async fn answer_untimed(
         }
         Query::Typing(typing) => typing::answer(service, user, &typing, seen, deadline).await,
         Query::Presence(request) => {
-            presence::answer(service, &user, &signal, &request, deadline).await
+            presence::answer(service, &user, &asker.signal, &request, deadline).await
         }
-    }
+        Query::Signal(request) => {
+            fresh(None).await?;
+            live::signal(service, asker, request).await
+        }
+        Query::Append(piece) => {
+            fresh(None).await?;
+            return live::streaming::append(service, asker, piece).await.map(Into::into);
+        }
+        Query::Partial(request) => {
+            fresh(None).await?;
+            return live::streaming::partial(service, user, &request).await.map(Into::into);
+        }
+    };
+    ok.map(Into::into)
 }

@@ -1,6 +1,6 @@
 //! What a user asks of its relations, and of one conversation.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use roost_protocol::limits::MAX_PROFILES;
 use roost_protocol::reply::{
@@ -8,14 +8,17 @@ use roost_protocol::reply::{
 };
 use roost_protocol::request::{OneConversation, QueryProfiles, Reactions, Relations};
 use roost_protocol::size::MAX_PAGE_BYTES;
-use roost_protocol::{self as protocol, CompactString, ErrorBody, ErrorCode, OkBody, WholeAnswer};
+use roost_protocol::{
+    self as protocol, AnyAnswer, CompactString, ConversationKind, ErrorBody, ErrorCode,
+    SummaryAdditions, WholeAnswer,
+};
 use roost_storage::model::UserId;
 use roost_storage::note::About;
 use roost_storage::store::HistoryRange;
 
 use super::pieces::{fitting, own_summary, shown_ms};
 use super::{Reads, check_reader, page_limit};
-use crate::convert::{conversation_id, relation_out, user_id, user_ids};
+use crate::convert::{conversation_id, joining_out, relation_out, user_id, user_ids};
 use crate::errors::error;
 use crate::limits::{PROFILES_THAT_FIT, check_count};
 use crate::notes::decode_profile;
@@ -66,21 +69,32 @@ impl Reads {
     }
 
     /// Adds to an answer for this user what its type has no place for.
-    pub async fn whole(&self, user: UserId, ok: OkBody) -> Result<WholeAnswer, ErrorBody> {
+    pub async fn whole(&self, user: UserId, ok: AnyAnswer) -> Result<WholeAnswer, ErrorBody> {
         let mut answer = WholeAnswer::from(ok);
-        let quiet = answer.conversations().iter().filter(|one| !one.notifications);
-        let quiet = quiet.map(|one| conversation_id(&one.id)).collect::<Result<Vec<_>, _>>()?;
-        if !quiet.is_empty() {
+        let mut asked = Vec::new();
+        for one in answer.conversations() {
+            let may_be_open = one.kind != ConversationKind::Direct;
+            if may_be_open || !one.notifications {
+                asked.push((conversation_id(&one.id)?, may_be_open, !one.notifications));
+            }
+        }
+        if !asked.is_empty() {
             let found = self.view(move |view| {
-                let mut found = BTreeSet::new();
-                for id in &quiet {
-                    if view.mentions_only(id, &user)? {
-                        found.insert(CompactString::from(id.clone()));
+                let mut found = BTreeMap::new();
+                for (id, may_be_open, is_quiet) in asked {
+                    let mut additions = SummaryAdditions::default();
+                    additions.mentions_only = is_quiet && view.mentions_only(&id, &user)?;
+                    if may_be_open {
+                        additions.join =
+                            view.conversation(&id)?.and_then(|it| joining_out(it.terms));
+                    }
+                    if additions != SummaryAdditions::default() {
+                        found.insert(CompactString::from(id), additions);
                     }
                 }
                 Ok(found)
             });
-            answer.mentions_only = found.await?;
+            answer.additions = found.await?;
         }
         Ok(answer)
     }
@@ -98,12 +112,14 @@ impl Reads {
             if let Err(refusal) = check_reader(view, &id, Some(&user))? {
                 return Ok(Err(refusal));
             }
-            let summary = view.conversation_of(&user, &id, shown_ms(view, clock_ms))?;
+            let now_ms = shown_ms(view, clock_ms);
+            let summary = view.conversation_of(&user, &id, now_ms)?;
             let banned = match &summary {
                 Some(summary) if summary.role.runs() => view.banned(&id)?,
                 _ => Default::default(),
             };
-            let summary = summary.map(|summary| own_summary(view, &user, summary)).transpose()?;
+            let summary =
+                summary.map(|summary| own_summary(view, &user, summary, now_ms)).transpose()?;
             Ok(Ok(summary.map(|summary| (summary, banned))))
         });
         // Who left a moment ago is no member either.

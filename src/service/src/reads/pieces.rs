@@ -84,7 +84,7 @@ impl ItemRoom {
 
 /// The time by which lifetimes end for a reader whose node's clock stands here, in milliseconds since the Unix
 /// epoch: all nodes end them once the log's time has passed them.
-pub(super) fn shown_ms(view: &View<'_>, clock_ms: u64) -> u64 {
+pub(crate) fn shown_ms(view: &View<'_>, clock_ms: u64) -> u64 {
     if planted::is(Bug::ClockInTtl) { clock_ms } else { clock_ms.max(view.shown_ms()) }
 }
 
@@ -97,7 +97,7 @@ pub(super) fn queue_piece(
 ) -> Result<QueuePiece, Fault> {
     let now_ms = shown_ms(view, clock_ms);
     let read = |after, limit| view.queue_page(user, after, limit, now_ms);
-    let piece = gather(after, limit, read, |item| own_item(view, user, item))?;
+    let piece = gather(after, limit, read, |item| own_item(view, user, item, now_ms))?;
     Ok(QueuePiece { mark: view.mark().map(mark_out), ..piece })
 }
 
@@ -135,10 +135,16 @@ fn gather(
 }
 
 /// An item with what is the reader's own in it: how it reacts to the message, and what somebody is to it.
-fn own_item(view: &View<'_>, user: &UserId, item: model::Item) -> Result<Item, Fault> {
-    let own = match &item.content {
+fn own_item(
+    view: &View<'_>,
+    user: &UserId,
+    mut item: model::Item,
+    now_ms: u64,
+) -> Result<Item, Fault> {
+    let own = match &mut item.content {
         model::ItemContent::Message { conversation, message }
         | model::ItemContent::Edited { conversation, message } => {
+            view.count_replies(conversation, message, now_ms)?;
             view.reacts(user, conversation, message)?
         }
         model::ItemContent::Relation { other, .. } => {
@@ -160,8 +166,12 @@ fn own_item(view: &View<'_>, user: &UserId, item: model::Item) -> Result<Item, F
 pub(super) fn own_summary(
     view: &View<'_>,
     user: &UserId,
-    summary: roost_storage::store::ConversationSummary,
+    mut summary: roost_storage::store::ConversationSummary,
+    now_ms: u64,
 ) -> Result<roost_protocol::ConversationSummary, Fault> {
+    if let Some(last) = &mut summary.last {
+        view.count_replies(&summary.id, last, now_ms)?;
+    }
     let own = summary.last.as_ref().map(|last| view.reacts(user, &summary.id, last)).transpose()?;
     let mut summary = summary_out(summary);
     if let Some((last, own)) = summary.last.as_mut().zip(own) {
@@ -182,7 +192,7 @@ pub(super) fn history_piece(
     view: &View<'_>,
     clock_ms: u64,
     reader: Option<&UserId>,
-    id: &ConversationId,
+    (id, thread): (&ConversationId, Option<u64>),
     mut range: HistoryRange,
     limit: usize,
 ) -> Result<(Vec<Message>, bool), Fault> {
@@ -192,10 +202,15 @@ pub(super) fn history_piece(
     // In the direction of the query; turned round at the end.
     let mut messages: Vec<Message> = Vec::new();
     let more = loop {
-        let page = view.history(id, reader, range, PIECE.min(limit - messages.len()), now_ms)?;
+        let piece = PIECE.min(limit - messages.len());
+        let page = match thread {
+            Some(root) => view.thread((id, root), reader, range, piece, now_ms)?,
+            None => view.history(id, reader, range, piece, now_ms)?,
+        };
         let empty = page.messages.is_empty();
         let mut found = Vec::with_capacity(page.messages.len());
-        for message in page.messages {
+        for mut message in page.messages {
+            view.count_replies(id, &mut message, now_ms)?;
             let own = reader.map(|reader| view.reacts(reader, id, &message)).transpose()?;
             let mut message = message_out(message);
             mark_own(&mut message, &own.unwrap_or_default());
@@ -294,7 +309,7 @@ pub(super) fn conversations_piece(
         };
         let empty = page.is_empty();
         for (place, summary) in page {
-            let summary = own_summary(view, user, summary)?;
+            let summary = own_summary(view, user, summary, now_ms)?;
             if !room.take(summary.encoded_bound(), found.is_empty()) {
                 return Ok((found, after.next()));
             }

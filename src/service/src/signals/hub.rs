@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_cluster::host::{is_simulated, unix_ms};
-use roost_cluster::{ClaimTime, NodeId, Observer, OnlineDevice, OnlineUser};
+use roost_cluster::{ClaimTime, Gap, LiveEvent, NodeId, Observer, OnlineDevice, OnlineUser};
 use roost_storage::Fault;
 use roost_storage::command::Effect;
 use roost_storage::model::{ConversationId, DeviceId, DeviceKind, Members, UserId};
@@ -23,7 +23,10 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::follow::Followed;
+use super::last_seen::Sightings;
+use super::live::{self, Live};
 use super::presence::Presence;
+use super::profiles::ProfileWatches;
 use super::signal::{GREW, LOOK, REMOVED, REPLACED, STATE, STOPPED, Signal};
 use super::subscribers::Subscribers;
 use super::typing;
@@ -80,6 +83,9 @@ pub struct Hub {
     settings: watch::Sender<()>,
     pub(super) presence: Presence,
     pub(super) subscribers: Subscribers,
+    pub(super) sightings: Sightings,
+    pub(super) live: Live,
+    pub(crate) profiles: ProfileWatches,
 }
 
 impl Hub {
@@ -96,6 +102,9 @@ impl Hub {
             settings,
             presence,
             subscribers,
+            sightings: Sightings::default(),
+            live: Live::default(),
+            profiles: ProfileWatches::default(),
         })
     }
 
@@ -166,6 +175,25 @@ impl Hub {
         seats.map(|seat| Arc::clone(&seat.signal)).collect()
     }
 
+    /// The same, without the session of one device.
+    pub(super) fn signals_except(
+        &self,
+        users: &[UserId],
+        (sender, device): (&UserId, Option<&DeviceId>),
+    ) -> Vec<Arc<Signal>> {
+        let seated = self.users.lock();
+        let seats = users.iter().flat_map(|user| {
+            let is_other = move |seat: &&Seat| user != sender || Some(&seat.device) != device;
+            seated.get(user).into_iter().flatten().filter(is_other)
+        });
+        seats.map(|seat| Arc::clone(&seat.signal)).collect()
+    }
+
+    /// All who have a session here.
+    pub(super) fn connected(&self) -> Vec<UserId> {
+        self.users.lock().keys().cloned().collect()
+    }
+
     /// Notes that a client has come and wants a seat.
     pub(crate) fn arrival(&self) -> Arrival {
         Arrival(self.arrivals.fetch_add(1, Ordering::Relaxed))
@@ -207,6 +235,7 @@ impl Hub {
         }
         self.presence.moved(user);
         self.subscribers.changed([user]);
+        self.sightings.add(user);
         Registration { hub: Arc::clone(self), user: user.clone(), signal }
     }
 
@@ -235,6 +264,8 @@ impl Hub {
             }
         }
         drop(users);
+        self.profiles.unwatch(signal);
+        self.sightings.add(user);
         self.presence.unwatch(signal);
         self.presence.moved(user);
         self.subscribers.changed([user]);
@@ -292,6 +323,7 @@ impl Observer for Hub {
                 }
                 Effect::Parted { user } => self.presence.doubts.add(user),
                 Effect::AllParted => self.presence.doubts.add_all(),
+                Effect::Noted { about: About::User(user) } => self.profiles.changed(user),
                 Effect::CursorMoved { .. } | Effect::Noted { .. } | Effect::FileChanged { .. } => {}
             }
         }
@@ -306,6 +338,7 @@ impl Observer for Hub {
         self.mark_all(LOOK | STATE);
         self.subscribers.changed(self.users.lock().keys());
         self.followed.state_replaced();
+        self.profiles.all_changed();
         self.presence.doubts.add_all();
         self.settings.send_replace(());
     }
@@ -347,6 +380,10 @@ impl Observer for Hub {
 
     fn typing(&self, conversation: &ConversationId, user: &UserId, members: &Members) {
         typing::show(self, conversation, user, members);
+    }
+
+    fn live(&self, view: &View<'_>, events: Vec<LiveEvent>) -> Result<Vec<Gap>, Fault> {
+        live::deliver(self, view, events)
     }
 
     fn turn_away(&self) {

@@ -1,4 +1,4 @@
-//! What is pushed to a session besides its queue: who is typing, who came and went.
+//! What is pushed to a session besides its queue: who is typing, who came and went, signals, pieces and profiles.
 //!
 //! Nothing of it is stored elsewhere, so it waits here until the session takes it: in a box that is
 //! there only while something is in it, for most sessions never get any. Who does not read loses
@@ -8,7 +8,7 @@ use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use roost_protocol::Push;
+use roost_protocol::AnyPush;
 use roost_storage::model::UserId;
 
 /// Pushes that wait for a session; news of users whom it watches may be as many more as it watches,
@@ -23,11 +23,13 @@ pub(crate) struct Mailbox(Mutex<Option<Box<Mail>>>);
 
 #[derive(Debug, Default)]
 struct Mail {
-    waiting: VecDeque<Arc<Push>>,
+    waiting: VecDeque<Arc<AnyPush>>,
     /// Users of whom the session wants to know when they come and go.
     watched: HashSet<UserId>,
     /// The session's own user, once it watches somebody.
     watcher: Option<UserId>,
+    /// How many profiles it watches.
+    profiles: usize,
 }
 
 /// There is no room.
@@ -39,7 +41,7 @@ impl Mailbox {
     ///
     /// # Errors
     /// [`Full`] if it is.
-    pub(crate) fn put_passing(&self, push: &Arc<Push>) -> Result<(), Full> {
+    pub(crate) fn put_passing(&self, push: &Arc<AnyPush>) -> Result<(), Full> {
         self.put_within(push, |_| MAX_WAITING)
     }
 
@@ -47,11 +49,15 @@ impl Mailbox {
     ///
     /// # Errors
     /// [`Full`] if it does not read: then it must end.
-    pub(crate) fn put(&self, push: &Arc<Push>) -> Result<(), Full> {
-        self.put_within(push, |mail| MAX_WAITING + 2 * mail.watched.len())
+    pub(crate) fn put(&self, push: &Arc<AnyPush>) -> Result<(), Full> {
+        self.put_within(push, |mail| MAX_WAITING + 2 * (mail.watched.len() + mail.profiles))
     }
 
-    fn put_within(&self, push: &Arc<Push>, room: impl FnOnce(&Mail) -> usize) -> Result<(), Full> {
+    fn put_within(
+        &self,
+        push: &Arc<AnyPush>,
+        room: impl FnOnce(&Mail) -> usize,
+    ) -> Result<(), Full> {
         let mut slot = self.0.lock();
         let mail = slot.get_or_insert_default();
         if mail.waiting.len() >= room(mail) {
@@ -62,7 +68,7 @@ impl Mailbox {
     }
 
     /// Takes the oldest pushes, and whether there are more.
-    pub(crate) fn take(&self) -> (Vec<Arc<Push>>, bool) {
+    pub(crate) fn take(&self) -> (Vec<Arc<AnyPush>>, bool) {
         let mut slot = self.0.lock();
         let Some(mail) = slot.as_mut() else { return (Vec::new(), false) };
         let count = mail.waiting.len().min(TAKEN_AT_ONCE);
@@ -70,7 +76,7 @@ impl Mailbox {
         let more = !mail.waiting.is_empty();
         if !more {
             mail.waiting = VecDeque::new();
-            if mail.watched.is_empty() {
+            if mail.watched.is_empty() && mail.profiles == 0 {
                 *slot = None;
             }
         }
@@ -97,6 +103,11 @@ impl Mailbox {
         mail.watched.extend(new.iter().cloned());
         mail.watcher = Some(watcher.clone());
         Ok(new)
+    }
+
+    /// Makes room for the changes of so many profiles.
+    pub(crate) fn watch_profiles(&self, count: usize) {
+        self.0.lock().get_or_insert_default().profiles = count;
     }
 
     /// The session's user, if it watches anybody.
@@ -127,12 +138,13 @@ impl Mailbox {
 
 #[cfg(test)]
 mod tests {
+    use roost_protocol::Push;
     use roost_protocol::reply::TypingPush;
 
     use super::*;
 
-    fn push() -> Arc<Push> {
-        Arc::new(Push::Typing(TypingPush { conversation: "c".into(), user: "bob".into() }))
+    fn push() -> Arc<AnyPush> {
+        Arc::new(Push::Typing(TypingPush { conversation: "c".into(), user: "bob".into() }).into())
     }
 
     fn alice() -> UserId {

@@ -19,3 +19,9 @@ pub(crate) mod mail;
 pub(crate) mod typing;
 
 pub(crate) mod presence;
+
+pub(crate) mod profiles;
+
+pub(crate) mod last_seen;
+
+pub(crate) mod live;

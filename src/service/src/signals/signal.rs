@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, AtomicU64, Ordering};
 use std::task::{Context, Poll};
 
 use futures_util::task::AtomicWaker;
-use roost_protocol::{CloseCode, Push};
+use roost_protocol::{AnyPush, CloseCode};
 
 use super::mail::Mailbox;
 
@@ -80,19 +80,19 @@ impl Signal {
     }
 
     /// Pushes what is of no use a moment later; one that does not read loses it.
-    pub(crate) fn put_passing(&self, push: &Arc<Push>) {
+    pub(crate) fn put_passing(&self, push: &Arc<AnyPush>) {
         if self.attentive.load(Ordering::Relaxed) && self.mail.put_passing(push).is_ok() {
             self.mark(MAIL);
         }
     }
 
     /// Pushes what the session relies on; one that does not read ends.
-    pub(crate) fn put(&self, push: &Arc<Push>) {
+    pub(crate) fn put(&self, push: &Arc<AnyPush>) {
         self.mark(if self.mail.put(push).is_ok() { MAIL } else { SLOW });
     }
 
     /// Takes what is in the mailbox; if that is much, a part of it, and the next mark follows.
-    pub fn take_mail(&self) -> Vec<Arc<Push>> {
+    pub fn take_mail(&self) -> Vec<Arc<AnyPush>> {
         let (pushes, more) = self.mail.take();
         if more {
             self.mark(MAIL);

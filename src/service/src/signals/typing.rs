@@ -130,10 +130,13 @@ fn tell_peers(service: &Service, conversation: ConversationId, user: UserId) {
 
 /// Pushes it to the members' sessions at this node, but not to the user's own.
 pub(crate) fn show(hub: &Hub, conversation: &ConversationId, typist: &UserId, members: &Members) {
-    let push = Arc::new(Push::Typing(TypingPush {
-        conversation: conversation.clone().into(),
-        user: typist.clone().into(),
-    }));
+    let push = Arc::new(
+        Push::Typing(TypingPush {
+            conversation: conversation.clone().into(),
+            user: typist.clone().into(),
+        })
+        .into(),
+    );
     let others: Vec<&UserId> = members.keys().filter(|member| *member != typist).collect();
     let mut left = MAX_TOLD;
     for some in others.chunks(LOOKED_FOR) {

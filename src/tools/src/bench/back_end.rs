@@ -55,7 +55,7 @@ impl BackEnd {
             }) => {
                 let body = Some(body.text()?.to_owned());
                 let message = NewMessage {
-                    sender: user.clone(),
+                    sender: Some(user.clone()),
                     client_id: client_id.clone(),
                     body,
                     ..NewMessage::default()

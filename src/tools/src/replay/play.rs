@@ -161,7 +161,7 @@ impl Player {
             let sender = &self.trace.users[say.user as usize];
             let added = Added::to(&self.trace, day, index);
             let json = json(&NewMessage {
-                sender: sender.as_str().into(),
+                sender: Some(sender.as_str().into()),
                 client_id: client_id.into(),
                 body: Some(self.trace.text(say).to_owned()),
                 data: added
@@ -238,6 +238,10 @@ impl Player {
             name: Some(day.name.as_str().into()),
             retention: None,
             client_id: Some(format!("{}-day-{index}", self.prefix).into()),
+            key: None,
+            picture: None,
+            data: Default::default(),
+            terms: Default::default(),
         };
         let deadline = Instant::now() + self.give_up;
         let path = "/v1/conversations";

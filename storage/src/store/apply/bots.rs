@@ -52,7 +52,7 @@ fn send_all(
     let mut references = 0;
     for FullAnswer { answer, extras } in answers {
         let Answer { target, client_id, body, content_type, ttl_ms } = answer;
-        if let Target::Conversation(conversation) = &target {
+        if let Target::Conversation(conversation) | Target::Announcement(conversation) = &target {
             references += tx.written_count(conversation)?;
         }
         if let Err(why) = check_size("references", references, MAX_FAN_OUT) {

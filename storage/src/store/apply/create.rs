@@ -1,21 +1,26 @@
 //! New conversations.
 
 use super::delete::delete;
+use super::describe::check_data;
 use super::erase::check_there;
 use super::relate::{check_welcome, judged};
 use super::release::check_crowd;
-use super::{check_size, check_ttl};
+use super::{check_size, check_ttl, directory, holding, note};
 use crate::Fault;
 use crate::Gather as _;
-use crate::command::{Attempt, Rejection, Reply};
-use crate::limits::{MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES};
+use crate::command::{Attempt, Creation, Details, Rejection, Reply};
+use crate::limits::{
+    MAX_CONVERSATION_KEY_BYTES, MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES, MAX_PICTURE_BYTES,
+};
 use crate::model::{
-    ClientId, ConversationId, ConversationKind, ConversationRecord, Existence, LetGo, Member,
-    MemberChange, Members, Retention, Role, Terms, UserId,
+    Card, ClientId, ConversationId, ConversationKind, ConversationRecord, Existence, FileId, LetGo,
+    Member, MemberChange, Members, Retention, Role, Terms, UserId,
 };
 use crate::store::dedup::{self, DedupKeyRef, DedupOutcome};
+use crate::store::keys::{self, Names};
 use crate::store::lookup::Lookup as _;
 use crate::store::query::direct::Direct as _;
+use crate::store::query::notes::Noted as _;
 use crate::store::tx::{Admission, Refusal, Tx};
 
 /// The conversation that is asked for, checked as far as that needs no state.
@@ -25,6 +30,7 @@ pub(super) struct Wanted {
     pub(super) members: Members,
     name: Option<String>,
     retention: Retention,
+    terms: Terms,
 }
 
 impl Wanted {
@@ -54,7 +60,7 @@ impl Wanted {
             let reason = "a direct conversation has exactly one other member";
             return Err(Rejection::BadRequest(reason.to_owned()));
         }
-        Ok(Self { kind, members, name, retention })
+        Ok(Self { kind, members, name, retention, terms: Terms::default() })
     }
 
     /// The direct conversation that a send to a user makes.
@@ -62,7 +68,8 @@ impl Wanted {
         let member = Member { role: Role::Member, joined_at_ms: 0 };
         let members =
             [sender, peer].into_iter().map(|user| (user.clone(), member.clone())).gather();
-        Self { kind: ConversationKind::Direct, members, name: None, retention: Retention::Forever }
+        let (kind, retention) = (ConversationKind::Direct, Retention::Forever);
+        Self { kind, members, name: None, retention, terms: Terms::default() }
     }
 }
 
@@ -73,7 +80,7 @@ pub(super) fn create(
     client_id: &ClientId,
     attempt: Attempt,
 ) -> Result<Reply, Refusal> {
-    let Wanted { kind, members, name, retention } = &wanted;
+    let Wanted { kind, members, name, retention, .. } = &wanted;
     let pair: Vec<UserId> =
         members.keys().filter(|_| *kind == ConversationKind::Direct).cloned().collect();
     let fingerprint = dedup::create_fingerprint(*kind, members, name.as_deref(), *retention);
@@ -98,6 +105,69 @@ pub(super) fn create(
         to.remember(ticket, outcome);
     });
     Ok(Reply::Created { conversation, duplicate: existed })
+}
+
+/// Creates a group or channel with its details, or finds the one that has its key.
+pub(super) fn detailed(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Refusal> {
+    tx.ledger.state.require(10)?;
+    let Creation {
+        owner,
+        kind,
+        members,
+        name,
+        retention,
+        client_id,
+        attempt,
+        by_back_end,
+        details,
+    } = creation;
+    let wanted = Wanted::new(&owner, kind, members, name, retention)?;
+    check_details(kind, &details)?;
+    let plain = dedup::create_fingerprint(kind, &wanted.members, wanted.name.as_deref(), retention);
+    let fingerprint = dedup::fields_fingerprint(b"details", &(plain, &details));
+    let request = DedupKeyRef { sender: &owner, client_id: &client_id };
+    let ticket = match tx.admit(request, fingerprint, attempt)? {
+        Admission::Before(reply) => return Ok(reply),
+        Admission::New(ticket) => ticket,
+    };
+    let Details { key, picture, data, terms } = details;
+    let known = key.as_ref().map(|key| tx.noted_if("a keyed conversation", &keys::keyed(key)));
+    let (conversation, existed) = match known.transpose()?.flatten() {
+        Some(conversation) => (conversation, true),
+        None => {
+            check_there(tx, wanted.members.keys())?;
+            check_welcome(tx, &owner, wanted.members.keys())?;
+            let (id, file) = (next_id(tx, kind), picture.as_deref().and_then(FileId::of_picture));
+            let holder = keys::conversation_picture(&id);
+            holding::check_picture(tx, (!by_back_end).then_some(&owner), &holder, file)?;
+            holding::set_picture(tx, holder, file)?;
+            // Before the conversation, so that no reader finds it without them.
+            let card =
+                Card { picture: picture.filter(|it| !it.is_empty()), data, ..Card::default() };
+            note::put_value(tx, keys::card(&id), Some(&card).filter(|it| **it != Card::default()))?;
+            key.map_or(Ok(()), |key| directory::set_key(tx, &id, &key))?;
+            (assigned(tx, Wanted { terms, ..wanted })?, false)
+        }
+    };
+    let outcome = DedupOutcome::Created { conversation: conversation.clone(), existed };
+    tx.write(|to| to.remember(ticket, outcome));
+    Ok(Reply::Created { conversation, duplicate: existed })
+}
+
+fn check_details(kind: ConversationKind, details: &Details) -> Result<(), Rejection> {
+    let Details { key, picture, data, terms: _ } = details;
+    let [key_bytes, picture_bytes] = [key, picture].map(|it| it.as_ref().map_or(0, |it| it.len()));
+    check_size("bytes of `key`", key_bytes, MAX_CONVERSATION_KEY_BYTES)?;
+    check_size("bytes of `picture`", picture_bytes, MAX_PICTURE_BYTES)?;
+    check_data(data)?;
+    let reason = match kind {
+        ConversationKind::Direct => {
+            "a direct conversation has no `key`, `picture`, `data` or `terms`"
+        }
+        _ if key.is_some() && key_bytes == 0 => "`key` is empty",
+        _ => return Ok(()),
+    };
+    Err(Rejection::BadRequest(reason.to_owned()))
 }
 
 /// Finds or makes a direct conversation; says whether it was there.
@@ -134,9 +204,14 @@ pub(super) fn direct_id(
     if tx.ledger.state.since(6) { tx.current_direct(first, users) } else { Ok(first) }
 }
 
+fn next_id(tx: &Tx<'_>, kind: ConversationKind) -> ConversationId {
+    ConversationId::assigned(kind, tx.shard, tx.ledger.state.assigned + 1)
+}
+
 /// Makes a group or channel under the next id, and tells its members.
 fn assigned(tx: &mut Tx<'_>, wanted: Wanted) -> Result<ConversationId, Fault> {
-    let id = ConversationId::assigned(wanted.kind, tx.shard, tx.ledger.state.assigned + 1);
+    let id = next_id(tx, wanted.kind);
+    directory::rename(tx, (Names::Conversations, id.as_str()), None, wanted.name.as_deref())?;
     let place = make(tx, &id, wanted)?;
     tx.load_members(place)?;
     tx.write(|to| {
@@ -192,7 +267,7 @@ pub(super) fn renew(
 
 /// Makes a conversation whose id is free, with its members; returns its slot.
 pub(super) fn make(tx: &mut Tx<'_>, id: &ConversationId, wanted: Wanted) -> Result<usize, Fault> {
-    let Wanted { kind, members, name, retention } = wanted;
+    let Wanted { kind, members, name, retention, terms } = wanted;
     let mut joining = Vec::with_capacity(members.len());
     for (user, member) in &members {
         joining.push((user, tx.user_slot(user)?, member.role));
@@ -204,7 +279,7 @@ pub(super) fn make(tx: &mut Tx<'_>, id: &ConversationId, wanted: Wanted) -> Resu
         created_at_ms: tx.now_ms(),
         tail: 0,
         existence: Existence::Lasting,
-        terms: Terms::default(),
+        terms,
         let_go: LetGo::default(),
     };
     Ok(tx.write(|to| {

@@ -1,7 +1,7 @@
 //! The end of a conversation. A large one ends at once too, and what is stored for each member is removed in steps.
 
 use super::streams::step_size;
-use super::{holding, note};
+use super::{directory, holding, note};
 use crate::Fault;
 use crate::command::{Effect, Reply};
 use crate::limits::STREAM_MEMBERS;
@@ -17,6 +17,7 @@ use crate::store::tx::{Refusal, Tx};
 pub(super) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
     tx.live(id)?;
     holding::set_picture(tx, keys::conversation_picture(id), None)?;
+    directory::forget_conversation(tx, id)?;
     let place = tx.conversation_slot(id)?;
     if tx.load_crowd(place)? > STREAM_MEMBERS && tx.ledger.state.since(8) {
         begin_steps(tx, id, place)?;

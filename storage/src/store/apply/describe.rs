@@ -7,7 +7,7 @@ use compact_str::CompactString;
 use super::members::{forbidden, tell_members};
 use super::permit::{acting, check_visible, permit};
 use super::revise::shown;
-use super::{check_size, holding, note};
+use super::{check_size, directory, holding, note};
 use crate::codec;
 use crate::command::{Actor, Description, Rejection, Reply};
 use crate::limits::{MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_PINNED};
@@ -15,7 +15,7 @@ use crate::model::{
     Card, ConversationChange, ConversationId, ConversationRecord, FileId, Role, Terms, UserId,
 };
 use crate::store::hot::slot;
-use crate::store::keys;
+use crate::store::keys::{self, Names};
 use crate::store::query::notes::Noted;
 use crate::store::rights::Act;
 use crate::store::spans::HotContent;
@@ -64,6 +64,8 @@ pub(super) fn describe(
         let done = is_there && version.checked_add(1) == Some(known.version);
         return Ok(Reply::Described { version: known.version, done });
     }
+    let named = (Names::Conversations, conversation.as_str());
+    directory::rename(tx, named, old.name.as_deref(), new.name.as_deref())?;
     file.map_or(Ok(()), |file| holding::set_picture(tx, key, file))?;
     note::put(tx, keys::card(conversation), Some(codec::encode(&shown).into()))?;
     tx.load_members(place)?;

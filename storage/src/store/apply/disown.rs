@@ -1,6 +1,6 @@
 //! A deleted user's messages: they lose its name, or are recalled.
 
-use super::{holding, note};
+use super::{holding, note, threads};
 use crate::Fault;
 use crate::limits::{ERASE_WORK, ERASED_PER_COMMAND};
 use crate::model::{ConversationId, Deletion, Message, UserId};
@@ -51,6 +51,9 @@ pub(super) fn next_messages(
             }
             if is_told { to.revise(place, &old, new) } else { to.replace(place, &old, new) }
         });
+        if is_gone {
+            threads::forget(tx, conversation, &old)?;
+        }
     }
     Ok((last + 1, work))
 }

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use super::describe::tell;
 use super::members::{self, Told, check_told, part};
 use super::relate::{NO_RELATION, relate};
-use super::{access, bots, devices, disown, holding, note, traces, trim};
-use crate::command::{Rejection, Reply};
+use super::{access, bots, devices, disown, holding, note, reports, traces, trim};
+use crate::command::{Effect, Rejection, Reply};
 use crate::limits::{ERASE_STEP_WORK, ERASE_WORK, ERASED_RELATIONS, TRIM_STEP};
 use crate::model::{
     ConversationId, ConversationKind, Deletion, Erasing, MemberChange, Relation, Reuse, Role,
@@ -186,7 +186,13 @@ fn leave(
     if others > 0 {
         // Who stays sees whom the conversation was with, and can't write there.
         let stays: Vec<UserId> = Noted::members(tx, &conversation)?.keys().cloned().collect();
-        members::join(tx, &conversation, &[deletion.successor.clone()].into(), Told::Nobody)?;
+        members::join(
+            tx,
+            &conversation,
+            &[deletion.successor.clone()].into(),
+            Told::Nobody,
+            Role::Owner,
+        )?;
         let place = tx.conversation_slot(&conversation)?;
         tx.load_members(place)?;
         for other in &stays {
@@ -264,10 +270,13 @@ fn part_ways(tx: &mut Tx<'_>, user: &UserId) -> Result<Stepped, Refusal> {
     ))
 }
 
-/// Lets go of some files, or of some of the queue; then of what is noted about the user.
+/// Lets go of some files or reports, or of some of the queue; then of what is noted about the user.
 fn forget(tx: &mut Tx<'_>, user: &UserId, deletion: &Deletion) -> Result<Stepped, Fault> {
     if let changed @ 1.. = holding::forget_user(tx, user, deletion.keeps_messages)? {
         return Ok((Some(Erasing::Queue), changed * ERASE_STEP_WORK));
+    }
+    if let removed @ 1.. = reports::forget_user(tx, user)? {
+        return Ok((Some(Erasing::Queue), removed * ERASE_STEP_WORK));
     }
     if let Some(record) = tx.user(user)?.filter(|record| record.head <= record.tail) {
         let first = (record.tail + 1).min(record.head + TRIM_STEP);
@@ -276,6 +285,11 @@ fn forget(tx: &mut Tx<'_>, user: &UserId, deletion: &Deletion) -> Result<Stepped
     }
     if traces::are_missing(tx)? {
         return Ok((Some(Erasing::Queue), ERASE_WORK as usize));
+    }
+    if tx.ledger.state.since(10) {
+        note::profile_changes(tx, user, None)?;
+        note::put(tx, keys::last_seen(user), None)?;
+        tx.write(|to| to.note(Effect::Noted { about: About::User(user.clone()) }));
     }
     for about in [About::User(user.clone()), About::Queue(user.clone())] {
         note::forget(tx, &about)?;

@@ -1,6 +1,6 @@
 //! Messages that nobody may be shown any more: their content goes, their places stay.
 
-use super::{holding, note};
+use super::{holding, note, threads};
 use crate::command::{Rejection, Reply};
 use crate::limits::MAX_EXPIRED_PER_COMMAND;
 use crate::model::ConversationId;
@@ -48,6 +48,7 @@ pub(super) fn expire(
             over.iter().for_each(|old| to.replace(slot, old, old.emptied()));
             early.into_iter().for_each(|(seq, ends_ms)| to.set_ending(slot, seq, ends_ms));
         });
+        over.iter().try_for_each(|old| threads::forget(tx, conversation, old))?;
     }
     Ok(Reply::Deleted)
 }

@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 
-use super::uploads::{self, no_file, put, put_record};
+use super::note::put_value;
+use super::uploads::{self, no_file, put_record};
 use super::{check_size, note};
 use crate::Fault;
 use crate::command::{Rejection, Reply};
@@ -115,8 +116,8 @@ pub(super) fn release_oldest(
         return release_all(tx, message);
     }
     let key = keys::delivered(id, message.seq);
-    put(tx, keys::sent_delivered(&message.sender, &key), Some(&()))?;
-    put(tx, key, Some(&delivered))
+    put_value(tx, keys::sent_delivered(&message.sender, &key), Some(&()))?;
+    put_value(tx, key, Some(&delivered))
 }
 
 /// Releases the files of those of these delivered messages that no longer hold them.
@@ -174,7 +175,7 @@ pub(super) fn set_picture(
     let old = tx.file_note(&key)?;
     picture.map_or(Ok(()), |id| hold(tx, id))?;
     old.map_or(Ok(()), |id| release(tx, id))?;
-    put(tx, key, picture.as_ref())
+    put_value(tx, key, picture.as_ref())
 }
 
 /// Sets a profile whose picture is a file.
@@ -209,7 +210,7 @@ pub(super) fn forget_user(
         let delivered: Delivered = tx.file_note(&key)?.ok_or_else(lost)?;
         if keeps_messages {
             note::put(tx, index.clone(), None)?;
-            put(tx, key, Some(&Delivered { sender: None, ..delivered }))?;
+            put_value(tx, key, Some(&Delivered { sender: None, ..delivered }))?;
         } else {
             remove_delivered(tx, key, &delivered)?;
         }

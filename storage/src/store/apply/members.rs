@@ -23,7 +23,7 @@ use crate::store::query::notes::Noted;
 use crate::store::rights::{Act, permit_removal};
 use crate::store::spans::HotContent;
 use crate::store::streams::read::Streamed as _;
-use crate::store::tx::{Refusal, Tx};
+use crate::store::tx::{Head, Refusal, Tx};
 use crate::store::writer::Writer;
 
 pub(super) fn add(
@@ -44,8 +44,37 @@ pub(super) fn add(
     if let Actor::User(actor) = actor {
         check_welcome(tx, actor, &new)?;
     }
+    admit(tx, (conversation, &head), &new, Role::Owner)
+}
+
+/// Lets a user join an open conversation.
+pub(super) fn join_open(
+    tx: &mut Tx<'_>,
+    user: UserId,
+    conversation: &ConversationId,
+) -> Result<Reply, Refusal> {
+    tx.ledger.state.require(10)?;
+    let head = tx.live(conversation)?;
+    check_there(tx, [&user])?;
+    if tx.membership(&user, conversation)?.is_some() {
+        return Ok(members_reply(tx.crowd(conversation)?.len()));
+    }
+    if head.terms.is_open != Some(true) {
+        return Err(forbidden("this conversation is not open: a member has to add you"));
+    }
+    admit(tx, (conversation, &head), &BTreeSet::from([user]), Role::Member)
+}
+
+/// Makes users members who are none, unless one is banned or they are too many. In a conversation without members, the
+/// first of them gets the role `first`.
+fn admit(
+    tx: &mut Tx<'_>,
+    (conversation, head): (&ConversationId, &Head),
+    new: &BTreeSet<UserId>,
+    first: Role,
+) -> Result<Reply, Refusal> {
     if tx.ledger.state.since(4)
-        && let Some(user) = tx.banned(conversation)?.intersection(&new).next()
+        && let Some(user) = tx.banned(conversation)?.intersection(new).next()
     {
         return Err(forbidden(&format!("{user} is banned from this conversation")));
     }
@@ -60,10 +89,10 @@ pub(super) fn add(
     check_crowd(head.retention, count)?;
     let told = check_told(tx, others, new.len())?;
     if count > STREAM_MEMBERS && tx.ledger.state.since(8) {
-        check_written(tx, conversation, &new)?;
+        check_written(tx, conversation, new)?;
         tx.write(|to| to.create_stream(conversation));
     }
-    join(tx, conversation, &new, told)?;
+    join(tx, conversation, new, told, first)?;
     Ok(members_reply(count))
 }
 
@@ -88,6 +117,7 @@ pub(super) fn join(
     conversation: &ConversationId,
     new: &BTreeSet<UserId>,
     told: Told,
+    first: Role,
 ) -> Result<(), Fault> {
     if new.is_empty() {
         return Ok(());
@@ -97,7 +127,7 @@ pub(super) fn join(
     let mut joining = Vec::with_capacity(new.len());
     for (i, user) in new.iter().enumerate() {
         let role = note::enter(tx, conversation, user)?;
-        let role = if ownerless && i == 0 { Role::Owner } else { role };
+        let role = if ownerless && i == 0 && first.runs() { first } else { role };
         joining.push((user, tx.load_membership(user, conversation)?, role));
     }
     tx.write(|to| {

@@ -6,12 +6,14 @@
 //! batch's, made monotone.
 
 mod access;
+mod amend;
 mod bots;
 mod condition;
 mod create;
 mod delete;
 mod describe;
 mod devices;
+mod directory;
 mod disown;
 pub(super) mod erase;
 mod evict;
@@ -24,10 +26,12 @@ mod react;
 mod read;
 mod relate;
 mod release;
+mod reports;
 mod restrain;
 mod revise;
 mod send;
 mod streams;
+mod threads;
 mod traces;
 pub(super) mod trim;
 mod uploads;
@@ -109,6 +113,9 @@ fn command(tx: &mut Tx<'_>, command: Command) -> Result<Outcome, Fault> {
 }
 
 fn handle(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
+    if command.is_extended() {
+        tx.ledger.state.require(10)?;
+    }
     match command {
         Command::Send { sender, target, client_id, attempt, body, content_type, ttl_ms } => {
             let content = send::Content::plain(body, content_type, ttl_ms);
@@ -126,6 +133,16 @@ fn handle(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
             let wanted = create::Wanted::new(&owner, kind, members, name, retention)?;
             create::create(tx, &owner, wanted, &client_id, attempt)
         }
+        Command::Create(creation) => create::detailed(tx, *creation),
+        Command::Amend(amendment) => amend::amend(tx, *amendment),
+        Command::Join { user, conversation } => members::join_open(tx, user, &conversation),
+        Command::Report { reporter, subject, reason } => {
+            reports::report(tx, reporter, subject, reason)
+        }
+        Command::CloseReport(id) => reports::close(tx, id),
+        Command::ExpireReports => reports::expire(tx),
+        Command::Seen(users) => directory::seen(tx, &users),
+        Command::IndexNames => directory::index_names(tx),
         Command::AddMembers { actor, conversation, members } => {
             members::add(tx, &actor, &conversation, members)
         }
@@ -177,6 +194,7 @@ fn handle(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
         Command::Rules { version } => {
             traces::before_rules(tx, version)?;
             bots::before_rules(tx, version)?;
+            directory::before_rules(tx, version)?;
             let before_ms = tx.ledger.stamped.before_ms;
             Ok(tx.ledger.state.raise_rules(version, before_ms))
         }

@@ -1,18 +1,21 @@
 //! Notes: kept with what they are about, and gone with it.
 
 use bytes::Bytes;
+use serde::Serialize;
 
 use super::erase::check_there;
-use super::{check_size, holding};
+use super::{check_size, directory, holding};
 use crate::command::{Effect, Rejection, Reply};
 use crate::limits::{MAX_NOTE_BYTES, MAX_SETTINGS};
-use crate::model::{ConversationId, Message, Role, Stay, UserId, Wishes};
+use crate::model::{ConversationId, Message, Role, Stay, UserChange, UserId, Wishes};
 use crate::note::About;
 use crate::store::dedup::push_fingerprints;
+use crate::store::hot::slot;
 use crate::store::keys;
 use crate::store::lookup::Lookup;
 use crate::store::query::notes::Noted;
 use crate::store::rights::Rights as _;
+use crate::store::spans::HotContent;
 use crate::store::tx::{Refusal, Tx};
 use crate::{Fault, codec};
 
@@ -73,9 +76,30 @@ pub(super) fn set_value(
             let _slot = tx.user_slot(user)?;
         }
     }
+    if let About::User(user) = &about {
+        profile_changes(tx, user, value.as_ref())?;
+    }
     put(tx, keys::note(&about), value)?;
     tx.write(|to| to.note(Effect::Noted { about }));
     Ok(Reply::Done)
+}
+
+/// Has the index of names and the feed follow a user's profile, before its note is written.
+pub(super) fn profile_changes(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    new: Option<&Bytes>,
+) -> Result<(), Fault> {
+    if !tx.ledger.state.since(10) {
+        return Ok(());
+    }
+    let old = tx.note_at(&keys::note(&About::User(user.clone())))?;
+    if old.as_ref() != new {
+        directory::rename_user(tx, user, old.as_ref(), new)?;
+        let user = slot(tx.user_slot(user)?);
+        tx.write(|to| to.report(HotContent::User { user, change: UserChange::Profile }));
+    }
+    Ok(())
 }
 
 /// Removes the note about something that goes.
@@ -188,4 +212,13 @@ pub(super) fn put(tx: &mut Tx<'_>, key: Vec<u8>, new: Option<Bytes>) -> Result<(
         tx.write(|to| to.set_note(key, old.as_ref(), new));
     }
     Ok(())
+}
+
+/// [`put`] for a value of the store's own.
+pub(super) fn put_value(
+    tx: &mut Tx<'_>,
+    key: Vec<u8>,
+    value: Option<&impl Serialize>,
+) -> Result<(), Fault> {
+    put(tx, key, value.map(|value| codec::encode(value).into()))
 }

@@ -2,7 +2,7 @@
 
 use super::describe::tell;
 use super::permit::{acting, permit};
-use super::{check_size, check_ttl, holding, note};
+use super::{check_size, check_ttl, holding, note, threads};
 use crate::command::{Actor, Rejection, Reply};
 use crate::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, RELEASED_PER_COMMAND};
 use crate::model::{ConversationId, LetGo, Retention};
@@ -116,9 +116,10 @@ pub(super) fn release(
     let place = tx.conversation_slot(conversation)?;
     tx.write(|writer| {
         writer.release(place, &gone, to);
-        if let Some(newest) = newest.filter(|newest| newest.has_content()) {
-            writer.replace(place, &newest, newest.emptied());
+        if let Some(newest) = newest.as_ref().filter(|newest| newest.has_content()) {
+            writer.replace(place, newest, newest.emptied());
         }
     });
+    gone.iter().chain(&newest).try_for_each(|old| threads::forget(tx, conversation, old))?;
     Ok(Reply::Done)
 }

@@ -1,8 +1,9 @@
 //! Messages that are edited or taken back: a new version in the place of the old one, and a reference to
 //! that in every member's queue.
 
+use super::amend::{self, Edit};
 use super::permit::{check_visible, permit};
-use super::{check_size, holding, note};
+use super::{check_size, holding, note, threads};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply, Revision};
 use crate::limits::MAX_BODY_BYTES;
 use crate::model::{ClientId, ConversationId, Message, UserId};
@@ -49,36 +50,27 @@ pub(super) fn revise(
         check_visible(tx, Some(user), (&conversation, &head), seq)?;
         permit_revision((user, role), &old.sender, act)?;
     }
+    if let Revision::Edit { body } = revision {
+        let edit = Edit { body: Some(body), data: None, interrupts: false };
+        return Ok(amend::edit(tx, (Some(user), ticket), (&conversation, &old), edit)?);
+    }
     let changed = tx.change();
-    let edited_at_ms = tx.ledger.state.since(4).then(|| tx.now_ms());
-    let is_taken_back = act == Act::Recall;
-    let new = match revision {
-        Revision::Edit { body } => {
-            let mut new = Message { body, changed, ..old.clone() };
-            if edited_at_ms.is_some() {
-                new.more.get_or_insert_default().edited_at_ms = edited_at_ms;
-            }
-            new
-        }
-        Revision::Recall | Revision::TakeDown => Message { changed, ..old.recalled() },
-    };
     let slot = tx.conversation_slot(&conversation)?;
     tx.load_members(slot)?;
     let own = tx.user_slot(user)?;
     let at_ms = tx.now_ms();
-    let is_noted = is_taken_back && changed.is_some();
+    let is_noted = changed.is_some();
     if is_noted {
         tx.load_endings(&conversation, seq)?;
     }
-    if is_taken_back {
-        note::forget_reactions(tx, &conversation, &old)?;
-        holding::release_all(tx, &old)?;
-    }
+    note::forget_reactions(tx, &conversation, &old)?;
+    holding::release_all(tx, &old)?;
+    threads::forget(tx, &conversation, &old)?;
     Ok(tx.write(|to| {
         if is_noted {
             to.set_ending(slot, seq, 0);
         }
-        to.revise(slot, &old, new);
+        to.revise(slot, &old, Message { changed, ..old.recalled() });
         let seq = to.tail(own);
         to.remember(ticket, DedupOutcome::Revised { seq });
         Reply::Revised { seq, at_ms }

@@ -7,10 +7,12 @@ use super::create::{self, Wanted};
 use super::describe::check_data;
 use super::permit::moment;
 use super::relate::judged;
-use super::{check_size, check_ttl, erase, holding, note};
+use super::{check_size, check_ttl, erase, holding, note, threads};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply, Target};
 use crate::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_MENTIONS_KEPT};
-use crate::model::{ClientId, ConversationId, Extras, Message, More, Retention, Role, UserId};
+use crate::model::{
+    Change, ClientId, ConversationId, Extras, Message, More, Retention, Role, UserId,
+};
 use crate::store::dedup::{self, DedupKeyRef, DedupOutcome};
 use crate::store::endings::never_counted;
 use crate::store::keys;
@@ -30,6 +32,13 @@ pub(super) struct Content {
     pub(super) asked: Option<Fingerprint>,
 }
 
+/// The earlier messages that a message names.
+#[derive(Clone, Copy)]
+struct Answered {
+    quoted: Option<u64>,
+    thread: Option<u64>,
+}
+
 pub(super) fn send(
     tx: &mut Tx<'_>,
     sender: &UserId,
@@ -39,8 +48,11 @@ pub(super) fn send(
     content: Content,
 ) -> Result<Reply, Refusal> {
     content.check()?;
+    let announces = matches!(target, Target::Announcement(_));
     let (conversation, peer) = match target {
-        Target::Conversation(conversation) => (conversation, None),
+        Target::Conversation(conversation) | Target::Announcement(conversation) => {
+            (conversation, None)
+        }
         Target::User(peer) => (ConversationId::direct(sender, &peer), Some(peer)),
     };
     let Content { body, content_type, ttl_ms, extras: _, asked } = &content;
@@ -59,17 +71,24 @@ pub(super) fn send(
         erase::check_sender(tx, sender, &conversation)?;
     }
     let files = holding::attached(tx, sender, &content.extras.files)?;
-    let answered = content.extras.reply_to;
+    let answered = Answered { quoted: content.extras.reply_to, thread: content.extras.thread };
     let known = tx.known_sender(sender, &conversation);
     // The one whom a muted sender writes to may be somebody else by now.
     let known = known.filter(|(_, role, _)| *role != Role::Muted || peer.is_none());
-    let (place, retention) = match known {
+    let (place, member, retention) = match known {
         Some((head, role, place)) => {
             tx.permit_member((sender, role), (&conversation, &head), Act::Write, moment(tx))?;
             check_answered(tx, sender, (&conversation, &head), answered)?;
-            (place, head.retention)
+            (place.conversation, Some(place), head.retention)
         }
-        None => load(tx, sender, &conversation, peer, answered)?,
+        None if announces && tx.membership(sender, &conversation)?.is_none() => {
+            let (place, retention) = load_for_outsider(tx, sender, &conversation, answered)?;
+            (place, None, retention)
+        }
+        None => {
+            let (place, retention) = load(tx, sender, &conversation, peer, answered)?;
+            (place.conversation, Some(place), retention)
+        }
     };
     let at_ms = tx.now_ms();
     let expires_at_ms = match tx.ledger.state.since(5) {
@@ -77,7 +96,7 @@ pub(super) fn send(
         true => content.ttl_ms.map(|ttl_ms| at_ms.saturating_add(ttl_ms)),
         false => content.expires_at_ms(retention, at_ms),
     };
-    let seq = tx.hot.active.conversations[place.conversation].record.tail + 1;
+    let seq = tx.hot.active.conversations[place].record.tail + 1;
     // A sender's lifetime that equals the conversation's must not be taken for that one, and end with it.
     let same_ms = content
         .ttl_ms
@@ -112,17 +131,22 @@ pub(super) fn send(
         tx.load_endings(&conversation, seq)?;
     }
     mention(tx, &conversation, &message)?;
+    if let Some(noted) = threads::Noted::of(&message) {
+        noted.set(tx, &conversation, true)?;
+    }
     Ok(tx.write(|to| {
         if let Some(ends_ms) = ends_ms {
-            to.set_ending(place.conversation, seq, ends_ms);
+            to.set_ending(place, seq, ends_ms);
         }
         if let Some(ttl_ms) = same_ms {
-            to.change_conversation(place.conversation, |record| {
+            to.change_conversation(place, |record| {
                 record.let_go.former.get_or_insert((seq - 1, ttl_ms));
             });
         }
-        to.send(place.conversation, message);
-        to.read(place, seq);
+        to.send(place, message);
+        if let Some(member) = member {
+            to.read(member, seq);
+        }
         to.remember(ticket, DedupOutcome::Sent { conversation: conversation.clone(), seq });
         Reply::Sent { conversation, seq, at_ms, duplicate: false }
     }))
@@ -151,7 +175,7 @@ fn load(
     sender: &UserId,
     conversation: &ConversationId,
     peer: Option<UserId>,
-    answered: Option<u64>,
+    answered: Answered,
 ) -> Result<(SenderPlace, Retention), Refusal> {
     let (slot, retention, found) = match (tx.head(conversation)?, peer) {
         (None, Some(peer)) => {
@@ -176,6 +200,25 @@ fn load(
     Ok((tx.load_sender(slot, sender, conversation, found)?, retention))
 }
 
+/// Checks and loads what a send touches whose sender is no member; returns the conversation's slot.
+fn load_for_outsider(
+    tx: &mut Tx<'_>,
+    sender: &UserId,
+    conversation: &ConversationId,
+    answered: Answered,
+) -> Result<(usize, Retention), Refusal> {
+    let head = tx.live(conversation)?;
+    erase::check_there(tx, [sender])?;
+    check_answered(tx, sender, (conversation, &head), answered)?;
+    let (place, user) = (tx.conversation_slot(conversation)?, tx.user_slot(sender)?);
+    tx.load_members(place)?;
+    // A deletion and an export find a user's messages by its departures. This one is what readers assume without any.
+    if tx.departure(sender, conversation)?.is_none() {
+        tx.write(|to| to.depart(place, user, None, Change::FIRST));
+    }
+    Ok((place, head.retention))
+}
+
 /// Whether a direct conversation that was there begins with what is sent now.
 fn begins_anew(
     tx: &Tx<'_>,
@@ -189,8 +232,12 @@ fn begins_anew(
 }
 
 /// In a conversation that only begins there is nothing to answer.
-fn check_answers_nothing(answered: Option<u64>) -> Result<(), Rejection> {
-    if answered.is_none() { Ok(()) } else { Err(nothing_to_answer()) }
+fn check_answers_nothing(answered: Answered) -> Result<(), Rejection> {
+    match answered {
+        Answered { thread: Some(_), .. } => Err(threads::no_root()),
+        Answered { quoted: Some(_), .. } => Err(nothing_to_answer()),
+        _ => Ok(()),
+    }
 }
 
 /// A reply names a message that its sender may have seen. Devices keep what retention has removed here.
@@ -198,9 +245,10 @@ fn check_answered(
     tx: &Tx<'_>,
     sender: &UserId,
     (conversation, head): (&ConversationId, &Head),
-    answered: Option<u64>,
+    Answered { quoted, thread }: Answered,
 ) -> Result<(), Refusal> {
-    let Some(answered) = answered else { return Ok(()) };
+    thread.map_or(Ok(()), |root| threads::check_root(tx, sender, (conversation, head), root))?;
+    let Some(answered) = quoted else { return Ok(()) };
     let unseen_to = match tx.ledger.state.since(7) {
         true => tx.hidden_to(conversation, head.terms, sender)?.max(head.renewed_after),
         false => head.gone_to,
@@ -230,6 +278,7 @@ impl Content {
         check_size("bytes of the content type", content_type, MAX_CONTENT_TYPE_BYTES)?;
         let Extras { mentions, data, files, .. } = &self.extras;
         holding::check_asked(files)?;
+        threads::check_asked(&self.extras)?;
         check_size("mentions", mentions.len(), MAX_MENTIONS)?;
         check_data(data)?;
         check_ttl(self.ttl_ms)

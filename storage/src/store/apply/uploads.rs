@@ -1,9 +1,9 @@
 //! A file's own life: it is begun, gets its parts, and is deleted once nothing holds it.
 
-use serde::Serialize;
-
 use super::erase::check_there;
+use super::note::put_value;
 use super::{check_size, holding, note};
+use crate::Fault;
 use crate::command::{Effect, Rejection, Reply};
 use crate::limits::{
     DROPPED_PARTS, FILE_OVERHEAD_BYTES, FILES_PER_STEP, MAX_CONTENT_TYPE_BYTES,
@@ -16,7 +16,6 @@ use crate::store::files::Filed as _;
 use crate::store::keys;
 use crate::store::lookup::Lookup as _;
 use crate::store::tx::{Refusal, Tx};
-use crate::{Fault, codec};
 
 pub(super) fn no_file() -> Rejection {
     Rejection::NotFound("file".to_owned())
@@ -26,15 +25,6 @@ fn bad(why: &str) -> Refusal {
     Rejection::BadRequest(why.to_owned()).into()
 }
 
-/// Sets or removes a note about files.
-pub(super) fn put(
-    tx: &mut Tx<'_>,
-    key: Vec<u8>,
-    value: Option<&impl Serialize>,
-) -> Result<(), Fault> {
-    note::put(tx, key, value.map(|value| codec::encode(value).into()))
-}
-
 /// Stores a file's record, and lists the file as unheld if it is.
 pub(super) fn put_record(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
     let due_ms = match record.keeping {
@@ -42,8 +32,8 @@ pub(super) fn put_record(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fau
         Keeping::Held(_) => None,
         Keeping::Over => Some(0),
     };
-    put(tx, keys::unheld(record.upload.file.id), due_ms.as_ref())?;
-    put(tx, keys::file(record.upload.file.id), Some(record))
+    put_value(tx, keys::unheld(record.upload.file.id), due_ms.as_ref())?;
+    put_value(tx, keys::file(record.upload.file.id), Some(record))
 }
 
 /// Stores the record of an upload that has made progress.
@@ -66,7 +56,7 @@ fn count(tx: &mut Tx<'_>, owner: Option<&UserId>, size: u64, adds: bool) -> Resu
         true => (usage.files + 1, usage.bytes + size),
         false => (usage.files - 1, usage.bytes - size),
     };
-    put(tx, keys::file_usage(owner), Some(&usage).filter(|usage| usage.files > 0))
+    put_value(tx, keys::file_usage(owner), Some(&usage).filter(|usage| usage.files > 0))
 }
 
 pub(super) fn begin(
@@ -110,9 +100,9 @@ pub(super) fn begin(
     // Who is named exists from then on, and so can be deleted.
     let _slot = tx.user_slot(owner)?;
     if let Some(client_id) = &upload.client_id {
-        put(tx, keys::named_upload(owner, client_id), Some(&file.id))?;
+        put_value(tx, keys::named_upload(owner, client_id), Some(&file.id))?;
     }
-    put(tx, keys::owned(owner, file.id), Some(&()))?;
+    put_value(tx, keys::owned(owner, file.id), Some(&()))?;
     count(tx, Some(owner), file.size, true)?;
     count(tx, None, file.size, true)?;
     let owner = Some(owner.clone());
@@ -163,7 +153,7 @@ pub(super) fn add_parts(
         return Ok(reply(&record));
     }
     for (number, part) in numbered() {
-        put(tx, keys::part(id, number), Some(part))?;
+        put_value(tx, keys::part(id, number), Some(part))?;
     }
     record.received = end;
     tx.write(|to| to.note(Effect::FileChanged { id }));

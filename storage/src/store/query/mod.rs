@@ -9,6 +9,7 @@
 //! wait so long asks by [`Store::try_view`](super::Store::try_view).
 
 pub(super) mod direct;
+pub(super) mod directory;
 pub(super) mod ended;
 pub(super) mod extras;
 pub(super) mod history;
@@ -17,7 +18,9 @@ pub(super) mod messages;
 pub(super) mod notes;
 pub(super) mod queue;
 pub(super) mod reach;
+mod reports;
 pub(super) mod requests;
+pub(super) mod threads;
 pub(super) mod unseen;
 pub(super) mod weight;
 pub(super) mod writings;

@@ -28,6 +28,11 @@ pub(in crate::store) trait Noted: Lookup {
         Ok(note.map(|note| read(what, &note)).transpose()?.unwrap_or_default())
     }
 
+    /// The same, where there is nothing without one.
+    fn noted_if<T: DeserializeOwned>(&self, what: &str, key: &[u8]) -> Result<Option<T>, Fault> {
+        self.note_at(key)?.map(|note| read(what, &note)).transpose()
+    }
+
     /// What a conversation shows of itself besides its name.
     fn card(&self, conversation: &ConversationId) -> Result<Card, Fault> {
         self.noted("a conversation's card", &keys::card(conversation))

@@ -7,7 +7,7 @@ use super::notes::Noted;
 use crate::Fault;
 use crate::limits::MAX_PAGE;
 use crate::model::{
-    Change, ConversationId, Item, ItemContent, Lifetimes, Message, UserId, UserRecord,
+    Change, ConversationId, Item, ItemContent, Lifetimes, Message, Replies, UserId, UserRecord,
 };
 use crate::planted::{self, Bug};
 use crate::store::hot::{Hot, HotConversation};
@@ -176,12 +176,13 @@ impl Sight {
         self.left.filter(|_| !self.is_member || message.seq <= self.past)
     }
 
-    /// A message as its conversation lets it last, without what others reacted with since the owner left.
+    /// A message as its conversation lets it last, without what others reacted or replied with since the owner left.
     fn shown(&self, message: Message) -> Message {
         let has_left = self.left_since(&message).is_some();
         let mut message = self.lifetimes.shown(message);
         if let Some(more) = message.more.as_mut().filter(|_| has_left) {
             more.reactions.clear();
+            more.extras.replies = Replies::default();
         }
         message
     }
@@ -269,12 +270,13 @@ fn content(
 ) -> ItemContent {
     let conversation = conversation.clone();
     match tells {
-        Tells::New | Tells::Revision if message.is_recalled() => {
+        Tells::New | Tells::Revision | Tells::Finished if message.is_recalled() => {
             ItemContent::Recalled { conversation, message }
         }
         _ if !message.is_shown(now_ms) => ItemContent::Expired,
         Tells::New => ItemContent::Message { conversation, message },
         Tells::Revision => ItemContent::Edited { conversation, message },
+        Tells::Finished => ItemContent::Finished { conversation, message },
         Tells::Reaction { user, place, on } => {
             let mut all = message.more.into_iter().flat_map(|more| more.reactions);
             all.nth(usize::from(place)).map_or(ItemContent::Expired, |reaction| {

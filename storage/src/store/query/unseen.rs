@@ -37,6 +37,35 @@ impl View<'_> {
         id: &ConversationId,
         seq: u64,
     ) -> Result<bool, Fault> {
+        self.awaits_any(user, device, &|content| match content {
+            SpanContent::Messages { conversation, first_seq, count } => {
+                conversation == id && (*first_seq..first_seq + count).contains(&seq)
+            }
+            _ => false,
+        })
+    }
+
+    /// The same of a change of the message.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn awaits_change(
+        &self,
+        user: &UserId,
+        device: &DeviceId,
+        id: &ConversationId,
+        seq: u64,
+    ) -> Result<bool, Fault> {
+        let change = SpanContent::Revision { conversation: id.clone(), seq };
+        self.awaits_any(user, device, &|content| *content == change)
+    }
+
+    fn awaits_any(
+        &self,
+        user: &UserId,
+        device: &DeviceId,
+        is_meant: &dyn Fn(&SpanContent) -> bool,
+    ) -> Result<bool, Fault> {
         let Some(record) = self.device(user, device)? else { return Ok(false) };
         let bounds = self.queue_bounds(user)?;
         let from = record.cursor.max(bounds.head - 1) + 1;
@@ -46,15 +75,10 @@ impl View<'_> {
         let spans = match self.spans(user, from, bounds.tail) {
             // What was there a moment ago may have been trimmed.
             Err(_) if self.queue_bounds(user)?.head > from => {
-                return self.awaits(user, device, id, seq);
+                return self.awaits_any(user, device, is_meant);
             }
             spans => spans?,
         };
-        Ok(spans.iter().any(|span| match &span.content {
-            SpanContent::Messages { conversation, first_seq, count } => {
-                conversation == id && (*first_seq..first_seq + count).contains(&seq)
-            }
-            _ => false,
-        }))
+        Ok(spans.iter().any(|span| is_meant(&span.content)))
     }
 }

@@ -40,7 +40,9 @@ impl View<'_> {
     fn recipients<'a>(&self, answers: impl Iterator<Item = &'a Answer>) -> Result<usize, Fault> {
         let counts = answers.map(|answer| match &answer.target {
             Target::User(_) => Ok(2),
-            Target::Conversation(conversation) => self.written_count(conversation),
+            Target::Conversation(conversation) | Target::Announcement(conversation) => {
+                self.written_count(conversation)
+            }
         });
         counts.sum()
     }

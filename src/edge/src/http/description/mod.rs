@@ -26,7 +26,7 @@ const OVERVIEW: &str = "Any node takes any request, and forwards what must reach
     same request may succeed later. Unknown fields and parameters, such as misspelt ones, are ignored, and the response \
     names them in `warnings`. Clients use the protocol on `/v1/ws` or QUIC instead.";
 
-const TAGS: [(&str, &str); 9] = [
+const TAGS: [(&str, &str); 10] = [
     ("node", "Health and description of this node"),
     ("clients", "The client protocol"),
     ("tokens", "Tokens"),
@@ -34,6 +34,7 @@ const TAGS: [(&str, &str); 9] = [
     ("conversations", "Conversations, members, messages"),
     ("users", "Queues and devices"),
     ("files", "Uploads and downloads"),
+    ("reports", "What users have reported"),
     ("events", "The event feed, webhooks and the message filter"),
     ("cluster", "Nodes and positions"),
 ];
@@ -205,6 +206,7 @@ fn path_parameters(path: &str) -> Vec<Parameter> {
             "devices" => ("The device", id()),
             "webhooks" => ("The webhook", id()),
             "messages" => ("The message's sequence in the conversation", Seq::schema()),
+            "reports" => ("The report's number", Seq::schema()),
             "nodes" => ("The node's ID", Seq::schema()),
             "files" | "uploads" => ("The file's ID", String::schema()),
             "parts" => ("The part's name", String::schema()),

@@ -112,7 +112,7 @@ impl Session {
             Ok(answer) if holds => open.hold.replies = Some(Box::new((ids, answer))),
             answer => {
                 for id in ids {
-                    self.finish(id, OperationKind::Ack, answer.clone(), out);
+                    self.finish(id, OperationKind::Ack.into(), answer.clone(), out);
                 }
             }
         }
@@ -124,7 +124,7 @@ impl Session {
         let Some(replies) = open.hold.replies.take() else { return };
         let (ids, answer) = *replies;
         for id in ids {
-            self.finish(id, OperationKind::Ack, Ok(answer.clone()), out);
+            self.finish(id, OperationKind::Ack.into(), Ok(answer.clone()), out);
         }
     }
 

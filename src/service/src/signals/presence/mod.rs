@@ -298,7 +298,7 @@ fn too_many() -> ErrorBody {
 }
 
 /// Devices that are online, for clients.
-fn online_out(online: Vec<OnlineUser>) -> BTreeMap<CompactString, Vec<OnlineDevice>> {
+pub(crate) fn online_out(online: Vec<OnlineUser>) -> BTreeMap<CompactString, Vec<OnlineDevice>> {
     let device_out = |device: roost_cluster::OnlineDevice| OnlineDevice {
         device: device.device.into(),
         kind: device_kind_out(device.kind),

@@ -323,12 +323,15 @@ fn tell(watchers: &[Arc<Signal>], user: &UserId, device: &OnlineDevice, online: 
     if watchers.is_empty() {
         return;
     }
-    let push = Arc::new(Push::Presence(PresencePush {
-        user: user.clone().into(),
-        device: device.device.clone().into(),
-        kind: device_kind_out(device.kind),
-        online,
-    }));
+    let push = Arc::new(
+        Push::Presence(PresencePush {
+            user: user.clone().into(),
+            device: device.device.clone().into(),
+            kind: device_kind_out(device.kind),
+            online,
+        })
+        .into(),
+    );
     for watcher in watchers {
         watcher.put(&push);
     }
@@ -337,6 +340,8 @@ fn tell(watchers: &[Arc<Signal>], user: &UserId, device: &OnlineDevice, online: 
 #[cfg(test)]
 mod tests {
     use roost_storage::model::{DeviceId, DeviceKind};
+
+    use roost_protocol::AnyPush;
 
     use super::*;
 
@@ -364,8 +369,8 @@ mod tests {
 
     /// What the watcher is told: devices that came (`+`) and went (`-`).
     fn told(signal: &Signal) -> Vec<String> {
-        let shown = |push: &Arc<Push>| match &**push {
-            Push::Presence(push) => {
+        let shown = |push: &Arc<AnyPush>| match &**push {
+            AnyPush::Released(Push::Presence(push)) => {
                 format!("{}{}", if push.online { '+' } else { '-' }, push.device)
             }
             other => panic!("{other:?}"),

@@ -1,0 +1,167 @@
+//! Lists of all users and conversations, and who is online.
+
+use std::collections::BTreeMap;
+
+use roost_protocol::reply::OnlineDevice;
+use roost_protocol::request::Profile;
+use roost_protocol::schema::{Data, Id, PageLimit};
+use roost_protocol::{CompactString, ConversationKind, WholeTerms};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// Which users to list: all, or those of one filter.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct AllUsersQuery {
+    /// Only those whose ID begins so.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub prefix: Option<String>,
+    /// Only those whose name begins so, ignoring ASCII case, in the order of their names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name_prefix: Option<String>,
+    /// The previous page's `next`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
+    /// The most elements wanted. A page may be shorter, even empty, with `more`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = PageLimit)]
+    pub limit: Option<u32>,
+    /// Read this node's own state, which may be slightly behind, without asking the leader.
+    #[serde(default)]
+    #[param(default = false)]
+    pub local: bool,
+}
+
+/// A page of all users.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct UserEntries {
+    /// The users, without deleted ones.
+    pub users: Vec<UserEntry>,
+    /// Whether there may be more.
+    pub more: bool,
+    /// The next page's `after`; none when there is no more.
+    #[schema(required)]
+    pub next: Option<String>,
+    /// The log index that the node had applied.
+    pub applied: u64,
+}
+
+/// One user in a list.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct UserEntry {
+    /// Its ID.
+    #[schema(value_type = Id)]
+    pub id: CompactString,
+    /// Its profile, which may be empty.
+    pub profile: Profile,
+    /// Whether it is suspended.
+    pub suspended: bool,
+    /// When it was last recorded as connected, in milliseconds since the Unix epoch; none if it never was.
+    #[schema(required)]
+    pub last_seen_at_ms: Option<u64>,
+}
+
+/// Which conversations to list: all, or those of one filter.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct AllConversationsQuery {
+    /// Only the one with this key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    /// Only those whose key begins so, in the order of their keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_prefix: Option<String>,
+    /// Only those whose ID begins so: `g-` for groups, `c-` for channels, `d-` for direct conversations.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub prefix: Option<String>,
+    /// Only the groups and channels whose name begins so, ignoring ASCII case, in the order of their names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name_prefix: Option<String>,
+    /// The previous page's `next`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
+    /// The most elements wanted. A page may be shorter, even empty, with `more`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = PageLimit)]
+    pub limit: Option<u32>,
+    /// Read this node's own state, which may be slightly behind, without asking the leader.
+    #[serde(default)]
+    #[param(default = false)]
+    pub local: bool,
+}
+
+/// A page of all conversations.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct ConversationEntries {
+    /// The conversations, without deleted ones.
+    pub conversations: Vec<ConversationEntry>,
+    /// Whether there may be more.
+    pub more: bool,
+    /// The next page's `after`; none when there is no more.
+    #[schema(required)]
+    pub next: Option<String>,
+    /// The log index that the node had applied.
+    pub applied: u64,
+}
+
+/// One conversation in a list.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct ConversationEntry {
+    /// Its ID.
+    #[schema(value_type = Id)]
+    pub id: CompactString,
+    /// What it is.
+    pub kind: ConversationKind,
+    /// The application's own name for it.
+    #[schema(value_type = Option<String>, required)]
+    pub key: Option<CompactString>,
+    /// Its display name.
+    #[schema(required)]
+    pub name: Option<String>,
+    /// The address of its picture.
+    #[schema(value_type = Option<String>, required)]
+    pub picture: Option<CompactString>,
+    /// The application's own data.
+    #[schema(value_type = Data)]
+    pub data: BTreeMap<CompactString, CompactString>,
+    /// The permissions that were set.
+    pub terms: WholeTerms,
+    /// When it was created, in milliseconds since the Unix epoch.
+    pub created_at_ms: u64,
+    /// The newest message's sequence.
+    pub tail: u64,
+    /// How many members it has.
+    pub member_count: usize,
+}
+
+/// Whose presence to read.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct PresenceQuery {
+    /// At most 100 user IDs, separated by commas.
+    pub users: String,
+    /// Read `last_seen_at_ms` from this node's own state, without asking the leader.
+    #[serde(default)]
+    #[param(default = false)]
+    pub local: bool,
+}
+
+/// The presence of some users.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Presences {
+    /// Each user that was asked about, by ID.
+    pub users: BTreeMap<String, UserPresence>,
+}
+
+/// Whether a user is online.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct UserPresence {
+    /// Whether an `app` or `web` device is connected.
+    pub online: bool,
+    /// Those devices.
+    pub devices: Vec<OnlineDevice>,
+    /// When any device was last connected, to within a minute, in milliseconds since the Unix epoch; now while the user is
+    /// online, and none if it never was.
+    #[schema(required)]
+    pub last_seen_at_ms: Option<u64>,
+}

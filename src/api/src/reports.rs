@@ -1,0 +1,67 @@
+//! What users have reported.
+
+use roost_protocol::schema::{Id, PageLimit, Reason};
+use roost_protocol::{CompactString, Message};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// An open report of a message or a user.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[schema(as = OpenReport)]
+pub struct Report {
+    /// Its number.
+    #[schema(minimum = 1)]
+    pub id: u64,
+    /// When it was made, in milliseconds since the Unix epoch.
+    pub at_ms: u64,
+    /// Who made it.
+    #[schema(value_type = Id)]
+    pub reporter: CompactString,
+    /// The reported user, or the reported message's sender.
+    #[schema(value_type = Id)]
+    pub user: CompactString,
+    /// The reporter's reason; it may be empty.
+    #[schema(value_type = Reason)]
+    pub reason: CompactString,
+    /// The reported message's conversation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Id)]
+    pub conversation: Option<CompactString>,
+    /// The message as it was then, without mentions and reactions. This copy outlasts an edit, a recall and expiry. Its
+    /// files do not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub message: Option<Message>,
+}
+
+/// Which reports to list.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ReportsQuery {
+    /// The previous page's `next`.
+    #[serde(default)]
+    #[param(default = 0)]
+    pub after: u64,
+    /// The most elements wanted. A page may be shorter, with `more`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = PageLimit)]
+    pub limit: Option<u32>,
+    /// Read this node's own state, which may be slightly behind, without asking the leader.
+    #[serde(default)]
+    #[param(default = false)]
+    pub local: bool,
+}
+
+/// A page of the open reports.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct ReportsPage {
+    /// The oldest first.
+    pub reports: Vec<Report>,
+    /// Whether there are more.
+    pub more: bool,
+    /// The next page's `after`; none when there is no more.
+    #[schema(required)]
+    pub next: Option<u64>,
+    /// The log index that the node had applied.
+    pub applied: u64,
+}

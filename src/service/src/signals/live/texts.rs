@@ -1,0 +1,153 @@
+//! The texts that streaming messages have so far, in this node's memory and within its bounds.
+
+use std::collections::BTreeMap;
+
+use roost_storage::model::{ConversationId, Message, UserId};
+use tokio::time::Instant;
+
+use crate::limits::{STREAMING_BYTES, STREAMING_BYTES_PER_USER};
+
+/// What a text takes besides its bytes.
+const OVERHEAD_BYTES: usize = 512;
+
+/// A message, by its conversation and sequence.
+pub(super) type Key = (ConversationId, u64);
+
+/// The sender, or all together, have too much text streaming.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct NoRoom;
+
+#[derive(Debug)]
+struct Text {
+    sender: UserId,
+    text: String,
+    /// How much of it this node's sessions were told.
+    told: usize,
+    /// When a piece came last, even an empty one.
+    heard: Instant,
+}
+
+/// All of them.
+#[derive(Debug, Default)]
+pub(super) struct Texts {
+    texts: BTreeMap<Key, Text>,
+    bytes: usize,
+    bytes_by_sender: BTreeMap<UserId, usize>,
+}
+
+/// The part of a piece at `offset` that goes beyond a text of `length` bytes. Empty if there is a gap between them.
+pub(super) fn beyond(length: usize, (offset, piece): (u64, &str)) -> &str {
+    let known = usize::try_from(offset).ok().and_then(|offset| length.checked_sub(offset));
+    known.and_then(|known| piece.get(known..)).unwrap_or_default()
+}
+
+impl Texts {
+    /// Adds what is new in a piece to a message's text, which begins with its body; returns the text's length.
+    pub(super) fn append(
+        &mut self,
+        conversation: &ConversationId,
+        message: &Message,
+        piece: (u64, &str),
+    ) -> Result<u64, NoRoom> {
+        let key = (conversation.clone(), message.seq);
+        if !self.texts.contains_key(&key) {
+            let text = String::from_utf8_lossy(&message.body).into_owned();
+            self.reserve(&message.sender, OVERHEAD_BYTES + text.len())?;
+            let (sender, told, heard) = (message.sender.clone(), text.len(), Instant::now());
+            self.texts.insert(key.clone(), Text { sender, text, told, heard });
+        }
+        let known = self.texts.get_mut(&key).expect("inserted above");
+        known.heard = Instant::now();
+        let (sender, new) = (known.sender.clone(), beyond(known.text.len(), piece));
+        self.reserve(&sender, new.len())?;
+        let known = self.texts.get_mut(&key).expect("inserted above");
+        known.text.push_str(new);
+        Ok(known.text.len() as u64)
+    }
+
+    fn reserve(&mut self, sender: &UserId, bytes: usize) -> Result<(), NoRoom> {
+        let own = self.bytes_by_sender.get(sender).copied().unwrap_or(0) + bytes;
+        if own > STREAMING_BYTES_PER_USER || self.bytes + bytes > STREAMING_BYTES {
+            return Err(NoRoom);
+        }
+        self.bytes += bytes;
+        self.bytes_by_sender.insert(sender.clone(), own);
+        Ok(())
+    }
+
+    /// A message's text, if a piece of it has come.
+    pub(super) fn text(&self, key: &Key) -> Option<&str> {
+        self.texts.get(key).map(|known| known.text.as_str())
+    }
+
+    /// When one came last.
+    pub(super) fn heard(&self, key: &Key) -> Option<Instant> {
+        self.texts.get(key).map(|known| known.heard)
+    }
+
+    /// What sessions have not been told of a text, with its offset. It counts as told from now on.
+    pub(super) fn take_untold(&mut self, key: &Key) -> Option<(u64, String)> {
+        let known = self.texts.get_mut(key).filter(|known| known.told < known.text.len())?;
+        let offset = std::mem::replace(&mut known.told, known.text.len());
+        Some((offset as u64, known.text[offset..].to_owned()))
+    }
+
+    /// The messages that have a text here.
+    pub(super) fn keys(&self) -> Vec<Key> {
+        self.texts.keys().cloned().collect()
+    }
+
+    pub(super) fn remove(&mut self, key: &Key) {
+        let Some(Text { sender, text, .. }) = self.texts.remove(key) else { return };
+        let bytes = OVERHEAD_BYTES + text.len();
+        self.bytes -= bytes;
+        match self.bytes_by_sender.remove(&sender) {
+            Some(own) if own > bytes => drop(self.bytes_by_sender.insert(sender, own - bytes)),
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn message(sender: &str, seq: u64, body: &'static str) -> Message {
+        Message {
+            seq,
+            sender: sender.parse().unwrap(),
+            at_ms: 1,
+            body: body.into(),
+            content_type: None,
+            client_id: "c".parse().unwrap(),
+            expires_at_ms: None,
+            changed: None,
+            more: None,
+        }
+    }
+
+    #[test]
+    fn a_repeated_piece_is_added_once_and_one_after_a_gap_not_at_all() {
+        let (mut texts, key) = (Texts::default(), ("g".parse().unwrap(), 1));
+        let pieces = [(2, "好"), (2, "好!"), (0, "a "), (9, "late"), (5, "é"), (u64::MAX, "x")];
+        let lengths = pieces.map(|piece| texts.append(&key.0, &message("bot", 1, "a "), piece));
+        assert_eq!(lengths, [5, 6, 6, 6, 6, 6].map(Ok));
+        assert_eq!(texts.take_untold(&key), Some((2, "好!".to_owned())));
+        assert_eq!((texts.take_untold(&key), texts.text(&key)), (None, Some("a 好!")));
+    }
+
+    #[test]
+    fn one_sender_cannot_take_all_memory_and_ended_texts_free_theirs() {
+        let (mut texts, id) = (Texts::default(), "g".parse().unwrap());
+        let piece = "x".repeat(64 * 1024 - OVERHEAD_BYTES);
+        let mut fill = |sender: &str, first: u64| {
+            let fits =
+                |seq: &u64| texts.append(&id, &message(sender, *seq, ""), (0, &piece)).is_ok();
+            (first..).take_while(fits).count() * 64 * 1024
+        };
+        let taken = [1, 2, 3, 4, 5].map(|n| fill(&format!("bot{n}"), n * 10_000));
+        assert_eq!((taken[0], taken.iter().sum()), (STREAMING_BYTES_PER_USER, STREAMING_BYTES));
+        texts.keys().iter().for_each(|key| texts.remove(key));
+        assert_eq!((texts.bytes, texts.bytes_by_sender.len()), (0, 0));
+    }
+}

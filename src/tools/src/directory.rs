@@ -1,0 +1,172 @@
+//! `roost user list`, `roost user presence` and `roost group find`: all users and conversations, as a backend sees them.
+
+use anyhow::Context as _;
+use clap::Args;
+use reqwest::Method;
+use roost_api::directory::{ConversationEntry, UserEntry, UserPresence};
+use roost_storage::model::UserId;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::api::path_segment;
+use super::output::{aligned, json_line, name, note, say, time};
+use super::target::Target;
+use super::webhook::ask;
+
+/// What all lists take.
+#[derive(Debug, Args)]
+pub(crate) struct Listing {
+    /// The maximum number of entries
+    #[arg(long, value_name = "N", default_value_t = 100)]
+    limit: usize,
+    /// Print each entry as one line of JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Listing {
+    /// Prints the entries in `field` of a route's pages, as a table of these columns.
+    pub(crate) async fn print<T: DeserializeOwned, const N: usize>(
+        &self,
+        (path, field): (&str, &str),
+        filters: &[(&str, &Option<String>)],
+        columns: [&str; N],
+        row: impl Fn(T) -> [String; N],
+    ) -> anyhow::Result<()> {
+        let given = filters.iter().filter_map(|(name, text)| Some((name, text.as_deref()?)));
+        let query: String =
+            given.map(|(name, text)| format!("&{name}={}", path_segment(text))).collect();
+        let (api, mut entries, mut after) = (self.target.api()?, Vec::new(), Some(String::new()));
+        while let Some(place) = after.as_ref().filter(|_| entries.len() < self.limit) {
+            let limit = (self.limit - entries.len()).min(roost_storage::limits::MAX_PAGE);
+            let page = ask(&api, Method::GET, &format!("{path}?limit={limit}{query}{place}"), None)
+                .await?;
+            // Untyped, so that fields of newer nodes are printed too.
+            let page: Value =
+                serde_json::from_slice(&page).context("invalid response from the node")?;
+            entries.extend(page[field].as_array().into_iter().flatten().cloned());
+            after = match &page["next"] {
+                Value::Null => None,
+                Value::String(next) => Some(format!("&after={next}")),
+                next => Some(format!("&after={next}")),
+            };
+        }
+        if self.json {
+            entries.iter().try_for_each(json_line)?;
+        } else {
+            let mut rows = vec![columns.map(str::to_owned)];
+            for entry in entries {
+                rows.push(row(
+                    serde_json::from_value(entry).context("invalid response from the node")?
+                ));
+            }
+            aligned(&rows).iter().for_each(|line| say!("{line}"));
+        }
+        if after.is_some() {
+            note!("there may be more; raise --limit");
+        }
+        Ok(())
+    }
+}
+
+/// A text as a cell of a table.
+pub(crate) fn cell(text: Option<&str>) -> String {
+    text.filter(|text| !text.is_empty())
+        .map_or_else(|| "-".to_owned(), |text| name(text).into_owned())
+}
+
+/// List users
+///
+/// Prints each user's ID, whether they are suspended, when they were last seen, and their name.
+#[derive(Debug, Args)]
+pub(crate) struct Users {
+    /// Only users whose ID begins with this
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    prefix: Option<String>,
+    /// Only users whose name begins with this
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, conflicts_with = "prefix")]
+    name: Option<String>,
+    #[command(flatten)]
+    listing: Listing,
+}
+
+impl Users {
+    pub(crate) async fn run(self) -> anyhow::Result<()> {
+        let filters = [("prefix", &self.prefix), ("name_prefix", &self.name)];
+        let row = |user: UserEntry| {
+            let state = if user.suspended { "suspended" } else { "active" };
+            let seen = user.last_seen_at_ms.map_or_else(|| "never".to_owned(), time);
+            [cell(Some(&user.id)), state.to_owned(), seen, cell(user.profile.name.as_deref())]
+        };
+        self.listing
+            .print(("/v1/users", "users"), &filters, ["id", "state", "seen", "name"], row)
+            .await
+    }
+}
+
+/// List all conversations, or find some by key or name
+///
+/// Prints each conversation's ID, kind, member count, key and name.
+#[derive(Debug, Args)]
+pub(crate) struct Conversations {
+    /// Only conversations whose key begins with this
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    key: Option<String>,
+    /// Only groups and channels whose name begins with this
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, conflicts_with = "key")]
+    name: Option<String>,
+    #[command(flatten)]
+    listing: Listing,
+}
+
+impl Conversations {
+    pub(crate) async fn run(self) -> anyhow::Result<()> {
+        let filters = [("key_prefix", &self.key), ("name_prefix", &self.name)];
+        let row = |one: ConversationEntry| {
+            let (kind, members) = (one.kind.to_string(), one.member_count.to_string());
+            [
+                cell(Some(&one.id)),
+                kind,
+                members,
+                cell(one.key.as_deref()),
+                cell(one.name.as_deref()),
+            ]
+        };
+        let columns = ["id", "kind", "members", "key", "name"];
+        self.listing.print(("/v1/conversations", "conversations"), &filters, columns, row).await
+    }
+}
+
+/// Show whether a user is online, or when they were last seen
+#[derive(Debug, Args)]
+pub(crate) struct Presence {
+    /// The user ID
+    user: UserId,
+    /// Print the response as one line of JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Presence {
+    pub(crate) async fn run(self) -> anyhow::Result<()> {
+        let path = format!("/v1/users/{}/presence", path_segment(self.user.as_str()));
+        let found = ask(&self.target.api()?, Method::GET, &path, None).await?;
+        let found: UserPresence =
+            serde_json::from_slice(&found).context("invalid response from the node")?;
+        if self.json {
+            return json_line(&found);
+        }
+        let devices: Vec<_> = found.devices.iter().map(|it| name(&it.device)).collect();
+        let user = name(self.user.as_str());
+        match found.last_seen_at_ms {
+            _ if found.online => say!("{user} is online on {}", devices.join(", ")),
+            Some(at_ms) => say!("{user} was last seen at {}", time(at_ms)),
+            None => say!("{user} was never seen"),
+        }
+        Ok(())
+    }
+}

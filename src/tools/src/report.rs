@@ -1,0 +1,71 @@
+//! `roost report`: what users have reported.
+
+use clap::{Args, Subcommand};
+use reqwest::Method;
+use roost_api::reports;
+
+use super::directory::{Listing, cell};
+use super::output::{name, say, time};
+use super::tail::said;
+use super::target::Target;
+use super::webhook::ask;
+
+/// List and close users' reports of messages and other users
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost report list
+  roost report close 3")]
+pub struct Report {
+    #[command(subcommand)]
+    command: ReportCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum ReportCommand {
+    /// List the open reports, the oldest first
+    ///
+    /// Prints each report's number and time, who reported whom, the reason, and the message as it was then.
+    List(Listing),
+    Close(Close),
+}
+
+/// Close a report
+///
+/// The report is deleted, with its copy of the message. The message itself stays.
+#[derive(Debug, Args)]
+struct Close {
+    /// The report's number
+    id: u64,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Report {
+    /// Does what is asked for.
+    pub async fn run(self) -> anyhow::Result<()> {
+        match self.command {
+            ReportCommand::List(listing) => {
+                let columns = ["id", "time", "reporter", "user", "reason", "message"];
+                listing.print(("/v1/reports", "reports"), &[], columns, row).await
+            }
+            ReportCommand::Close(Close { id, target }) => {
+                ask(&target.api()?, Method::DELETE, &format!("/v1/reports/{id}"), None).await?;
+                say!("report {id} is closed");
+                Ok(())
+            }
+        }
+    }
+}
+
+fn row(report: reports::Report) -> [String; 6] {
+    let reports::Report { id, at_ms, reporter, user, reason, conversation, message } = report;
+    let message = conversation.zip(message).map_or_else(
+        || "-".to_owned(),
+        |(conversation, message)| {
+            format!("{} {} {}", name(&conversation), message.seq, said(&message))
+        },
+    );
+    let [reporter, user, reason] = [reporter, user, reason].map(|text| cell(Some(&text)));
+    [id.to_string(), time(at_ms), reporter, user, reason, message]
+}

@@ -1,0 +1,105 @@
+//! `roost send --stream`: a message that grows as stdin does.
+
+use std::io::Read as _;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use roost_client::protocol::reply::Sent;
+use roost_client::protocol::request::Edit;
+use roost_client::protocol::{Additions, AnyOperation, Operation, format_compact};
+use roost_client::{AddedCalls as _, Client, ClientError, ClientOptions};
+use roost_storage::limits::MAX_BODY_BYTES;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+use super::connect::as_user;
+
+/// Between two pieces at most, so that the message is not marked as interrupted.
+const KEEP_ALIVE: Duration = Duration::from_secs(4);
+
+/// Streams stdin into a message that was sent as an empty streaming one, and ends it with all that was read.
+pub(crate) async fn from_stdin(options: &ClientOptions, sent: &Sent) -> anyhow::Result<()> {
+    let (reader, chunks) = mpsc::channel(16);
+    std::thread::spawn(move || read(&reader));
+    let state = tokio::sync::Mutex::new(Input { chunks, bytes: Vec::new(), failure: None });
+    let client_id = format_compact!("cli-{:032x}", rand::random::<u128>());
+    as_user(options, async |client| {
+        let input = &mut *state.lock().await;
+        input.forward(client, sent).await?;
+        let (conversation, body) = (sent.conversation.clone(), input.text().into());
+        let edit = Edit { conversation, seq: sent.seq, client_id: client_id.clone(), body };
+        let mut additions = Additions::default();
+        additions.interrupted = input.failure.is_some();
+        client.call_any(AnyOperation::Released(Operation::Edit(edit), additions)).await
+    })
+    .await?;
+    match state.into_inner().failure {
+        Some(why) => Err(why).context("the message is marked as interrupted"),
+        None => Ok(()),
+    }
+}
+
+fn read(reader: &mpsc::Sender<std::io::Result<Vec<u8>>>) {
+    let mut buffer = [0; 4_096];
+    loop {
+        let chunk = match std::io::stdin().read(&mut buffer) {
+            Ok(0) => return,
+            Err(why) if why.kind() == std::io::ErrorKind::Interrupted => continue,
+            read => read.map(|count| buffer[..count].to_vec()),
+        };
+        if reader.blocking_send(chunk).is_err() {
+            return;
+        }
+    }
+}
+
+/// What has come from stdin.
+struct Input {
+    chunks: mpsc::Receiver<std::io::Result<Vec<u8>>>,
+    bytes: Vec<u8>,
+    /// Why no more is read, unless it has just ended.
+    failure: Option<anyhow::Error>,
+}
+
+impl Input {
+    /// Its whole characters, as far as a message has room.
+    fn text(&self) -> &str {
+        let bytes = &self.bytes[..self.bytes.len().min(MAX_BODY_BYTES)];
+        bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid())
+    }
+
+    /// Appends what comes, until stdin ends or fails.
+    async fn forward(&mut self, client: &Client, sent: &Sent) -> Result<(), ClientError> {
+        let mut offset = 0;
+        while self.failure.is_none() {
+            match timeout(KEEP_ALIVE, self.chunks.recv()).await {
+                Ok(Some(chunk)) => self.failure = self.take(chunk).err(),
+                Ok(None) => {
+                    let is_cut = self.text().len() < self.bytes.len();
+                    self.failure = is_cut.then(|| anyhow::anyhow!("stdin is not UTF-8"));
+                    break;
+                }
+                Err(_) => {}
+            }
+            let piece = self.text().get(offset..).unwrap_or_default().to_owned();
+            match client.append(sent.conversation.clone(), sent.seq, offset as u64, piece).await {
+                Ok(has) => offset = usize::try_from(has).unwrap_or(offset),
+                Err(why @ (ClientError::Closed(_) | ClientError::Lost(_))) => return Err(why),
+                // The last edit brings the whole text, or says why it cannot.
+                Err(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, chunk: std::io::Result<Vec<u8>>) -> anyhow::Result<()> {
+        self.bytes.extend(chunk.context("cannot read stdin")?);
+        if self.bytes.len() > MAX_BODY_BYTES {
+            bail!("a message has at most {MAX_BODY_BYTES} bytes");
+        }
+        if std::str::from_utf8(&self.bytes).is_err_and(|why| why.error_len().is_some()) {
+            bail!("stdin is not UTF-8");
+        }
+        Ok(())
+    }
+}
