@@ -31,6 +31,7 @@ mod places;
 mod ports;
 mod files;
 mod attachments;
+mod applications;
 mod installing;
 mod messages;
 mod monitoring;

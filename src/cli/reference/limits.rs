@@ -117,6 +117,29 @@ fn attachments() -> String {
 }
 
 #[rustfmt::skip]
+fn applications() -> String {
+    let signals = format!("`rate_limited`; {} may come at once", service::SIGNALS_PER_MINUTE / 6);
+    let streaming = format!("Then it is marked as interrupted, as it is after {} s without an `append`", protocol::STREAMING_SILENCE_MS / 1_000);
+    let memory = format!("{} for one sender; `overloaded`", bytes(service::STREAMING_BYTES_PER_USER));
+    section("Applications", &[
+        ("`key` of a conversation", bytes(protocol::MAX_CONVERSATION_KEY_BYTES), "Not empty"),
+        ("Prefix of a list", "That of the ID, key or name".into(), ""),
+        ("`users` of `GET /v1/presence`", count(protocol::MAX_PROFILES), ""),
+        ("Users whose profiles one connection watches", count(service::MAX_WATCHED), ""),
+        ("`type` of a signal", bytes(protocol::MAX_ID_BYTES), "Not empty; `bad_request`"),
+        ("`data` of a signal", bytes(protocol::MAX_SIGNAL_BYTES), "All keys and values together"),
+        ("Signals of a user at a node", format!("{} a minute", service::SIGNALS_PER_MINUTE), &signals),
+        ("Members who get a signal without `to`", count(service::MAX_SIGNAL_MEMBERS), ""),
+        ("Text of a streaming message", bytes(protocol::MAX_BODY_BYTES), "All pieces together"),
+        ("Duration of a streaming message", format!("{} minutes", protocol::MAX_STREAMING_MS / 60_000), &streaming),
+        ("All text that is streaming", bytes(service::STREAMING_BYTES), &memory),
+        ("`reason` of a report", bytes(protocol::MAX_REASON_BYTES), ""),
+        ("Open reports by one user", count(store::MAX_OPEN_REPORTS), ""),
+        ("Age of an open report", days(store::REPORT_KEPT_MS / 1_000), "Then it is deleted"),
+    ])
+}
+
+#[rustfmt::skip]
 fn transports() -> String {
     section("Frames and HTTP requests", &[
         ("WebSocket message or QUIC frame", bytes(protocol::MAX_FRAME_BYTES), "As encoded; a longer one closes the connection"),
@@ -207,6 +230,7 @@ fn limits_reference_page_is_current() {
         fields,
         totals,
         attachments,
+        applications,
         transports,
         administration,
         responses,

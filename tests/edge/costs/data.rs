@@ -5,9 +5,10 @@
 //! members or contacts are not also more users.
 
 use futures_util::future::try_join_all;
-use roost_storage::command::{Actor, Attempt, Command, Relating, Reply, Revision, Target};
+use roost_storage::command::{Actor, Attempt, Command, Relating, Reply, Revision, Target, Wanted};
 use roost_storage::limits::{MAX_MEMBERS_PER_COMMAND, STREAM_MEMBERS};
-use roost_storage::model::{ConversationId, ConversationKind, DeviceKind, Retention, UserId};
+use roost_storage::model::{ConversationId, ConversationKind, DeviceKind, Extras, Retention, UserId};
+use roost_storage::note::About;
 use tokio::time::Instant;
 
 use super::case::{Dimension, PAGE};
@@ -41,6 +42,15 @@ fn unique_id() -> roost_storage::model::ClientId {
 pub(super) fn send(sender: UserId, target: Target, ttl_ms: Option<u64>) -> Command {
     let (client_id, attempt, body) = (unique_id(), Attempt(1), "hi".into());
     Command::Send { sender, target, client_id, attempt, body, content_type: None, ttl_ms }
+}
+
+/// Bob replies in the thread of a conversation's first message.
+fn reply(id: &ConversationId, ttl_ms: Option<u64>) -> Command {
+    let (target, body) = (Target::Conversation(id.clone()), "hi".into());
+    let extras = Extras { thread: Some(1), ..Extras::default() };
+    let wanted = Wanted::Message { target, body, content_type: None, ttl_ms, extras };
+    let (user, client_id) = (user("bob"), unique_id());
+    Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }
 }
 
 /// Bob changes a message of his.
@@ -104,8 +114,9 @@ pub(super) async fn fill(world: &mut World, larger: Option<Dimension>) {
     let oldest_item = world.tail();
     let mut ended_item = 0;
     for id in [&group, &archive] {
-        let say = |ttl_ms| send(user("bob"), Target::Conversation(id.clone()), ttl_ms);
-        submit(node, (0..shown).map(|_| say(None)).collect()).await;
+        let first = send(user("bob"), Target::Conversation(id.clone()), None);
+        let say = |ttl_ms| reply(id, ttl_ms);
+        submit(node, [first].into_iter().chain((1..shown).map(|_| say(None))).collect()).await;
         ended_item = world.tail();
         let ended = (1..=size(Dimension::Ended)).flat_map(|n| match n % 2 {
             0 => vec![say(Some(1))],
@@ -120,6 +131,10 @@ pub(super) async fn fill(world: &mut World, larger: Option<Dimension>) {
         user: user.clone(),
         device: "phone".parse().unwrap(),
         kind: DeviceKind::App,
+    }));
+    commands.extend(users.iter().map(|user| Command::Note {
+        about: About::User(user.clone()),
+        value: Some(format!(r#"{{"name":"User {user}"}}"#).into()),
     }));
     let members = &users[..size(Dimension::Members)];
     commands.extend(add(&group, members));

@@ -39,7 +39,7 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
 ];
 
 pub(super) fn all() -> Vec<Case> {
-    [conversations(), users(), receivers(), settings(), files()].concat()
+    [conversations(), users(), receivers(), settings(), files(), applications()].concat()
 }
 
 fn page(route: &str) -> Case {
@@ -172,6 +172,56 @@ fn files() -> Vec<Case> {
     };
     cases.extend(["HEAD", "PATCH", "POST"].map(of_upload));
     cases
+}
+
+/// Lists, presence and reports, and the operations that [`Kind`] does not have.
+fn applications() -> Vec<Case> {
+    let by = |user: &str, request| http_with(&format!("POST /v1/users/{user}/requests"), request);
+    let in_group = |operation: &str, mut fields: serde_json::Value| {
+        fields["conversation"] = "$group".into();
+        by("ann", json!({ operation: fields }))
+    };
+    let begin = || in_group("send", json!({ "client_id": "s-$n", "body": "", "streaming": true }));
+    let end = || in_group("edit", json!({ "seq": "$seq", "client_id": "e-$n", "body": "all" }));
+    let report = || in_group("report", json!({ "seq": 1, "reason": "$n" }));
+    let (list, close) = (|| http("GET /v1/reports"), || http("DELETE /v1/reports/$report"));
+    let set_join = |join| {
+        http_with("PATCH /v1/conversations/$channel", json!({ "terms": { "join": join } }))
+    };
+    let order = json!({ "kind": "group", "key": "order-$n", "members": ["ann"] });
+    let change = json!({ "data": { "n": "$n" } });
+    vec![
+        page("/v1/users?prefix=u0"),
+        page("/v1/users?name_prefix=user"),
+        page("/v1/conversations"),
+        http_with("POST /v1/conversations", order.clone())
+            .constant()
+            .then(http("DELETE /v1/conversations/$conversation")),
+        http("GET /v1/conversations?key=order-$n")
+            .constant()
+            .given(http_with("POST /v1/conversations", order))
+            .then(http("DELETE /v1/conversations/$conversation")),
+        http("GET /v1/presence?users=ann,bea").constant(),
+        http("GET /v1/users/ann/presence").constant(),
+        http_with("PATCH /v1/conversations/$group/messages/1", change).grows_with(&[Members]),
+        by("ann", json!({ "history": { "conversation": "$archive", "thread": 1, "limit": PAGE } }))
+            .constant(),
+        in_group("signal", json!({ "type": "offer", "to": "bea" })).constant(),
+        in_group("append", json!({ "seq": "$seq", "offset": 0, "body": "a" }))
+            .grows_with(&[Members])
+            .given(begin())
+            .then(end()),
+        in_group("partial", json!({ "seq": "$seq" })).constant().given(begin()).then(end()),
+        by("zoe", json!({ "join": { "conversation": "$channel" } }))
+            .constant()
+            .given(set_join("anyone"))
+            .then(http("DELETE /v1/conversations/$channel/members/zoe"))
+            .then(set_join("added")),
+        report().constant().then(list()).then(close()),
+        list().constant().given(report()).then(close()),
+        http("GET /v1/reports/$report").constant().given(report()).given(list()).then(close()),
+        close().constant().given(report()).given(list()),
+    ]
 }
 
 /// The feed, webhooks and the filter.

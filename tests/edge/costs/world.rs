@@ -56,7 +56,7 @@ async fn connect(node: &TestNode, device: &str) -> (JsonClient, Value) {
 pub(super) struct World {
     pub(super) node: TestNode,
     /// What `$name` stands for in a request. Beside those of the [data](data::fill), `n` is new in each measurement,
-    /// `tail` and `recent_item` are places in Ann's queue, and `seq`, `conversation`, `next`, `file`, `grant` and `secret` are from the
+    /// `tail` and `recent_item` are places in Ann's queue, and `seq`, `conversation`, `next`, `file`, `report`, `grant` and `secret` are from the
     /// last answer that had one.
     pub(super) variables: BTreeMap<&'static str, Value>,
     session: JsonClient,
@@ -184,6 +184,7 @@ impl World {
             self.variables.extend(answer.get(name).map(|value| (name, value.clone())));
         }
         self.variables.extend(answer["file"].get("id").map(|id| ("file", id.clone())));
+        self.variables.extend(answer["reports"][0].get("id").map(|id| ("report", id.clone())));
         if let Some((_, grant)) =
             answer["urls"][0].as_str().and_then(|url| url.split_once("grant="))
         {

@@ -1,0 +1,113 @@
+//! Threads, open channels, and profiles that change.
+
+use serde_json::json;
+
+use super::{
+    cluster, delete_user, each, group, history, message, node, recall, refused, say,
+};
+use crate::bots::ask;
+use crate::support::{code, eventually};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_thread_pages_both_ways_and_counts_the_replies_that_are_left() {
+    let (cluster, [_, near, far]) = cluster().await;
+    let (node, other) = (cluster.node(near), cluster.node(far));
+    let id = group(node, &["ann", "bob", "eve"], json!({})).await;
+    let root = say(node, "ann", &id, json!({})).await;
+    for user in ["bob", "ann", "eve", "bob"] {
+        say(other, user, &id, json!({ "thread": root })).await;
+        say(node, user, &id, json!({})).await;
+    }
+    let replies = async |mut more: serde_json::Value| {
+        more["thread"] = root.into();
+        each(&json!(history(node, "bob", &id, more).await), "seq")
+    };
+    let counts = async || {
+        let first = history(other, "bob", &id, json!({ "before": root + 1, "limit": 1 })).await;
+        json!([first[0]["reply_count"], first[0]["last_reply"]])
+    };
+    assert_eq!(replies(json!({})).await, json!([2, 4, 6, 8]));
+    assert_eq!(replies(json!({ "before": 8, "limit": 2 })).await, json!([4, 6]));
+    assert_eq!(replies(json!({ "after": 2, "limit": 2 })).await, json!([4, 6]));
+    assert_eq!(counts().await, json!([4, 8]));
+    assert_eq!(refused(node, "bob", "send", message(&id, json!({ "thread": 2 }))).await, "bad_request");
+    assert_eq!(refused(node, "bob", "send", message(&id, json!({ "thread": 99 }))).await, "not_found");
+
+    recall(node, "bob", &id, 8).await;
+    assert_eq!(counts().await, json!([3, 8]));
+    let fleeting = say(node, "ann", &id, json!({ "thread": root, "ttl_ms": 1_000 })).await;
+    eventually("the reply has expired", async || counts().await == json!([3, fleeting])).await;
+    delete_user(node, "eve").await;
+    let left = history(node, "bob", &id, json!({ "thread": root })).await;
+    let shown = left.iter().filter(|reply| reply["body"] == "hi").count();
+    assert_eq!(counts().await, json!([shown, fleeting]), "{left:?}");
+
+    recall(node, "ann", &id, root).await;
+    assert_eq!(refused(node, "bob", "send", message(&id, json!({ "thread": root }))).await, "not_found");
+    assert_eq!(replies(json!({ "after": 0, "limit": 2 })).await, json!([2, 4]));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn anyone_but_the_banned_joins_an_open_channel_and_sees_no_hidden_thread() {
+    let node = node().await;
+    let closed = group(&node, &["ann"], json!({})).await;
+    let terms = json!({ "join": "anyone", "history": "joined" });
+    let id = group(&node, &["ann"], json!({ "kind": "channel", "terms": terms })).await;
+    let root = say(&node, "ann", &id, json!({})).await;
+    say(&node, "ann", &id, json!({ "thread": root })).await;
+    let join = |id: &str| json!({ "conversation": id });
+    assert_eq!(refused(&node, "bob", "join", join(&closed)).await, "forbidden");
+    assert_eq!(refused(&node, "bob", "join", join("c-0-999")).await, "not_found");
+
+    let mut bob = node.client("bob", "phone").await;
+    for request in [2, 3] {
+        let joined = bob.ask(request, "join", join(&id)).await;
+        assert!(joined["ok"].is_object(), "{joined}");
+    }
+    let members = ask(&node, "bob", "members", join(&id)).await;
+    assert_eq!(each(&members["members"], "role"), json!(["owner", "member"]));
+    let later = say(&node, "ann", &id, json!({ "thread": root })).await;
+    let seen = json!(history(&node, "bob", &id, json!({ "thread": root })).await);
+    assert_eq!(each(&seen, "seq"), json!([later]));
+
+    node.administer("PUT", &format!("/v1/conversations/{id}/banned/bob"), None).await;
+    assert_eq!(code(&bob.ask(4, "join", join(&id)).await), "forbidden");
+    let close = json!({ "terms": { "join": "added" } });
+    node.administer("PATCH", &format!("/v1/conversations/{id}"), Some(close)).await;
+    assert_eq!(refused(&node, "eve", "join", join(&id)).await, "forbidden");
+
+    // Leaving and joining again lifts no mute, and shows no earlier message.
+    let id = group(&node, &["ann", "eve"], json!({ "terms": terms })).await;
+    let root = say(&node, "ann", &id, json!({})).await;
+    ask(&node, "bob", "join", join(&id)).await;
+    assert_eq!(refused(&node, "bob", "send", message(&id, json!({ "thread": root }))).await, "not_found");
+    node.administer("PUT", &format!("/v1/conversations/{id}/members/eve/mute"), Some(json!({}))).await;
+    ask(&node, "eve", "leave", join(&id)).await;
+    ask(&node, "eve", "join", join(&id)).await;
+    assert_eq!(refused(&node, "eve", "send", message(&id, json!({}))).await, "muted");
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_watched_profile_is_pushed_from_any_node_until_the_watch_ends() {
+    let (cluster, [_, near, far]) = cluster().await;
+    let (node, other) = (cluster.node(near), cluster.node(far));
+    let rename = async |user, name| ask(other, user, "set_profile", json!({ "name": name })).await;
+    let watch = |users: &[&str]| json!({ "users": users, "watch": true });
+    rename("ann", "Ann").await;
+    let mut bob = node.client("bob", "phone").await;
+    let first = bob.ask(2, "profiles", watch(&["ann", "eve"])).await;
+    assert_eq!(first["ok"]["profiles"]["ann"]["name"], "Ann", "{first}");
+
+    rename("zoe", "Zoe").await;
+    rename("eve", "Eve").await;
+    assert_eq!(bob.push_of("profile").await, json!({ "user": "eve", "profile": { "name": "Eve" } }));
+    delete_user(other, "eve").await;
+    assert_eq!(bob.push_of("profile").await, json!({ "user": "eve", "profile": {} }));
+
+    bob.ask(3, "profiles", watch(&[])).await;
+    bob.ask(4, "profiles", watch(&["zoe"])).await;
+    rename("ann", "Anna").await;
+    rename("zoe", "Zoë").await;
+    assert_eq!(bob.push_of("profile").await["user"], "zoe");
+}

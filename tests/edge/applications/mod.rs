@@ -1,0 +1,93 @@
+//! What an application needs so that it keeps no data of its own: all of `docs/applications.md`.
+
+mod back_ends;
+mod conversations;
+mod reports;
+mod signals;
+mod streaming;
+
+use serde_json::{Value, json};
+
+use crate::bots::{ask, upgraded};
+use crate::cluster::Cluster;
+use crate::support::{NEVER, TestNode, code, eventually};
+
+async fn node() -> TestNode {
+    let node = TestNode::start_with(|options| options.idle_timeout = NEVER).await;
+    upgraded(&node).await;
+    node
+}
+
+/// Three nodes, and their places: the leader's first.
+async fn cluster() -> (Cluster, [usize; 3]) {
+    let cluster = Cluster::start_with(3, |options| options.idle_timeout = NEVER).await;
+    for place in 0..3 {
+        upgraded(cluster.node(place)).await;
+    }
+    let mut places = [0, 1, 2];
+    places.sort_by_key(|place| cluster.node(*place).node.cluster().status().role != "leader");
+    (cluster, places)
+}
+
+fn with(mut fields: Value, more: Value) -> Value {
+    let Value::Object(more) = more else { panic!("an object") };
+    fields.as_object_mut().unwrap().extend(more);
+    fields
+}
+
+fn unique() -> String {
+    rand::random::<u64>().to_string()
+}
+
+/// Creates a group that its first member owns; returns its ID.
+async fn group(node: &TestNode, members: &[&str], more: Value) -> String {
+    let fields = json!({ "kind": "group", "owner": members[0], "members": members });
+    let created = node.administer("POST", "/v1/conversations", Some(with(fields, more))).await;
+    created["conversation"].as_str().unwrap().to_owned()
+}
+
+/// The fields of a `send`.
+fn message(id: &str, more: Value) -> Value {
+    with(json!({ "conversation": id, "client_id": unique(), "body": "hi" }), more)
+}
+
+/// The fields of an operation on one message.
+fn about(id: &str, seq: u64, more: Value) -> Value {
+    with(json!({ "conversation": id, "seq": seq }), more)
+}
+
+async fn say(node: &TestNode, user: &str, id: &str, more: Value) -> u64 {
+    ask(node, user, "send", message(id, more)).await["seq"].as_u64().unwrap()
+}
+
+async fn recall(node: &TestNode, user: &str, id: &str, seq: u64) {
+    ask(node, user, "recall", about(id, seq, json!({ "client_id": unique() }))).await;
+}
+
+async fn history(node: &TestNode, user: &str, id: &str, more: Value) -> Vec<Value> {
+    let page = ask(node, user, "history", with(json!({ "conversation": id }), more)).await;
+    page["messages"].as_array().unwrap().clone()
+}
+
+/// The error code of an HTTP request.
+async fn refusal(node: &TestNode, method: &str, path: &str, body: Option<Value>) -> String {
+    code(&node.http(method, path, Some(&node.back_end()), body).await.1).to_owned()
+}
+
+/// The error code of an operation in a user's name.
+async fn refused(node: &TestNode, user: &str, operation: &str, fields: Value) -> String {
+    let path = format!("/v1/users/{user}/requests");
+    refusal(node, "POST", &path, Some(json!({ operation: fields }))).await
+}
+
+async fn delete_user(node: &TestNode, user: &str) {
+    node.administer("DELETE", &format!("/v1/users/{user}"), None).await;
+    let path = format!("/v1/users/{user}/deletion");
+    let is_done = async || node.administer("GET", &path, None).await["state"] == "deleted";
+    eventually("the user is deleted", is_done).await;
+}
+
+/// One field of each element of a list.
+fn each(list: &Value, field: &str) -> Value {
+    list.as_array().unwrap().iter().map(|element| element[field].clone()).collect()
+}

@@ -1,0 +1,74 @@
+//! Users report messages and users; moderators hear of it, and close the reports.
+
+use roost_storage::limits::{MAX_OPEN_REPORTS, MAX_REASON_BYTES};
+use serde_json::{Value, json};
+
+use super::{about, delete_user, each, group, node, recall, refusal, refused, say};
+use crate::bots::{Hook, ask};
+use crate::events::until_taken;
+use crate::support::TestNode;
+
+async fn open(node: &TestNode) -> Value {
+    node.administer("GET", "/v1/reports", None).await["reports"].take()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_report_keeps_its_evidence_until_it_is_closed_or_a_party_is_deleted() {
+    let node = node().await;
+    let hook = Hook::set(&node, "desk", json!({ "kinds": ["report"] }), |_| (200, String::new())).await;
+    let id = group(&node, &["ann", "bob", "eve"], json!({ "terms": { "history": "joined" } })).await;
+    let seq = say(&node, "eve", &id, json!({ "body": "buy <b>now</b>" })).await;
+    let spam = about(&id, seq, json!({ "reason": "spam" }));
+    for user in ["ann", "ann", "bob"] {
+        ask(&node, user, "report", spam.clone()).await;
+    }
+    ask(&node, "eve", "report", json!({ "user": "bob" })).await;
+    ask(&node, "ann", "report", json!({ "user": "eve", "reason": "rude" })).await;
+    node.administer("PUT", &format!("/v1/conversations/{id}/members/late"), None).await;
+    assert_eq!(refused(&node, "late", "report", spam.clone()).await, "not_found");
+    assert_eq!(refused(&node, "stranger", "report", spam.clone()).await, "not_member");
+    recall(&node, "eve", &id, seq).await;
+
+    let reports = open(&node).await;
+    assert_eq!(each(&reports, "reporter"), json!(["ann", "bob", "eve", "ann"]));
+    assert_eq!(each(&reports, "user"), json!(["eve", "eve", "bob", "eve"]));
+    assert_eq!(reports[0]["message"]["body"], "buy <b>now</b>");
+    until_taken(&node).await;
+    assert_eq!(each(&json!(hook.events()), "report"), reports);
+    let page = node.administer("GET", "/v1/reports?limit=3", None).await;
+    let rest = node.administer("GET", &format!("/v1/reports?after={}", page["next"]), None).await;
+    assert_eq!(rest["reports"], json!([reports[3]]));
+
+    let first = format!("/v1/reports/{}", reports[0]["id"]);
+    assert_eq!(node.administer("GET", &first, None).await, reports[0]);
+    node.administer("DELETE", &first, None).await;
+    assert_eq!(refusal(&node, "GET", &first, None).await, "not_found");
+    delete_user(&node, "bob").await;
+    assert_eq!(open(&node).await, json!([reports[3]]));
+    delete_user(&node, "eve").await;
+    assert_eq!(open(&node).await, json!([]));
+    let feed = node.administer("GET", "/v1/events?after=0&limit=500", None).await.to_string();
+    assert!(!feed.contains("buy <b>"), "{feed}");
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reports_are_bounded_and_closing_one_makes_room() {
+    let node = node().await;
+    let users: Vec<_> = (0..=MAX_OPEN_REPORTS).map(|n| format!("u{n}")).collect();
+    group(&node, &Vec::from_iter(users.iter().map(String::as_str)), json!({})).await;
+    let report = |user: &str, bytes| json!({ "user": user, "reason": "x".repeat(bytes) });
+    assert_eq!(refused(&node, "ann", "report", report("u0", MAX_REASON_BYTES + 1)).await, "too_large");
+    for fields in [json!({}), json!({ "user": "u0", "conversation": "g-0-1", "seq": 1 })] {
+        assert_eq!(refused(&node, "ann", "report", fields).await, "bad_request");
+    }
+    let mut ann = node.client("ann", "phone").await;
+    for user in &users[1..] {
+        let made = ann.ask(2, "report", report(user, MAX_REASON_BYTES)).await;
+        assert!(made["ok"].is_object(), "{made}");
+    }
+    assert_eq!(refused(&node, "ann", "report", report("u0", 0)).await, "too_large");
+    node.administer("DELETE", &format!("/v1/reports/{}", open(&node).await[0]["id"]), None).await;
+    ask(&node, "ann", "report", report("u0", 0)).await;
+    node.node.shutdown().await;
+}
