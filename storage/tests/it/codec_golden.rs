@@ -56,6 +56,8 @@ macro_rules! variants {
     }};
 }
 
+mod application;
+
 fn send() -> Command {
     Command::Send {
         sender: user("alice"),
@@ -257,6 +259,14 @@ fn commands(vectors: &mut Vectors) {
             },
             EndDelivered: Command::EndDelivered { messages: vec![(group(), 300)] },
             DropFiles: Command::DropFiles { files: vec![files::ID] },
+            Create: application::create(),
+            Amend: application::amend(),
+            Join: Command::Join { user: user("bob"), conversation: group() },
+            Report: application::report(),
+            CloseReport: Command::CloseReport(300),
+            ExpireReports: Command::ExpireReports,
+            Seen: Command::Seen(members()),
+            IndexNames: Command::IndexNames,
         }
     );
     variants!(
@@ -344,7 +354,11 @@ fn commands(vectors: &mut Vectors) {
     variants!(vectors, Actor { User: Actor::User(user("alice")), Admin: Actor::Admin });
     variants!(
         vectors,
-        Target { Conversation: Target::Conversation(group()), User: Target::User(user("bob")) }
+        Target {
+            Conversation: Target::Conversation(group()),
+            User: Target::User(user("bob")),
+            Announcement: Target::Announcement(group()),
+        }
     );
     let batch = Batch { at_ms: 1_760_000_000_000, commands: vec![send(), send()] };
     vectors.add("Batch", &batch);
@@ -465,6 +479,7 @@ fn every_stored_or_sent_type_keeps_its_bytes() {
     small_enums(&mut vectors);
     records::records(&mut vectors);
     files::files(&mut vectors);
+    application::records(&mut vectors);
     let found = concat!(env!("CARGO_TARGET_TMPDIR"), "/codec.hex");
     std::fs::write(found, &vectors.0).unwrap();
     for (found, golden) in vectors.0.lines().zip(GOLDEN.lines()) {

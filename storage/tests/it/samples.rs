@@ -13,7 +13,7 @@ pub(crate) fn user(name: &str) -> UserId {
 
 pub(crate) fn terms() -> Terms {
     let admins = Some(Who::Admins);
-    Terms { write: admins, add: None, change: admins, hides_past: Some(true) }
+    Terms { write: admins, add: None, change: admins, hides_past: Some(true), is_open: None }
 }
 
 pub(crate) fn group() -> ConversationId {

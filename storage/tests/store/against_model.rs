@@ -1,18 +1,19 @@
 //! Generated commands against the store and the model, with checkpoints, restarts, snapshots, restores and background
 //! jobs in between: equal answers, equal queues, equal digests, and nothing deleted without a cause.
 //!
-//! In reading order: `rig` (the steps of a run), `compare`, `files`, `jobs`, `plan` (how steps are drawn), `cases` (seeds, replay and
-//! shrinking).
+//! In reading order: `rig` (the steps of a run), `compare`, `files`, `application`, `jobs`, `plan` (how steps are drawn),
+//! `cases` (seeds, replay and shrinking).
 
 mod rig;
 mod compare;
 mod files;
+mod application;
 mod jobs;
 mod plan;
 mod cases;
 
-use roost_generator::Burst;
-use roost_storage::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, MAX_TRIMS};
+use roost_generator::{Burst, Kind};
+use roost_storage::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, MAX_TRIMS, REPORT_KEPT_MS};
 
 use self::cases::cases;
 use self::jobs::Job;
@@ -100,6 +101,39 @@ fn so_it_does_with_streams() {
                 plan.writes(10);
                 plan.burst(Burst::LargeGroups, 1);
             }
+            plan.delete_all();
+        },
+    );
+}
+
+#[test]
+fn so_it_does_with_threads_reports_and_names() {
+    use Kind::{
+        Amend, Create, CreateConversation, Describe, Join, Leave, Note, Post, Report, Revise, Seen,
+        Wish,
+    };
+    let kinds = [
+        Post, Post, Post, Post, Amend, Amend, Revise, Report, Create, Describe, Join, Leave, Wish,
+        Seen,
+    ];
+    cases(
+        30,
+        |case| if case % 10 < 2 { in_turn(1 + case % 2) } else { &[Medium::Memory] },
+        |plan| {
+            plan.writes_of(&[CreateConversation, Describe, Note, Note], 8);
+            plan.upgrade();
+            plan.take(Step::Check);
+            plan.run(Job::Names);
+            plan.burst(Burst::LargeGroups, 1);
+            for job in [Job::Expiry, Job::Release, Job::Reports] {
+                plan.writes_of(&kinds, 15);
+                plan.mix(6);
+                plan.take(Step::Check);
+                plan.wait(if job == Job::Reports { REPORT_KEPT_MS - 5_000 } else { 1_000 });
+                plan.run(job);
+                plan.take(Step::Check);
+            }
+            plan.writes_of(&kinds, 15);
             plan.delete_all();
         },
     );

@@ -5,9 +5,10 @@ use roost_storage::Fault;
 use roost_storage::command::{Attempt, Command, Target, Wanted};
 use roost_storage::limits::{ENDINGS_BLOCK, MAX_BODY_BYTES};
 use roost_storage::model::{ConversationKind, Extras, Tone};
-use roost_storage::store::{Activity, HistoryRange, NEWEST_RULES, Reading, View};
+use roost_storage::store::{Activity, HistoryRange, NEWEST_RULES, Prefix, Reading, View};
 
 use crate::support::*;
+use crate::threads::post;
 
 fn reads<T>(node: &Node, ask: impl FnOnce(&View<'_>) -> Result<T, Fault>) -> (u64, T) {
     let before = node.store.records_read();
@@ -189,6 +190,31 @@ fn long_runs_of_messages_are_counted_exactly_while_they_end() {
         node.run(read("shop", id.as_str(), read_to)).unwrap();
         node.store.checkpoint().unwrap();
     }
+}
+
+#[test]
+fn pages_of_a_thread_and_of_the_lists_read_only_their_own_entries() {
+    let fill = |node: &mut Node, size: usize| {
+        let id = node.group("alice", &[]);
+        node.run(send("alice", &id, "root", "x")).unwrap();
+        for n in 0..size {
+            post(node, &id, None, Extras { thread: Some(1), ..Extras::default() }).unwrap();
+            node.run(send("alice", &id, &format!("between {n}"), "x")).unwrap();
+            node.group(&format!("u{n}"), &[]);
+        }
+    };
+    compare(100, 1, fill, |node, _| {
+        let id = conversation("g-0-1");
+        let (read, ()) = reads(node, |view| {
+            for range in [HistoryRange::Newest, HistoryRange::After(0)] {
+                assert_eq!(view.thread((&id, 1), None, range, 10, 0)?.messages.len(), 10);
+            }
+            assert_eq!(view.list_users(Prefix::Id("u"), &[], 10)?.ids.len(), 10);
+            assert_eq!(view.list_conversations(Prefix::Name("a n"), &[], 10)?.ids.len(), 10);
+            Ok(())
+        });
+        read
+    });
 }
 
 #[test]

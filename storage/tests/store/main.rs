@@ -55,6 +55,12 @@ mod crowds;
 #[cfg(test)]
 mod streams;
 #[cfg(test)]
+mod threads;
+#[cfg(test)]
+mod reports;
+#[cfg(test)]
+mod directory;
+#[cfg(test)]
 mod costs;
 #[cfg(test)]
 mod against_model;

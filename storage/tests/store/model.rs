@@ -7,9 +7,11 @@
 mod causes;
 mod clocks;
 mod conditions;
+mod creating;
 mod deleting;
 mod describe;
 mod devices;
+mod directory;
 mod due;
 mod erasing;
 mod feed;
@@ -22,26 +24,29 @@ mod queries;
 mod reach;
 mod rejections;
 mod releasing;
+mod reports;
 mod retries;
 mod rights;
+mod threads;
 mod webhooks;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use self::causes::Causes;
 use self::clocks::Clocks;
+use self::creating::New;
 use self::erasing::Deletions;
 use self::feed::{Event, Feed};
 use self::messages::Said;
 use self::notes::Notes;
 pub(crate) use self::rejections::kind;
 use self::rejections::{bad, forbidden, no_conversation, not_yet, too_large};
-use self::retries::{Remembered, Request};
+use self::retries::Remembered;
 use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply, Revision, Wanted};
-use roost_storage::limits::{MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES, MAX_TTL_MS, TRIM_STEP};
+use roost_storage::limits::TRIM_STEP;
 use roost_storage::model::{
     Card, ClientId, ConversationChange, ConversationId, ConversationKind, DeviceId, DeviceKind,
-    Extras, MemberChange, Message, Relation, Retention, Role, ShardId, Terms, UserId, Wishes,
+    Extras, MemberChange, Message, Relation, Retention, Role, Terms, UserId, Wishes,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -165,6 +170,9 @@ pub(crate) struct Model {
     reach: reach::Reach,
     large: deleting::Large,
     uploads: files::Uploads,
+    threads: threads::Threads,
+    reports: reports::Reports,
+    directory: directory::Directory,
 }
 
 /// One conversation in a list, as the model knows it.
@@ -187,6 +195,7 @@ impl Model {
             self.forget_notes();
             self.forget_reach();
             self.settle_files();
+            self.settle_threads();
             self.clocks.begun(self.now_ms);
             outcome
         };
@@ -196,6 +205,7 @@ impl Model {
     }
 
     fn command(&mut self, command: Command) -> Outcome {
+        self.threads.check_known(&command)?;
         match command {
             Command::Send { sender, target, client_id, attempt, body, content_type, ttl_ms } => {
                 let said = Said { target, body, content_type, ttl_ms, extras: Extras::default() };
@@ -251,60 +261,17 @@ impl Model {
                 retention,
                 client_id,
                 attempt,
-            } => {
-                if members.len() > MAX_MEMBERS_PER_COMMAND
-                    || name.as_ref().is_some_and(|name| name.len() > MAX_NAME_BYTES)
-                {
-                    return Err(too_large());
-                }
-                if let Some(ttl_ms) = retention.ttl_ms()
-                    && (ttl_ms == 0 || ttl_ms > MAX_TTL_MS)
-                {
-                    return Err(bad());
-                }
-                let names_owner = members.contains(&owner);
-                let mut all: BTreeSet<UserId> = members.into_iter().collect();
-                all.insert(owner.clone());
-                let direct = kind == ConversationKind::Direct;
-                if direct && !(all.len() == 2 || all.len() == 1 && names_owner) {
-                    return Err(bad());
-                }
-                let request = Request::Create(kind, all.clone(), name.clone(), retention);
-                if let Some(outcome) = self.recall(&owner, &client_id, &request, attempt) {
-                    return outcome;
-                }
-                let mut duplicate = false;
-                let id = if direct {
-                    let id = self.direct(all.first().unwrap(), all.last().unwrap());
-                    let peer = all.iter().find(|user| **user != owner).unwrap_or(&owner);
-                    if self.is_free(&id) || self.was_left(&id, &owner, peer) {
-                        self.check_there(&all)?;
-                        self.check_welcome(&owner, &all)?;
-                        drop(self.delete_conversation(&id));
-                        self.make(&id, kind, retention, &all, None);
-                    } else {
-                        self.live(&id)?;
-                        self.check_there_since_sixth(&all)?;
-                        duplicate = true;
-                    }
-                    id
-                } else {
-                    self.check_there(&all)?;
-                    self.check_welcome(&owner, &all)?;
-                    self.assigned += 1;
-                    let id = ConversationId::assigned(kind, ShardId(0), self.assigned);
-                    self.make(&id, kind, retention, &all, Some(&owner));
-                    for member in &all {
-                        self.tell_member(member, &id, member, MemberChange::Joined);
-                    }
-                    id
-                };
-                if !duplicate {
-                    self.live(&id)?.name = name;
-                }
-                let reply = Reply::Created { conversation: id, duplicate };
-                self.remember(owner, client_id, request, attempt, reply)
+            } => self.create(New { owner, kind, members, name, retention }, client_id, attempt),
+            Command::Create(creation) => self.create_detailed(*creation),
+            Command::Amend(amendment) => self.amend(*amendment),
+            Command::Join { user, conversation } => self.join(user, &conversation),
+            Command::Report { reporter, subject, reason } => {
+                self.open_report(reporter, subject, reason)
             }
+            Command::CloseReport(id) => self.close_report(id),
+            Command::ExpireReports => self.expire_reports(),
+            Command::Seen(users) => self.note_seen(users),
+            Command::IndexNames => Ok(Reply::Done),
             Command::AddMembers { actor, conversation, members } => {
                 self.add(&actor, &conversation, members)
             }
@@ -337,6 +304,7 @@ impl Model {
                 self.due.is_known |= version >= 6;
                 self.large.is_known |= version >= 8;
                 self.uploads.is_known |= version >= 9;
+                self.threads.is_known |= version >= 10;
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);
                 if version >= 2 { self.second_rules() } else { Ok(Reply::Done) }

@@ -148,7 +148,8 @@ fn a_conversation_says_who_writes_adds_and_changes_and_what_newcomers_see() {
     node.run(group("alice", &["bob"], "g")).unwrap();
     node.run(send("bob", "g-0-1", "1", "old")).unwrap();
     let admins = Some(Who::Admins);
-    let terms = Terms { write: admins, add: admins, change: admins, hides_past: Some(true) };
+    let terms =
+        Terms { write: admins, add: admins, change: admins, hides_past: Some(true), is_open: None };
     let Command::Describe { conversation: id, version, wanted, .. } = under(terms) else {
         panic!()
     };

@@ -294,6 +294,9 @@ pub(crate) fn plain_item(item: Item) -> Item {
         ItemContent::Edited { conversation, message } => {
             ItemContent::Edited { conversation, message: plain(message) }
         }
+        ItemContent::Finished { conversation, message } => {
+            ItemContent::Finished { conversation, message: plain(message) }
+        }
         ItemContent::Recalled { conversation, message } => {
             ItemContent::Recalled { conversation, message: plain(message) }
         }
@@ -356,6 +359,10 @@ pub(crate) fn short(item: &Item) -> String {
         ItemContent::Conversation { conversation, change } => format!("{conversation} {change:?}"),
         ItemContent::User { user, change } => format!("{user} {change:?}"),
         ItemContent::Relation { user, other } => format!("{user} and {other}"),
+        ItemContent::Finished { conversation, message } => {
+            format!("{conversation}#{} finished", message.seq)
+        }
+        ItemContent::Report { id } => format!("report {id}"),
         ItemContent::Expired => "expired".to_owned(),
     };
     format!("{} {what}", item.seq)

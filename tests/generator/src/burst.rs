@@ -5,12 +5,12 @@ use roost_storage::command::{Actor, Attempt, Command, Relating, Restraint, Targe
 use roost_storage::feed::WebhookSettings;
 use roost_storage::limits::{
     MAX_BANNED, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_DEVICES_PER_USER,
-    MAX_MEMBERS_PER_COMMAND, MAX_MENTIONS, MAX_MENTIONS_KEPT, MAX_PINNED, MAX_REACTION_BYTES,
-    MAX_REACTIONS, MAX_SETTINGS, MAX_TRIMS, MAX_TTL_MS, MAX_WEBHOOKS, RELEASE_STEP,
-    SEGMENT_CACHE_BYTES, TRIM_STEP, TRIM_STEP_USERS,
+    MAX_MEMBERS_PER_COMMAND, MAX_MENTIONS, MAX_MENTIONS_KEPT, MAX_OPEN_REPORTS, MAX_PAGE,
+    MAX_PINNED, MAX_REACTION_BYTES, MAX_REACTIONS, MAX_SETTINGS, MAX_TRIMS, MAX_TTL_MS,
+    MAX_WEBHOOKS, RELEASE_STEP, SEGMENT_CACHE_BYTES, TRIM_STEP, TRIM_STEP_USERS,
 };
 use roost_storage::model::{
-    ConversationId, ConversationKind, DeviceKind, Extras, Retention, UserId,
+    ConversationId, ConversationKind, DeviceKind, Extras, Progress, Reported, Retention, UserId,
 };
 use roost_storage::note::About;
 
@@ -45,6 +45,10 @@ pub enum Burst {
     Webhooks,
     /// Settings of the cluster.
     Settings,
+    /// Replies in one thread. Many have a lifetime, and some are streaming.
+    Replies,
+    /// Reports by one user about another.
+    Reports,
     /// Every user who acts gets a device, and all devices and webhooks acknowledge all that they have. It takes no count.
     CatchUp,
 }
@@ -65,6 +69,8 @@ impl Burst {
         Self::Relations,
         Self::Webhooks,
         Self::Settings,
+        Self::Replies,
+        Self::Reports,
         Self::CatchUp,
     ];
 
@@ -83,6 +89,8 @@ impl Burst {
             Self::Relations => MAX_TRIMS,
             Self::Webhooks => MAX_WEBHOOKS,
             Self::Settings => MAX_SETTINGS,
+            Self::Replies => MAX_PAGE,
+            Self::Reports => MAX_OPEN_REPORTS,
             Self::LargeGroups | Self::CatchUp => 0,
         }
     }
@@ -274,6 +282,19 @@ impl Generator {
                     }
                 }));
             }
+            Burst::Replies => {
+                all.push(self.send(owner, here, 10, None));
+                all.extend((0..count).map(|_| self.reply(owner, group, first)));
+            }
+            Burst::Reports => {
+                let other: UserId = self.fresh("r");
+                all.push(self.send(owner, Target::User(other.clone()), 10, None));
+                all.extend((0..count).map(|_| Command::Report {
+                    reporter: user(),
+                    subject: Reported::User(other.clone()),
+                    reason: self.letters(11).into(),
+                }));
+            }
             Burst::CatchUp => return self.catch_up(),
         }
         all
@@ -349,6 +370,19 @@ impl Generator {
                 data: self.data_of(MAX_DATA_BYTES),
                 ..Extras::default()
             },
+        };
+        let (user, client_id) = (sender.clone(), self.fresh("c"));
+        Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }
+    }
+
+    fn reply(&mut self, sender: &UserId, group: &ConversationId, root: u64) -> Command {
+        let progress = if self.rng.chance(5) { Progress::Streaming } else { Progress::Whole };
+        let wanted = Wanted::Message {
+            target: Target::Conversation(group.clone()),
+            body: self.letters(10).into(),
+            content_type: None,
+            ttl_ms: self.rng.pick(&[None, Some(50), Some(1_000), Some(5_000)]),
+            extras: Extras { thread: Some(root), progress, ..Extras::default() },
         };
         let (user, client_id) = (sender.clone(), self.fresh("c"));
         Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }

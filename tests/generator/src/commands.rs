@@ -11,7 +11,7 @@ use roost_storage::limits::{
     MAX_NOTE_BYTES, MAX_PICTURE_BYTES, MAX_REACTION_BYTES, MAX_TRACES, MAX_URL_BYTES,
     MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS,
 };
-use roost_storage::model::{ConversationKind, DeviceKind, Role, Terms, Trace, UserId, Who};
+use roost_storage::model::{ConversationKind, DeviceKind, Role, Trace, UserId};
 use roost_storage::note::{About, Kept, Oldest};
 
 use crate::values::{Size, padded};
@@ -28,12 +28,16 @@ impl Generator {
         }
         let alike: Vec<_> = self.requests.iter().filter(|known| Kind::of(known) == kind).collect();
         let mut command = self.rng.any(alike.into_iter())?.clone();
-        if let Command::Send { attempt, .. }
-        | Command::Post { attempt, .. }
-        | Command::Revise { attempt, .. }
-        | Command::CreateConversation { attempt, .. } = &mut command
-            && self.rng.chance(60)
-        {
+        let attempt = match &mut command {
+            Command::Send { attempt, .. }
+            | Command::Post { attempt, .. }
+            | Command::Revise { attempt, .. }
+            | Command::CreateConversation { attempt, .. } => Some(attempt),
+            Command::Create(creation) => Some(&mut creation.attempt),
+            Command::Amend(amendment) => Some(&mut amendment.attempt),
+            _ => None,
+        };
+        if let Some(attempt) = attempt.filter(|_| self.rng.chance(60)) {
             *attempt = self.attempt();
         }
         // A filter may answer differently the second time.
@@ -47,7 +51,7 @@ impl Generator {
     pub(crate) fn command(&mut self, kind: Kind, now_ms: u64) -> Command {
         match kind {
             Kind::Send => {
-                let (sender, target, _) = self.route();
+                let (sender, target) = self.route();
                 Command::Send {
                     sender,
                     target,
@@ -96,6 +100,14 @@ impl Generator {
                 Command::Pin { actor, conversation, seq, on }
             }
             Kind::CreateConversation => self.creation(),
+            Kind::Create => self.detailed_creation(),
+            Kind::Amend => self.amendment(),
+            Kind::Join => self.joining(),
+            Kind::Report => self.report(),
+            Kind::CloseReport => Command::CloseReport(self.place(self.known.reports)),
+            Kind::ExpireReports => Command::ExpireReports,
+            Kind::Seen => self.sighting(),
+            Kind::IndexNames => Command::IndexNames,
             Kind::AddMembers => {
                 let conversation = self.group();
                 let (actor, members) = (self.actor(&conversation), self.members());
@@ -293,16 +305,16 @@ impl Generator {
             let (conversation, seq, user) = self.message();
             (user, Wanted::Edit { conversation, seq, body: self.body() })
         } else {
-            let (user, target, tail) = self.route();
+            let (user, target) = self.route();
             let (body, content_type, ttl_ms) = (self.body(), self.content_type(), self.ttl_ms());
-            let extras = self.extras(&user, tail);
+            let extras = self.extras(&user, &target);
             (user, Wanted::Message { target, body, content_type, ttl_ms, extras })
         };
         let asked = self.maybe(20, |this| u128::from(this.rng.number()).to_be_bytes());
         Command::Post { user, client_id: self.client_id(), attempt: self.attempt(), asked, wanted }
     }
 
-    fn creation(&mut self) -> Command {
+    pub(crate) fn creation(&mut self) -> Command {
         let kind = self.rng.weighted(&[
             (1, ConversationKind::Direct),
             (4, ConversationKind::Group),
@@ -316,7 +328,7 @@ impl Generator {
             owner: self.user(),
             kind,
             members,
-            name: self.maybe(50, |this| this.text(MAX_NAME_BYTES)),
+            name: self.maybe(60, Self::display_name),
             retention: self.retention(),
             client_id: self.client_id(),
             attempt: self.attempt(),
@@ -326,13 +338,11 @@ impl Generator {
     fn description(&mut self) -> Command {
         let conversation = self.group();
         let known = self.known.chats.get(&conversation).map_or(0, |chat| chat.version);
-        let mut who =
-            || self.rng.weighted(&[(6, None), (2, Some(Who::Members)), (1, Some(Who::Admins))]);
-        let terms = Terms { write: who(), add: who(), change: who(), hides_past: self.flag() };
+        let terms = self.terms();
         let actor = self.actor(&conversation);
         let user = if let Actor::User(user) = &actor { user.clone() } else { self.user() };
         let wanted = Description {
-            name: self.maybe_text(MAX_NAME_BYTES),
+            name: self.maybe(50, |this| this.display_name().into()),
             picture: self
                 .picture_file(&user)
                 .map(Into::into)
@@ -450,6 +460,7 @@ impl Generator {
                 let before_ms = self.maybe(40, |this| now_ms.saturating_sub(this.number(5_000)));
                 Oldest { goes: self.rng.chance(70), before_ms: before_ms.unwrap_or(0) }.note()
             }
+            About::User(_) => self.profile(),
             // Several devices register the same push token.
             About::Device(..) if self.rng.chance(40) => Bytes::from_static(b"token"),
             About::Setting(_)
@@ -458,7 +469,6 @@ impl Generator {
             | About::WebhookBacklog(_)
             | About::Badge(..)
             | About::Device(..)
-            | About::User(_)
             | About::Queues
             | About::Queue(_)
             | About::Oldest => self.text(MAX_NOTE_BYTES).into(),

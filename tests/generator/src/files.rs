@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use roost_storage::command::{Command, Reply, Wanted};
 use roost_storage::limits::{
     FILE_OVERHEAD_BYTES, FILES_PER_STEP, MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES,
-    MAX_FILES_PER_MESSAGE, MAX_NOTE_BYTES, MAX_PART_BYTES, MAX_PARTS, MAX_PARTS_PER_COMMAND,
+    MAX_FILES_PER_MESSAGE, MAX_PART_BYTES, MAX_PARTS, MAX_PARTS_PER_COMMAND,
 };
 use roost_storage::model::{
     Attachment, ConversationId, FileId, FileRef, Files, Holder, PICTURE_PREFIX, Part, Upload,
@@ -214,11 +214,7 @@ impl Generator {
 
     pub(crate) fn set_profile(&mut self) -> Command {
         let user = self.user();
-        Command::SetProfile {
-            picture: self.own_file(&user),
-            profile: self.text(MAX_NOTE_BYTES).into(),
-            user,
-        }
+        Command::SetProfile { picture: self.own_file(&user), profile: self.profile(), user }
     }
 
     pub(crate) fn end_delivered(&mut self) -> Command {

@@ -105,6 +105,14 @@ kinds! {
     SetProfile: User, 4;
     EndDelivered: Node, 3;
     DropFiles: Node, 5;
+    Create: User, 10;
+    Amend: User, 24;
+    Join: User, 8;
+    Report: User, 12;
+    CloseReport: BackEnd, 4;
+    ExpireReports: Node, 2;
+    Seen: Node, 4;
+    IndexNames: Node, 3;
 }
 
 impl Kind {

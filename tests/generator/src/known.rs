@@ -6,7 +6,9 @@ use bytes::Bytes;
 use roost_storage::Fault;
 use roost_storage::command::{Command, Outcome, Rejection, Reply, Restraint, Target, Wanted};
 use roost_storage::feed::{FeedKept, WebhookSettings};
-use roost_storage::model::{ConversationId, ConversationKind, DeviceId, Role, UserId, WebhookId};
+use roost_storage::model::{
+    ConversationId, ConversationKind, DeviceId, Progress, Role, UserId, WebhookId,
+};
 use roost_storage::note::About;
 use roost_storage::store::Store;
 
@@ -27,6 +29,11 @@ pub(crate) struct Chat {
     pub(crate) senders: BTreeMap<u64, UserId>,
     /// The version of its description.
     pub(crate) version: u64,
+    pub(crate) is_open: bool,
+    /// The messages that start threads.
+    pub(crate) roots: BTreeSet<u64>,
+    /// The messages that were sent as streaming.
+    pub(crate) streamed: BTreeSet<u64>,
 }
 
 /// A webhook.
@@ -55,6 +62,8 @@ pub(crate) struct Known {
     pub(crate) notes: BTreeMap<About, Bytes>,
     pub(crate) settings_version: u64,
     pub(crate) eviction_version: u64,
+    /// The number of the newest report, at most.
+    pub(crate) reports: u64,
     /// Deleted users, and whether the deletion has ended.
     pub(crate) deleted: BTreeMap<UserId, bool>,
 }
@@ -105,22 +114,32 @@ impl Known {
         };
         self.files.learn(command.unguarded(), reply);
         match (command.unguarded(), reply) {
+            (Command::Send { sender, target, .. }, Reply::Sent { conversation, seq, .. }) => {
+                self.sent(sender, target, conversation, *seq);
+            }
             (
-                Command::Send { sender, target, .. }
-                | Command::Post { user: sender, wanted: Wanted::Message { target, .. }, .. },
+                Command::Post { user, wanted: Wanted::Message { target, extras, .. }, .. },
                 Reply::Sent { conversation, seq, .. },
-            ) => self.sent(sender, target, conversation, *seq),
+            ) => {
+                self.sent(user, target, conversation, *seq);
+                self.change(conversation, |chat| {
+                    chat.roots.extend(extras.thread);
+                    chat.streamed.extend((extras.progress == Progress::Streaming).then_some(*seq));
+                });
+            }
             (
                 Command::CreateConversation { owner, kind, members, .. },
                 Reply::Created { conversation, .. },
-            ) => {
-                let is_direct = *kind == ConversationKind::Direct;
-                if is_direct || !self.chats.contains_key(conversation) {
-                    let chat = self.meet(conversation, is_direct);
-                    chat.members.extend(members.iter().chain([owner]).cloned());
-                    chat.owner = (!is_direct).then(|| owner.clone());
-                }
+            ) => self.created(conversation, *kind, owner, members),
+            (Command::Create(new), Reply::Created { conversation, duplicate }) => {
+                self.created(conversation, new.kind, &new.owner, &new.members);
+                let is_open = !duplicate && new.details.terms.is_open == Some(true);
+                self.change(conversation, |chat| chat.is_open |= is_open);
             }
+            (Command::Join { user, conversation }, _) => {
+                self.change(conversation, |chat| chat.members.extend([user.clone()]));
+            }
+            (Command::Report { .. }, _) => self.reports += 1,
             (Command::AddMembers { conversation, members, .. }, _) => {
                 self.change(conversation, |chat| chat.members.extend(members.iter().cloned()));
             }
@@ -143,8 +162,11 @@ impl Known {
             (Command::SetRole { conversation, user, role: Role::Owner, .. }, _) => {
                 self.change(conversation, |chat| chat.owner = Some(user.clone()));
             }
-            (Command::Describe { conversation, .. }, Reply::Described { version, .. }) => {
-                self.change(conversation, |chat| chat.version = *version);
+            (Command::Describe { conversation, wanted, .. }, Reply::Described { version, .. }) => {
+                self.change(conversation, |chat| {
+                    chat.version = *version;
+                    chat.is_open = wanted.terms.is_open.unwrap_or(chat.is_open);
+                });
             }
             (Command::RegisterDevice { user, device, .. }, _) => {
                 self.devices.insert((user.clone(), device.clone()));
@@ -192,6 +214,21 @@ impl Known {
             }
             (Command::RestoreUser { user }, _) => drop(self.deleted.remove(user)),
             _ => {}
+        }
+    }
+
+    fn created(
+        &mut self,
+        id: &ConversationId,
+        kind: ConversationKind,
+        owner: &UserId,
+        members: &[UserId],
+    ) {
+        let is_direct = kind == ConversationKind::Direct;
+        if is_direct || !self.chats.contains_key(id) {
+            let chat = self.meet(id, is_direct);
+            chat.members.extend(members.iter().chain([owner]).cloned());
+            chat.owner = (!is_direct).then(|| owner.clone());
         }
     }
 

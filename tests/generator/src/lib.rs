@@ -7,7 +7,8 @@
 //! A new command does not compile until it has a [`Kind`] and an arm in `commands`, and a new field until it is drawn
 //! there. `tests/coverage` then checks that it takes all of its values.
 //!
-//! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `reach`, `files`, `burst`.
+//! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `reach`, `files`,
+//! `application`, `burst`.
 
 mod rng;
 mod kind;
@@ -16,6 +17,7 @@ mod values;
 mod commands;
 mod reach;
 mod files;
+mod application;
 mod burst;
 
 use std::collections::VecDeque;
@@ -137,6 +139,9 @@ impl Generator {
                 | Kind::Post
                 | Kind::Revise
                 | Kind::CreateConversation
+                | Kind::Create
+                | Kind::Amend
+                | Kind::Report
         ) {
             self.requests.truncate(31);
             self.requests.push_front(command.clone());

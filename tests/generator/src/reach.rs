@@ -15,9 +15,11 @@ impl Generator {
 
     pub(crate) fn full_delivery(&mut self) -> Command {
         let (id, taken, next, answers) = self.delivered();
-        let bot = self.user();
-        let full =
-            answers.into_iter().map(|answer| FullAnswer { answer, extras: self.extras(&bot, 2) });
+        let bot = self.known.webhooks.get(&id).and_then(|hook| hook.settings.user.clone());
+        let bot = bot.unwrap_or_else(|| self.user());
+        let full = answers
+            .into_iter()
+            .map(|answer| FullAnswer { extras: self.extras(&bot, &answer.target), answer });
         Command::DeliverFull { id, taken, next, answers: full.collect() }
     }
 
@@ -36,7 +38,10 @@ impl Generator {
         let answer = |_| Answer {
             target: match self.rng.chance(40) {
                 true => Target::User(self.user()),
-                false => Target::Conversation(self.conversation()),
+                false => {
+                    let conversation = self.conversation();
+                    self.target(conversation)
+                }
             },
             client_id: self.client_id(),
             body: self.body(),

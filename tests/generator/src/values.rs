@@ -12,7 +12,7 @@ use roost_storage::limits::{
     MAX_MEMBERS_PER_COMMAND, MAX_MENTIONS, MAX_TTL_MS, MEMBERS_PER_STEP,
 };
 use roost_storage::model::{
-    ClientId, ConversationId, DeviceId, Extras, Retention, Tone, UserId, WebhookId,
+    ClientId, ConversationId, DeviceId, Extras, Retention, UserId, WebhookId,
 };
 
 use crate::{Generator, Options};
@@ -183,14 +183,19 @@ impl Generator {
         (0..count).map(mention).collect()
     }
 
-    pub(crate) fn extras(&mut self, sender: &UserId, tail: u64) -> Extras {
+    pub(crate) fn extras(&mut self, sender: &UserId, target: &Target) -> Extras {
+        let conversation = target.conversation(sender);
+        let tail = self.tail_of(&conversation);
         let mentions = self.maybe(50, |this| this.length(3, MAX_MENTIONS));
         Extras {
             reply_to: self.maybe(if tail > 0 { 25 } else { 2 }, |this| this.place(tail)),
             mentions: self.mentions_of(mentions.unwrap_or(0)),
             data: self.maybe(60, Self::data).unwrap_or_default(),
-            tone: self.rng.weighted(&[(4, Tone::Normal), (1, Tone::Silent), (1, Tone::System)]),
+            tone: self.tone(),
             files: self.files(sender),
+            thread: self.thread(&conversation),
+            replies: self.replies(),
+            progress: self.progress(),
         }
     }
 
@@ -281,16 +286,15 @@ impl Generator {
         }
     }
 
-    /// A sender, where it sends, and the newest message there.
-    pub(crate) fn route(&mut self) -> (UserId, Target, u64) {
-        let (sender, target) = if self.known.all.is_empty() || self.rng.chance(20) {
-            (self.user(), Target::User(self.user()))
-        } else {
-            let conversation = self.conversation();
-            (self.member(&conversation), Target::Conversation(conversation))
-        };
-        let tail = self.tail_of(&target.conversation(&sender));
-        (sender, target, tail)
+    /// A sender, and where it sends.
+    pub(crate) fn route(&mut self) -> (UserId, Target) {
+        if self.known.all.is_empty() || self.rng.chance(20) {
+            return (self.user(), Target::User(self.user()));
+        }
+        let conversation = self.conversation();
+        let (member, target) = (self.member(&conversation), self.target(conversation));
+        let is_anybody = matches!(target, Target::Announcement(_)) && self.rng.chance(70);
+        (if is_anybody { self.user() } else { member }, target)
     }
 
     /// A message, mostly of a conversation that has any, and mostly its sender.

@@ -7,7 +7,7 @@ use roost_storage::command::Effect;
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{ConversationId, ConversationKind, Item, Message, UserId};
 use roost_storage::note::About;
-use roost_storage::store::{Activity, HistoryRange, Store};
+use roost_storage::store::{Activity, HistoryPage, HistoryRange, Store};
 
 use crate::model::{Causes, Listed, Model};
 use crate::support::*;
@@ -44,7 +44,7 @@ pub(super) fn same<T: PartialEq + Debug>(what: &str, found: &[T], due: &[T]) {
 }
 
 /// A small page for few elements, so that pages end everywhere; a larger one for many.
-fn page_size(small: usize, elements: usize) -> usize {
+pub(super) fn page_size(small: usize, elements: usize) -> usize {
     (small + elements / 5).min(MAX_PAGE)
 }
 
@@ -68,6 +68,7 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
     let ids = sample(model.conversation_ids(), |id| model.sent_to(id), turn);
     let now_ms = model.now_ms + turn as u64 % 2 * 1_000;
     super::files::all(store, model, &users, now_ms);
+    super::application::all(store, model, &users, &ids, now_ms);
     let (every_user, every_id) = match depth {
         Depth::Sample => (users.clone(), ids.clone()),
         Depth::All => (model.users().collect(), model.conversation_ids().collect()),
@@ -80,13 +81,15 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
         same(&format!("devices: of {who}"), &devices, &model.devices(who));
     }
     for id in every_id {
-        history(store, id, &model.history(id, now_ms), now_ms);
+        let page = |range, limit| store.history(id, range, limit, now_ms).unwrap();
+        pages(&format!("history: of {id}"), page, &model.history(id, now_ms));
         let members = store.members(id).unwrap();
         let members: Vec<_> = members.iter().map(|(user, one)| (user.clone(), one.role)).collect();
         same(&format!("members: of {id}"), &members, &model.members(id));
         let (name, card) = model.shown_of(id);
         assert_eq!(store.view(|view| view.card(id)).unwrap(), card, "card of {id}");
         let record = store.conversation(id).unwrap();
+        assert_eq!(record.as_ref().map(|record| record.terms), model.terms(id), "terms of {id}");
         assert_eq!(record.and_then(|record| record.name).as_ref(), name, "name of {id}");
         assert_eq!(store.view(|view| view.banned(id)).unwrap(), model.banned(id), "bans of {id}");
     }
@@ -233,6 +236,12 @@ pub(super) fn losses(store: &Store, causes: &Causes) {
         let gone_to = store.queue_bounds(who).unwrap().head - 1;
         assert!(gone_to <= *most, "trimmed without a cause: item {} of {who}", most + 1);
     }
+    for id in &causes.kept_reports {
+        assert!(
+            store.view(|view| view.report(*id)).unwrap().is_some(),
+            "deleted without a cause: report {id}"
+        );
+    }
 }
 
 /// Checks that nothing is left of users whose deletion has ended, whatever was written between its steps.
@@ -248,6 +257,10 @@ pub(super) fn erased(store: &Store, model: &Model) {
         let bounds = store.queue_bounds(who).unwrap();
         let is_empty = bounds.head > bounds.tail && store.devices(who).unwrap().is_empty();
         assert!(is_empty, "left of a deleted user: queue or devices of {who}");
+        let reports = store.view(|view| view.reports(0, usize::MAX)).unwrap();
+        let named = reports.iter().find(|report| [&report.reporter, &report.user].contains(&who));
+        let seen_ms = store.view(|view| view.last_seen_ms(who)).unwrap();
+        assert_eq!((named, seen_ms), (None, None), "left of a deleted user: {who}");
     }
 }
 
@@ -341,15 +354,19 @@ fn activity(store: &Store, model: &Model, who: &UserId, due: &[ConversationId], 
     same(&format!("active conversations: of {who}"), &ids, due);
 }
 
-fn history(store: &Store, id: &ConversationId, due: &[Message], now_ms: u64) {
-    let what = format!("history: of {id}");
+/// Reads a history or a thread page by page, in both directions.
+pub(super) fn pages(
+    what: &str,
+    read: impl Fn(HistoryRange, usize) -> HistoryPage,
+    due: &[Message],
+) {
     let page = |range, limit| {
-        let mut page = store.history(id, range, limit, now_ms).unwrap();
+        let mut page = read(range, limit);
         page.messages = page.messages.into_iter().map(plain).collect();
         page
     };
     let newest = page(HistoryRange::Newest, 5);
-    same(&what, &newest.messages, &due[due.len().saturating_sub(5)..]);
+    same(what, &newest.messages, &due[due.len().saturating_sub(5)..]);
     assert_eq!(newest.more, due.len() > 5, "{what}");
     let mut up: Vec<Message> = Vec::new();
     loop {
@@ -360,7 +377,7 @@ fn history(store: &Store, id: &ConversationId, due: &[Message], now_ms: u64) {
             break;
         }
     }
-    same(&what, &up, due);
+    same(what, &up, due);
     let mut down: Vec<Message> = Vec::new();
     loop {
         let before = down.last().map_or(u64::MAX, |last| last.seq);
@@ -371,5 +388,5 @@ fn history(store: &Store, id: &ConversationId, due: &[Message], now_ms: u64) {
         }
     }
     down.reverse();
-    same(&what, &down, due);
+    same(what, &down, due);
 }

@@ -22,10 +22,14 @@ pub(super) enum Job {
     Streams,
     /// Deletes the files that nothing holds.
     Files,
+    /// Indexes the names from before an upgrade.
+    Names,
+    /// Deletes the reports whose time is up.
+    Reports,
 }
 
 impl Job {
-    pub(super) const ALL: [Self; 9] = [
+    pub(super) const ALL: [Self; 11] = [
         Self::Release,
         Self::Expiry,
         Self::Trimming,
@@ -35,6 +39,8 @@ impl Job {
         Self::MessageEviction,
         Self::Streams,
         Self::Files,
+        Self::Names,
+        Self::Reports,
     ];
 }
 
@@ -47,6 +53,8 @@ enum Search {
     Deleted,
     Streams(StreamSearch),
     Files(FileSearch),
+    Names,
+    Reports,
 }
 
 pub(super) struct Jobs {
@@ -71,6 +79,8 @@ impl Jobs {
             Job::Indexing => Search::Traces(TraceSearch::default()),
             Job::Streams => Search::Streams(StreamSearch::default()),
             Job::Files => Search::Files(FileSearch::default()),
+            Job::Names => Search::Names,
+            Job::Reports => Search::Reports,
             Job::Erasure => Search::Deleted,
             Job::QueueEviction => Search::Queues(TrimSearch::for_eviction()),
             Job::MessageEviction => Search::Messages(ReleaseSearch::for_eviction()),
@@ -85,6 +95,14 @@ impl Jobs {
                 Search::Streams(search) => match view.stream_steps() {
                     steps if steps.is_empty() => (view.stream_upkeep(search)?, search.has_ended()),
                     steps => (steps, false),
+                },
+                Search::Names => match view.has_unindexed_names()? {
+                    true => (vec![Command::IndexNames], false),
+                    false => (Vec::new(), true),
+                },
+                Search::Reports => match view.expired_reports(now_ms)? {
+                    Some(command) => (vec![command], false),
+                    None => (Vec::new(), true),
                 },
                 Search::Deleted => {
                     let steps = view.erasures()?;

@@ -135,6 +135,8 @@ impl<'a> Plan<'a> {
             (2, Job::Erasure),
             (2, Job::Streams),
             (2, Job::Files),
+            (1, Job::Names),
+            (1, Job::Reports),
         ]);
         if self.rng.chance(10) { self.evict() } else { self.run(job) }
     }
@@ -198,6 +200,9 @@ impl<'a> Plan<'a> {
             Kind::Send,
             Kind::Post,
             Kind::Revise,
+            Kind::Amend,
+            Kind::Report,
+            Kind::Describe,
             Kind::React,
             Kind::Retain,
             Kind::RegisterDevice,
@@ -210,13 +215,23 @@ impl<'a> Plan<'a> {
         match self.rng.below(4) {
             0 => {}
             1 => self.writes(1),
-            _ => {
-                let now_ms = self.rig.model.now_ms;
-                let draw = |_| self.generator.draw_kind(self.rng.pick(KINDS), now_ms);
-                let commands = (0..4).map(draw).collect();
-                self.apply(1, commands);
-            }
+            _ => self.writes_of(KINDS, 1),
         }
+    }
+
+    /// So many entries of commands of these kinds.
+    pub(super) fn writes_of(&mut self, kinds: &[Kind], entries: usize) {
+        for _ in 0..entries {
+            let now_ms = self.rig.model.now_ms;
+            let draw = |_| self.generator.draw_kind(self.rng.pick(kinds), now_ms);
+            let commands = (0..4).map(draw).collect();
+            self.apply(1, commands);
+        }
+    }
+
+    /// Lets so much time pass, by all clocks.
+    pub(super) fn wait(&mut self, ms: u64) {
+        self.apply(ms as i64, vec![Command::Clock { shared: true, ran_ms: ms }]);
     }
 
     /// Gives the jobs reasons to go through all that a burst has made, and runs them.

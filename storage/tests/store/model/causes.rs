@@ -5,7 +5,8 @@
 use std::collections::BTreeMap;
 
 use roost_storage::eviction::Eviction;
-use roost_storage::model::{ConversationId, Message, Retention, UserId};
+use roost_storage::limits::REPORT_KEPT_MS;
+use roost_storage::model::{ConversationId, Message, Progress, Retention, UserId};
 use roost_storage::note::{About, Kept, Oldest};
 
 use super::feed::Event;
@@ -16,6 +17,8 @@ use super::{Model, Reference, User};
 pub(crate) struct Causes {
     pub(crate) messages: BTreeMap<ConversationId, u64>,
     pub(crate) items: BTreeMap<UserId, u64>,
+    /// The reports that must stay.
+    pub(crate) kept_reports: Vec<u64>,
 }
 
 impl Model {
@@ -30,7 +33,7 @@ impl Model {
             };
             let ttl_ms = known.retention.ttl_ms();
             let has_cause = |message: &&Message| {
-                message.seq <= delivered_to
+                message.seq <= delivered_to && message.progress() != Progress::Streaming
                     || ttl_ms.is_some_and(|ttl_ms| message.at_ms + ttl_ms <= self.settled_ms())
                     || message.at_ms < evicted_before_ms
             };
@@ -40,7 +43,11 @@ impl Model {
         for (id, user) in &self.users {
             causes.items.insert(id.clone(), self.trimmable(id, user, evicted_before_ms) as u64);
         }
-        causes
+        let kept = self.reports().filter(|report| {
+            self.settled_ms() < report.at_ms + REPORT_KEPT_MS
+                && self.check_there([&report.reporter, &report.user]).is_ok()
+        });
+        Causes { kept_reports: kept.map(|report| report.id).collect(), ..causes }
     }
 
     /// Eviction needs to be switched on, a running round, and the minimum age.
@@ -68,11 +75,8 @@ impl Model {
         let active =
             hooks().filter(|it| it.settings.user.is_none() && it.settings.paused.is_none());
         if let Some(taken) = active.map(|hook| hook.taken as usize).min() {
-            for event in &self.feed.events[taken.max(self.feed.trimmed)..] {
-                if let Event::Told(reference) = event {
-                    untaken.push((None, reference));
-                }
-            }
+            let events = self.feed.events[taken.max(self.feed.trimmed)..].iter();
+            untaken.extend(events.filter_map(Event::reference).map(|it| (None, it)));
         }
         let mut first = BTreeMap::new();
         for (reader, reference) in untaken {

@@ -1,11 +1,19 @@
 //! What the model's conversations show of themselves, and who gives whom rights.
 
+use std::collections::BTreeMap;
+
+use compact_str::CompactString;
 use roost_storage::command::{Actor, Description, Outcome, Rejection, Reply};
 use roost_storage::limits::{MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
 use roost_storage::model::{Card, ConversationId, FileId, FileRef, Role, Terms, UserId};
 
 use super::people::lets;
 use super::{Model, Reference, forbidden, too_large};
+
+pub(super) fn check_data(data: &BTreeMap<CompactString, CompactString>) -> Result<(), Rejection> {
+    let bytes: usize = data.iter().map(|(name, text)| name.len() + text.len()).sum();
+    if bytes > MAX_DATA_BYTES { Err(too_large()) } else { Ok(()) }
+}
 
 impl Model {
     pub(super) fn describe(
@@ -16,16 +24,11 @@ impl Model {
         wanted: Description,
     ) -> Outcome {
         let Description { name, picture, data, terms } = wanted;
-        let long = |text: Option<&compact_str::CompactString>, most| {
-            text.is_some_and(|text| text.len() > most)
-        };
-        let data_bytes = data.iter().flatten().map(|(name, text)| name.len() + text.len());
-        if long(name.as_ref(), MAX_NAME_BYTES)
-            || long(picture.as_ref(), MAX_PICTURE_BYTES)
-            || data_bytes.sum::<usize>() > MAX_DATA_BYTES
-        {
+        let long = |text: Option<&CompactString>, most| text.is_some_and(|text| text.len() > most);
+        if long(name.as_ref(), MAX_NAME_BYTES) || long(picture.as_ref(), MAX_PICTURE_BYTES) {
             return Err(too_large());
         }
+        data.as_ref().map_or(Ok(()), check_data)?;
         let role = self.change_rights(actor, id)?;
         let conversation = self.live(id)?;
         if !lets(conversation, role, |terms| terms.change)
@@ -55,6 +58,7 @@ impl Model {
             add: terms.add.or(known.add),
             change: terms.change.or(known.change),
             hides_past: terms.hides_past.or(known.hides_past),
+            is_open: terms.is_open.or(known.is_open),
         };
         let new = (card, known_name, terms);
         let at = old.0.version;
@@ -101,6 +105,10 @@ impl Model {
         members.get_mut(user).expect("a member").0 = role;
         self.tell_members(id, &Reference::Changed(id.clone()));
         Ok(Reply::Done)
+    }
+
+    pub(crate) fn terms(&self, id: &ConversationId) -> Option<Terms> {
+        self.conversations.get(id).filter(|known| !known.deleted).map(|known| known.terms)
     }
 
     /// What a conversation shows of itself.

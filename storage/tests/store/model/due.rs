@@ -96,7 +96,10 @@ impl Model {
         to += known.messages[to..last].iter().take_while(|message| is_over(message)).count();
         if matches!(known.retention, Retention::UntilDelivered { .. }) {
             let share = (MAX_FAN_OUT / known.members.len().max(1)).min(TRIM_STEP as usize);
-            let mut delivered = last;
+            let streaming = self.streaming().into_iter().filter(|(of, ..)| of == id);
+            let streaming =
+                streaming.map(|(_, seq, _)| seq as usize - 1).find(|place| *place >= to);
+            let mut delivered = last.min(streaming.unwrap_or(last));
             for user in known.members.keys() {
                 delivered = self.delivered(id, to..delivered, &self.backlog(user), share);
             }
@@ -149,7 +152,10 @@ impl Model {
         let may_be_awaited = |place: &usize| {
             let message = &known.messages[*place];
             let has_reactions = message.more.as_ref().is_some_and(|it| !it.reactions.is_empty());
-            message.at_ms >= from_ms || known.changes.contains_key(place) || has_reactions
+            message.at_ms >= from_ms
+                || known.changes.contains_key(place)
+                || has_reactions
+                || message.replies().last > 0
         };
         (places.start..end).find(may_be_awaited).unwrap_or(end)
     }

@@ -249,6 +249,9 @@ impl Model {
         if let changed @ 1.. = self.forget_files(user, keeps) {
             return (Some(Erasing::Queue), changed * ERASE_STEP_WORK);
         }
+        if let removed @ 1.. = self.forget_reports(user) {
+            return (Some(Erasing::Queue), removed * ERASE_STEP_WORK);
+        }
         let known = self.users.get_mut(user).unwrap();
         let trimmed = (known.queue.len() - known.trimmed).min(TRIM_STEP as usize);
         known.trimmed += trimmed;
@@ -258,6 +261,8 @@ impl Model {
         if self.deletions.is_unindexed {
             return (Some(Erasing::Queue), ERASE_WORK as usize);
         }
+        self.report_profile(user, None);
+        self.directory.seen_ms.remove(user);
         self.forget_about(&[About::User(user.clone()), About::Queue(user.clone())]);
         (None, 0)
     }

@@ -17,6 +17,20 @@ pub(super) enum Event {
     Told(Reference),
     Conversation(ConversationId, ConversationChange),
     User(UserId, UserChange),
+    /// The revision with which a message stops streaming.
+    Finished(Reference),
+    Report(u64),
+}
+
+impl Event {
+    /// What members' queues may have of it too.
+    pub(super) fn reference(&self) -> Option<&Reference> {
+        if let Self::Told(reference) | Self::Finished(reference) = self {
+            Some(reference)
+        } else {
+            None
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -142,6 +156,13 @@ impl Model {
                 ItemContent::Conversation { conversation, change }
             }
             Event::User(user, change) => ItemContent::User { user, change },
+            Event::Finished(reference) => match self.resolve(None, &reference, now_ms) {
+                ItemContent::Edited { conversation, message } => {
+                    ItemContent::Finished { conversation, message }
+                }
+                gone => gone,
+            },
+            Event::Report(id) => ItemContent::Report { id },
         };
         let ranges = [&0].into_iter().chain(ends).zip(ends);
         let later = ranges.filter(|(_, end)| **end > (after as usize).max(*trimmed));

@@ -29,17 +29,35 @@ impl Model {
         if !lets(conversation, role, |terms| terms.add) {
             return Err(forbidden());
         }
-        let old: Vec<UserId> = conversation.members.keys().cloned().collect();
         let new: BTreeSet<UserId> =
             members.into_iter().filter(|user| !conversation.members.contains_key(user)).collect();
         self.check_there(&new)?;
         if let Actor::User(actor) = actor {
             self.check_welcome(actor, &new)?;
         }
+        self.admit(id, &new, true)
+    }
+
+    pub(super) fn join(&mut self, user: UserId, id: &ConversationId) -> Outcome {
+        self.live(id)?;
+        self.check_there([&user])?;
+        let known = self.live(id)?;
+        if known.members.contains_key(&user) {
+            return Ok(Reply::Members { count: known.members.len() as u32 });
+        }
+        if known.terms.is_open != Some(true) {
+            return Err(forbidden());
+        }
+        self.admit(id, &BTreeSet::from([user]), false)
+    }
+
+    /// Makes these members; the first one owns a conversation that had none, if it `may_own`.
+    fn admit(&mut self, id: &ConversationId, new: &BTreeSet<UserId>, may_own: bool) -> Outcome {
+        let old: Vec<UserId> = self.live(id)?.members.keys().cloned().collect();
         let most = if self.large.is_known { MAX_MEMBERS } else { MAX_MEMBERS_WITHOUT_STREAMS };
         let (now_ms, is_noted) = (self.now_ms, self.notes.known().is_ok());
         let conversation = self.live(id)?;
-        if !conversation.banned.is_disjoint(&new) {
+        if !conversation.banned.is_disjoint(new) {
             return Err(forbidden());
         }
         let count = old.len() + new.len();
@@ -50,8 +68,8 @@ impl Model {
         self.check_notices(old.len(), new.len())?;
         let conversation = self.live(id)?;
         let tail = conversation.messages.len() as u64;
-        for user in &new {
-            let alone = old.is_empty() && Some(user) == new.first();
+        for user in new {
+            let alone = may_own && old.is_empty() && Some(user) == new.first();
             let is_muted = conversation.muted.get(user).is_some_and(|until_ms| *until_ms > now_ms);
             let role = match (alone, is_muted) {
                 (true, _) => Role::Owner,
@@ -68,7 +86,7 @@ impl Model {
             }
             conversation.members.insert(user.clone(), (role, tail));
         }
-        self.tell_of_changes(id, &old, &new, MemberChange::Joined);
+        self.tell_of_changes(id, &old, new, MemberChange::Joined);
         Ok(Reply::Members { count: count as u32 })
     }
 

@@ -5,19 +5,21 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use roost_storage::command::{Attempt, Fingerprint, Outcome, Rejection, Reply, Revision, Target};
 use roost_storage::limits::{
-    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MEMBERS_TOLD_OF_REACTIONS,
-    MAX_MENTIONS, MAX_REACTION_BYTES, MAX_REACTIONS, MAX_REACTIONS_INTRODUCED, MAX_TTL_MS,
+    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MEMBERS_TOLD_OF_REACTIONS, MAX_MENTIONS,
+    MAX_REACTION_BYTES, MAX_REACTIONS, MAX_REACTIONS_INTRODUCED, MAX_TTL_MS,
 };
 use roost_storage::model::{
     ClientId, ConversationId, ConversationKind, Extras, Message, More, Reaction, Retention, Role,
     UserId,
 };
 
+use super::describe::check_data;
 use super::feed::Event;
 use super::files::check_asked;
 use super::people::lets;
 use super::releasing::seen;
 use super::retries::Request;
+use super::threads::{check_new, edit, no_root};
 use super::{Model, Reference, bad, forbidden, not_yet, shown, too_large};
 
 /// What somebody sends.
@@ -39,24 +41,23 @@ impl Model {
         asked: Option<Fingerprint>,
     ) -> Outcome {
         let Said { target, body, content_type, ttl_ms, mut extras } = said;
-        let Extras { reply_to: _, mentions, data, tone: _, files } = &extras;
+        let Extras { mentions, data, files, .. } = &extras;
         if body.len() > MAX_BODY_BYTES
             || content_type.as_ref().is_some_and(|text| text.len() > MAX_CONTENT_TYPE_BYTES)
         {
             return Err(too_large());
         }
         check_asked(files)?;
-        if mentions.len() > MAX_MENTIONS
-            || data.iter().map(|(name, text)| name.len() + text.len()).sum::<usize>()
-                > MAX_DATA_BYTES
-        {
+        check_new(&extras)?;
+        if mentions.len() > MAX_MENTIONS {
             return Err(too_large());
         }
+        check_data(data)?;
         if ttl_ms.is_some_and(|ttl_ms| ttl_ms == 0 || ttl_ms > MAX_TTL_MS) {
             return Err(bad());
         }
         let id = match &target {
-            Target::Conversation(id) => id.clone(),
+            Target::Conversation(id) | Target::Announcement(id) => id.clone(),
             Target::User(peer) => ConversationId::direct(&sender, peer),
         };
         let text = content_type.as_ref().map(ToString::to_string);
@@ -66,7 +67,7 @@ impl Model {
             return outcome;
         }
         let id = match &target {
-            Target::Conversation(_) => id,
+            Target::Conversation(_) | Target::Announcement(_) => id,
             Target::User(peer) => self.direct(&sender, peer),
         };
         self.check_sender(&sender, &id)?;
@@ -75,6 +76,7 @@ impl Model {
             && (self.is_free(&id) || self.was_left(&id, &sender, peer))
         {
             // What answers nothing that is there makes no conversation.
+            extras.thread.map_or(Ok(()), |_| Err(no_root()))?;
             check_answered(&extras, 0, 0)?;
             let members = BTreeSet::from([sender.clone(), peer.clone()]);
             self.check_there(&members)?;
@@ -84,21 +86,32 @@ impl Model {
         }
         let (now_ms, is_sixth) = (self.now_ms, self.due.is_known);
         let (is_noted, lets_go) = (self.clocks.done().is_ok(), self.lets_go);
-        let role = self.live(&id)?.members.get(&sender).ok_or(Rejection::NotAMember)?.0;
-        self.check_muted(&sender, &id)?;
-        let role = if role == Role::Muted { Role::Member } else { role };
+        let is_member = self.live(&id)?.members.contains_key(&sender);
+        if !is_member && matches!(target, Target::Announcement(_)) {
+            self.check_there([&sender])?;
+        } else {
+            let role = self.live(&id)?.members.get(&sender).ok_or(Rejection::NotAMember)?.0;
+            self.check_muted(&sender, &id)?;
+            let role = if role == Role::Muted { Role::Member } else { role };
+            if !lets(&self.conversations[&id], role, |terms| terms.write) {
+                return Err(forbidden());
+            }
+        }
+        extras.thread.map_or(Ok(()), |root| self.check_root(&sender, &id, root))?;
         let unseen_to = match self.checks_all_rights {
             true => self.conversations[&id].deleted_to.max(self.past(&sender, &id) as usize),
             false => self.conversations[&id].gone,
         };
+        let seq = self.sent_to(&id) + 1;
+        check_answered(&extras, unseen_to, seq as usize - 1)?;
+        self.users.entry(sender.clone()).or_default();
+        self.threads.sent(&id, seq, &extras);
         let conversation = self.live(&id)?;
-        if !lets(conversation, role, |terms| terms.write) {
-            return Err(forbidden());
+        match conversation.members.get_mut(&sender) {
+            Some((_, read)) => *read = seq,
+            // Its deletion has to come here, as if it had left before anything happened.
+            None => drop(conversation.departures.entry(sender.clone()).or_insert(0)),
         }
-        let (_, read) = conversation.members.get_mut(&sender).expect("a member");
-        check_answered(&extras, unseen_to, conversation.messages.len())?;
-        let seq = conversation.messages.len() as u64 + 1;
-        *read = seq;
         // Before the fifth rules it was forgotten whose wish the shorter lifetime was.
         let kept_ms = conversation.retention.ttl_ms().unwrap_or(u64::MAX);
         let lifetime_ms = ttl_ms.unwrap_or(u64::MAX).min(if lets_go { u64::MAX } else { kept_ms });
@@ -171,17 +184,14 @@ impl Model {
         let (_, message) = message
             .filter(|(_, message)| shown(&seen(message, lifetimes), shown_ms))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
+        let mut ends = false;
         match revision {
             Revision::Edit { .. } if message.sender != user => return Err(forbidden()),
             Revision::Recall if message.sender != user && !role.runs() && !by_back_end => {
                 return Err(forbidden());
             }
-            Revision::Edit { body } => {
-                message.body = body;
-                if is_noted {
-                    message.more.get_or_insert_default().edited_at_ms = Some(at_ms);
-                }
-            }
+            Revision::Edit { body } if is_noted => ends = edit(message, Some(body), false, at_ms),
+            Revision::Edit { body } => message.body = body,
             Revision::Recall | Revision::TakeDown => {
                 message.body = bytes::Bytes::new();
                 (message.content_type, message.more) = (None, None);
@@ -193,11 +203,7 @@ impl Model {
             None if is_recall => drop(conversation.unnoted.insert(seq as usize - 1)),
             None => {}
         }
-        let members: Vec<UserId> = conversation.members.keys().cloned().collect();
-        for member in members {
-            self.tell(&member, Reference::Revision(id.clone(), seq as usize - 1));
-        }
-        self.report(Event::Told(Reference::Revision(id.clone(), seq as usize - 1)));
+        self.tell_of_revision(id, seq as usize - 1, ends);
         let reply = Reply::Revised { seq: self.tail(&user), at_ms };
         self.remember(user, client_id, request, attempt, reply)
     }

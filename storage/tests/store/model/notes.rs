@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use roost_storage::command::{Outcome, Rejection, Reply};
 use roost_storage::limits::{MAX_NOTE_BYTES, MAX_SETTINGS};
+use roost_storage::model::{UserChange, UserId};
 use roost_storage::note::About;
 
+use super::feed::Event;
 use super::{Model, not_yet, too_large};
 
 #[derive(Debug, Default)]
@@ -70,12 +72,20 @@ impl Model {
         }
         if let About::User(user) = &about {
             self.uploads.profiles.remove(user);
+            self.report_profile(user, value.as_ref());
         }
         match value {
             Some(value) => drop(self.notes.all.insert(about, value)),
             None => drop(self.notes.all.remove(&about)),
         }
         Ok(Reply::Done)
+    }
+
+    /// Tells the feed if a user's profile is about to change.
+    pub(super) fn report_profile(&mut self, user: &UserId, new: Option<&Bytes>) {
+        if self.threads.is_known && self.notes.all.get(&About::User(user.clone())) != new {
+            self.report(Event::User(user.clone(), UserChange::Profile));
+        }
     }
 
     fn is_there(&self, about: &About) -> bool {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roost_storage::model::{
     ConversationChange, ConversationId, DeviceId, DeviceKind, Item, ItemContent, MemberChange,
-    Message, Role, UserId,
+    Message, Replies, Role, UserId,
 };
 
 use super::releasing::seen;
@@ -81,6 +81,7 @@ impl Model {
                 });
                 if let Some(more) = message.more.as_mut().filter(|_| !stays) {
                     more.reactions.clear();
+                    more.extras.replies = Replies::default();
                 }
                 if place < conversation.gone || hidden || is_past || is_cleared {
                     ItemContent::Expired

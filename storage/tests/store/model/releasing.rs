@@ -94,7 +94,9 @@ impl Model {
             let own_ms =
                 seen(message, lifetimes).expires_at_ms.filter(|ends_ms| Some(*ends_ms) != kept_ms);
             if message.seq <= gone || own_ms.is_some_and(is_over) {
-                self.uploads.messages.remove(&(id.clone(), message.seq as usize - 1));
+                let own = (id.clone(), message.seq as usize - 1);
+                self.uploads.messages.remove(&own);
+                self.threads.stored.remove(&own);
             }
             if !lets_go && message.expires_at_ms.is_some_and(is_over) {
                 *message = message.emptied();
@@ -116,6 +118,7 @@ impl Model {
         let known = self.conversations.get(id).ok_or_else(no_conversation)?;
         let to = to.min(known.released as u64 + RELEASED_PER_COMMAND);
         self.release_files(id, to as usize);
+        self.threads.stored.retain(|(of, place)| of != id || *place as u64 >= to);
         let known = self.conversations.get_mut(id).unwrap();
         let (to, tail) = (to as usize, known.messages.len());
         known.gone = known.gone.max(to.min(tail));

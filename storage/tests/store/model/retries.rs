@@ -1,8 +1,10 @@
 //! What the model remembers of requests, so that a repetition changes nothing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use roost_storage::command::{Attempt, Fingerprint, Outcome, Rejection, Reply, Revision};
+use bytes::Bytes;
+use compact_str::CompactString;
+use roost_storage::command::{Attempt, Details, Fingerprint, Outcome, Rejection, Reply, Revision};
 use roost_storage::limits::DEDUP_WINDOW_MS;
 use roost_storage::model::{ClientId, ConversationId, ConversationKind, Extras, Retention, UserId};
 
@@ -13,6 +15,9 @@ use super::Model;
 pub(super) enum Request {
     Send(ConversationId, Vec<u8>, Option<String>, Option<u64>, Extras),
     Create(ConversationKind, BTreeSet<UserId>, Option<String>, Retention),
+    /// A creation with its details.
+    Detailed(Box<(Self, Details)>),
+    Amend(ConversationId, u64, Option<Bytes>, Option<BTreeMap<CompactString, CompactString>>, bool),
     Revise(ConversationId, u64, Revision),
     /// One that was changed on its way, and is known by what it was before.
     Asked(Fingerprint),

@@ -127,7 +127,7 @@ impl Model {
             all.filter(|hook| hook.settings.user.is_none() && hook.settings.paused.is_none());
         let taken = active.map(|hook| hook.taken).min().unwrap_or(self.feed_tail());
         let untaken = self.feed.events[self.feed.trimmed.max(taken as usize)..].iter();
-        untaken.map(|event| if let Event::Told(told) = event { Some(told) } else { None }).collect()
+        untaken.map(Event::reference).collect()
     }
 
     /// Each webhook with the last event that it took, and the last one of its next call.

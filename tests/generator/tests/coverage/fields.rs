@@ -12,9 +12,7 @@ use roost_storage::command::{
 use roost_storage::eviction::EvictStep;
 use roost_storage::feed::FeedKept;
 use roost_storage::limits::*;
-use roost_storage::model::{
-    ConversationId, ConversationKind, DeviceKind, Extras, Retention, Role, Tone, Trace, UserId,
-};
+use roost_storage::model::{ConversationId, DeviceKind, Extras, Retention, Role, Trace, UserId};
 use roost_storage::store::NEWEST_RULES;
 
 const CONTENT: [&str; 3] = ["body", "content_type", "ttl_ms"];
@@ -46,6 +44,7 @@ macro_rules! variant {
     }};
 }
 
+mod application;
 mod files;
 mod reach;
 mod settings;
@@ -132,6 +131,7 @@ impl Seen {
         variant!(self, "target", target,
             Target::User(peer) => self.user("target.user", peer),
             Target::Conversation(conversation) => self.conversation(conversation),
+            Target::Announcement(conversation) => self.conversation(conversation),
         );
     }
 
@@ -169,12 +169,13 @@ impl Seen {
             Wanted::Message { target, body, content_type, ttl_ms, extras } => {
                 self.target(target);
                 self.content(CONTENT, body, content_type.as_ref(), *ttl_ms);
-                let Extras { reply_to, mentions, data, tone, files } = extras;
+                let Extras { reply_to, mentions, data, tone, files, thread, replies, progress } =
+                    extras;
                 self.files(files);
                 self.maybe_number("reply_to", *reply_to);
                 self.size("mentions", mentions.len(), MAX_MENTIONS);
                 self.data(data);
-                variant!(self, "tone", tone, Tone::Normal, Tone::Silent, Tone::System);
+                self.manner(*tone, *thread, *replies, *progress);
             },
             Wanted::Edit { conversation, seq, body } => {
                 self.conversation(conversation);
@@ -208,26 +209,25 @@ impl Seen {
                 client_id,
                 attempt,
             } => {
-                self.user("owner", owner);
-                variant!(
-                    self,
-                    "kind",
-                    kind,
-                    ConversationKind::Direct,
-                    ConversationKind::Group,
-                    ConversationKind::Channel
+                self.creation(
+                    (owner, members),
+                    (*kind, name.as_ref(), *retention),
+                    (client_id, *attempt),
                 );
-                self.size("members", members.len(), MAX_MEMBERS_PER_COMMAND);
-                self.text("name", name.as_ref(), MAX_NAME_BYTES);
-                self.retention(*retention);
-                self.request(client_id.as_str(), *attempt);
             }
             Command::AddMembers { actor, conversation, members }
             | Command::RemoveMembers { actor, conversation, members } => {
                 self.actor(actor, conversation);
                 self.size("members", members.len(), MAX_MEMBERS_PER_COMMAND);
             }
+            Command::Create(creation) => self.detailed_creation(creation),
+            Command::Amend(amendment) => self.amendment(amendment),
+            Command::Report { reporter, subject, reason } => self.report(reporter, subject, reason),
+            Command::CloseReport(id) => self.number("id", *id),
+            Command::Seen(users) => self.size("users", users.len(), MAX_MEMBERS_PER_COMMAND),
+            Command::ExpireReports | Command::IndexNames => {}
             Command::Leave { user, conversation }
+            | Command::Join { user, conversation }
             | Command::NotifyOfMentions { user, conversation } => {
                 self.user("user", user);
                 self.conversation(conversation);

@@ -108,9 +108,9 @@ fn it_keeps_to_its_options() {
     };
     let mut run = Run::new(5, options);
     assert!(run.generator.users().iter().all(|user| user.as_str().starts_with("own-")));
-    for n in 0..1_500 {
+    for n in 0..100 * Burst::ALL.len() {
         if n % 100 == 0 {
-            run.generator.begin(Burst::ALL[n / 100 % Burst::ALL.len()], 3);
+            run.generator.begin(Burst::ALL[n / 100], 3);
         }
         let (command, outcome) = run.next();
         let kind = Kind::of(&command);
@@ -140,13 +140,17 @@ fn bursts_pass_the_limits_and_the_steps_of_background_jobs() {
             Burst::FullMessages | Burst::LongMessages | Burst::Messages => {
                 counts.messages == wanted
             }
+            Burst::Replies => counts.messages == wanted + 1,
             Burst::Members => counts.users > wanted,
             Burst::Conversations | Burst::LargeGroups => counts.conversations > wanted,
             Burst::Devices => counts.devices < wanted && outcomes[&true] as u64 > wanted,
             Burst::Relations => counts.users > 2 * wanted,
-            Burst::Reactions | Burst::Pins | Burst::Bans | Burst::Webhooks | Burst::Settings => {
-                outcomes.get(&false) == Some(&8)
-            }
+            Burst::Reactions
+            | Burst::Pins
+            | Burst::Bans
+            | Burst::Webhooks
+            | Burst::Settings
+            | Burst::Reports => outcomes.get(&false) == Some(&8),
             Burst::CatchUp => counts.devices == run.generator.users().len() as u64,
         };
         assert!(has_passed, "{burst:?}: {counts:?}, {outcomes:?}");

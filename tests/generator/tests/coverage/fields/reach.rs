@@ -2,7 +2,7 @@
 
 use roost_storage::feed::{Answer, FullAnswer};
 use roost_storage::limits::{MAX_ANSWERS, MAX_DATA_BYTES, MAX_MENTIONS};
-use roost_storage::model::{DeviceId, Extras, Files, Tone, UserId, WebhookId};
+use roost_storage::model::{DeviceId, Extras, Files, UserId, WebhookId};
 
 use super::Seen;
 
@@ -27,15 +27,15 @@ impl Seen {
 
     pub(super) fn full_delivery(&mut self, id: &WebhookId, ends: (u64, u64), all: &[FullAnswer]) {
         self.delivery(id, ends, all.iter().map(|full| &full.answer));
-        for FullAnswer { answer: _, extras: Extras { reply_to, mentions, data, tone, files } } in
-            all
-        {
+        for FullAnswer { answer: _, extras } in all {
+            let Extras { reply_to, mentions, data, tone, files, thread, replies, progress } =
+                extras;
             variant!(self, "has files", files, Files::None, Files::Asked(_), Files::Attached(_));
             self.maybe_number("reply_to", *reply_to);
             self.size("answer.mentions", mentions.len(), MAX_MENTIONS);
             let bytes = data.iter().map(|(name, text)| name.len() + text.len()).sum();
             self.size("answer.data", bytes, MAX_DATA_BYTES);
-            variant!(self, "tone", tone, Tone::Normal, Tone::Silent, Tone::System);
+            self.manner(*tone, *thread, *replies, *progress);
         }
     }
 

@@ -15,11 +15,15 @@ impl Seen {
         self.text("name", name.as_ref(), MAX_NAME_BYTES);
         self.text("picture", picture.as_ref(), MAX_PICTURE_BYTES);
         variant!(self, "has data", data, None, Some(data) => self.data(data));
-        let Terms { write, add, change, hides_past } = *terms;
+        self.terms(*terms);
+    }
+
+    pub(super) fn terms(&mut self, Terms { write, add, change, hides_past, is_open }: Terms) {
         for (name, who) in [("write", write), ("add", add), ("change", change)] {
             variant!(self, name, who, None, Some(Who::Members), Some(Who::Admins));
         }
         self.maybe_flag("hides_past", hides_past);
+        self.maybe_flag("is_open", is_open);
     }
 
     pub(super) fn webhook(

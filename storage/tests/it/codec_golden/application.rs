@@ -1,0 +1,117 @@
+//! The vectors of the tenth rules.
+
+use bytes::Bytes;
+use roost_storage::command::{Actor, Amendment, Attempt, Command, Creation, Details};
+use roost_storage::model::{
+    ConversationKind, Extras, Files, Message, Progress, Replies, Report, Reported, Retention,
+    Terms, Tone, UserChange,
+};
+
+use super::{Vectors, files};
+use crate::samples::{client_id, group, members, terms, user};
+
+const AT_MS: u64 = 1_760_000_000_000;
+
+pub(super) fn create() -> Command {
+    let details = Details {
+        key: Some("order-17".into()),
+        picture: Some("https://a/b".into()),
+        data: [("color".into(), "red".into())].into(),
+        terms: Terms { is_open: Some(true), ..terms() },
+    };
+    Command::Create(Box::new(Creation {
+        owner: user("alice"),
+        kind: ConversationKind::Channel,
+        members: members(),
+        name: Some("Order".to_owned()),
+        retention: Retention::Ttl { ttl_ms: 60_000 },
+        client_id: client_id(),
+        attempt: Attempt(300),
+        by_back_end: true,
+        details,
+    }))
+}
+
+pub(super) fn amend() -> Command {
+    Command::Amend(Box::new(Amendment {
+        actor: Actor::User(user("alice")),
+        conversation: group(),
+        seq: 7,
+        client_id: client_id(),
+        attempt: Attempt(300),
+        asked: Some([0xee; 16]),
+        body: Some(Bytes::from_static(b"ho")),
+        data: Some([("color".into(), "red".into())].into()),
+        interrupts: true,
+    }))
+}
+
+pub(super) fn report() -> Command {
+    let subject = Reported::Message(group(), 300);
+    Command::Report { reporter: user("bob"), subject, reason: "spam".into() }
+}
+
+pub(super) fn records(vectors: &mut Vectors) {
+    variants!(
+        vectors,
+        Reported { User: Reported::User(user("bob")), Message: Reported::Message(group(), 300) }
+    );
+    variants!(
+        vectors,
+        Tone {
+            Normal: Tone::Normal,
+            Silent: Tone::Silent,
+            System: Tone::System,
+            Notice: Tone::Notice
+        }
+    );
+    variants!(
+        vectors,
+        UserChange {
+            Appeared: UserChange::Appeared,
+            Devices: UserChange::Devices,
+            Profile: UserChange::Profile
+        }
+    );
+    variants!(
+        vectors,
+        Progress {
+            Whole: Progress::Whole,
+            Streaming: Progress::Streaming,
+            Finished: Progress::Finished { at_ms: AT_MS },
+            Interrupted: Progress::Interrupted { at_ms: AT_MS },
+        }
+    );
+    let (plain, files) = (Extras::default, Files::Attached(vec![files::upload().file]));
+    for (name, extras) in [
+        ("of a notice", Extras { tone: Tone::Notice, ..plain() }),
+        ("of a reply with a file", Extras { thread: Some(300), files, ..plain() }),
+        ("with replies", Extras { replies: Replies { count: 2, last: 300 }, ..plain() }),
+        ("while streaming", Extras { progress: Progress::Streaming, ..plain() }),
+    ] {
+        vectors.add(&format!("Extras {name}"), &extras);
+    }
+    vectors.add("Terms that are open", &Terms { is_open: Some(true), ..terms() });
+    vectors.add("Terms that are closed", &Terms { is_open: Some(false), ..Terms::default() });
+    let report = Report {
+        id: 300,
+        at_ms: AT_MS,
+        reporter: user("bob"),
+        user: user("alice"),
+        reason: "spam".into(),
+        message: None,
+    };
+    vectors.add("Report of a user", &report);
+    let message = Message {
+        seq: 7,
+        sender: user("alice"),
+        at_ms: AT_MS,
+        body: Bytes::from_static(b"hi"),
+        content_type: None,
+        client_id: client_id(),
+        expires_at_ms: None,
+        changed: None,
+        more: None,
+    };
+    vectors.add("Report of a message", &Report { message: Some((group(), message)), ..report });
+}

@@ -1,0 +1,179 @@
+//! Compares what came with the tenth rules: threads, streaming messages, reports, keys, and the lists of users and
+//! conversations.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+
+use roost_storage::model::{ConversationId, Message, Report, UserId};
+use roost_storage::store::{HistoryPage, HistoryRange, Listing, Prefix, Store, Streaming};
+
+use super::compare::{page_size, pages, same};
+use crate::model::Model;
+use crate::support::plain;
+
+/// The threads of a conversation, and the changes in a queue, that are looked at.
+const SAMPLE: usize = 6;
+
+pub(super) fn all(
+    store: &Store,
+    model: &Model,
+    users: &[&UserId],
+    ids: &[&ConversationId],
+    now_ms: u64,
+) {
+    for id in ids {
+        let members = users.iter().copied().filter(|who| model.is_member(who, id));
+        let history = model.history(id, now_ms);
+        for reader in members.take(3).map(Some).chain([None]) {
+            let past = reader.map_or(0, |who| model.past(who, id));
+            let shown = &history[history.partition_point(|message| message.seq <= past)..];
+            threads(store, model, (id, reader), shown, now_ms);
+        }
+        let due = model.keys().iter().find(|(_, known)| known == id).map(|(key, _)| key);
+        assert_eq!(store.view(|view| view.key_of(id)).unwrap().as_ref(), due, "key: of {id}");
+    }
+    for who in users {
+        let found = store.view(|view| view.last_seen_ms(who)).unwrap();
+        assert_eq!(found, model.last_seen_ms(who), "last seen: {who}");
+        let own = model.reports().filter(|report| report.reporter == **who);
+        let own: Vec<u64> = own.map(|report| report.id).collect();
+        same(
+            &format!("reports: by {who}"),
+            &store.view(|view| view.reports_by(who)).unwrap(),
+            &own,
+        );
+        for (device, ..) in model.devices(who).into_iter().take(SAMPLE) {
+            for ((id, seq), due) in model.changes_for(who, &device).into_iter().rev().take(SAMPLE) {
+                let found = store.view(|view| view.awaits_change(who, &device, id, seq)).unwrap();
+                assert_eq!(found, due, "awaited change: of {id}#{seq} by {device} of {who}");
+            }
+        }
+    }
+    streaming(store, model);
+    reports(store, model);
+    lists(store, model);
+}
+
+/// Compares some threads and single messages, for a reader who is `shown` these.
+fn threads(
+    store: &Store,
+    model: &Model,
+    (id, reader): (&ConversationId, Option<&UserId>),
+    shown: &[Message],
+    now_ms: u64,
+) {
+    let (mut roots, tail) = (model.roots(id), model.sent_to(id));
+    roots.sort_by_cached_key(|root| std::cmp::Reverse(model.reply_count(id, *root, 0)));
+    roots.truncate(SAMPLE);
+    for &root in roots.iter().chain([&tail]) {
+        let due: Vec<_> = shown.iter().filter(|it| it.thread() == Some(root)).cloned().collect();
+        let page = |range: HistoryRange, limit: usize| -> HistoryPage {
+            store.view(|view| view.thread((id, root), reader, range, limit, now_ms)).unwrap()
+        };
+        pages(&format!("thread: {root} of {id} for {reader:?}"), page, &due);
+    }
+    for seq in roots.into_iter().chain([0, 1, tail / 2, tail, tail + 1]) {
+        let found = store.view(|view| view.message(id, reader, seq, now_ms)).unwrap().map(plain);
+        let due = shown.iter().find(|message| message.seq == seq);
+        same(&format!("message: {seq} of {id} for {reader:?}"), &[found.as_ref()], &[due]);
+        if let Some(mut message) = found {
+            store.view(|view| view.count_replies(id, &mut message, now_ms)).unwrap();
+            let due = model.reply_count(id, seq, now_ms);
+            assert_eq!(message.replies().count, due, "reply count: of {seq} in {id}");
+        }
+    }
+}
+
+fn streaming(store: &Store, model: &Model) {
+    let mut all: Vec<Streaming> = Vec::new();
+    while let page = store.view(|view| view.streaming(all.last(), 2)).unwrap()
+        && !page.is_empty()
+    {
+        all.extend(page);
+    }
+    let mut all: Vec<_> = all.into_iter().map(|it| (it.conversation, it.seq, it.at_ms)).collect();
+    all.sort();
+    same("streaming", &all, &model.streaming());
+}
+
+fn reports(store: &Store, model: &Model) {
+    let mut all: Vec<Report> = Vec::new();
+    while let page = store.view(|view| view.reports(all.last().map_or(0, |it| it.id), 3)).unwrap()
+        && !page.is_empty()
+    {
+        all.extend(page);
+    }
+    same("reports", &all, &model.reports().cloned().collect::<Vec<_>>());
+    for id in 0..SAMPLE as u64 {
+        let found = store.view(|view| view.report(id)).unwrap();
+        same("report", &[found.as_ref()], &[all.iter().find(|report| report.id == id)]);
+    }
+}
+
+/// All pages of a list of about so many.
+fn listed<T>(count: usize, page: impl Fn(&[u8], usize) -> Listing<T>) -> Vec<T> {
+    let (mut all, mut after, limit) = (Vec::new(), Some(Vec::new()), page_size(1, count));
+    while let Some(last) = after {
+        let Listing { ids, next } = page(&last, limit);
+        assert!(ids.len() <= limit && next.as_ref().is_none_or(|next| *next > last), "a page");
+        all.extend(ids);
+        after = next;
+    }
+    all
+}
+
+fn lists(store: &Store, model: &Model) {
+    let is_indexed = store.view(|view| view.has_all_names()).unwrap();
+    let is_waiting = store.view(|view| view.has_unindexed_names()).unwrap();
+    assert_eq!(is_indexed != is_waiting, store.rules() >= 10, "whether names are indexed");
+    let users = |prefix: Prefix<'_>, count| {
+        listed(count, |after, limit| {
+            store.view(|view| view.list_users(prefix, after, limit)).unwrap()
+        })
+    };
+    by_id_and_name("users", users, &model.listed_users(), is_indexed);
+    let conversations = |prefix: Prefix<'_>, count| {
+        listed(count, |after, limit| {
+            store.view(|view| view.list_conversations(prefix, after, limit)).unwrap()
+        })
+    };
+    by_id_and_name("conversations", conversations, &model.listed_conversations(), is_indexed);
+    for prefix in ["", "k", "k1", "K1"] {
+        let due = model.keys().iter().filter(|(key, _)| key.starts_with(prefix));
+        let due: Vec<_> = due.map(|(_, id)| id.clone()).collect();
+        same(
+            &format!("keys: from {prefix:?}"),
+            &conversations(Prefix::Key(prefix), due.len()),
+            &due,
+        );
+        let found = store.view(|view| view.keyed(prefix)).unwrap();
+        assert_eq!(found.as_ref(), model.keys().get(prefix), "key: {prefix:?}");
+    }
+}
+
+/// Compares lists by prefixes of IDs and of names. While older names are being indexed, the latter may lack some.
+fn by_id_and_name<T: Ord + Clone + Debug + ToString>(
+    what: &str,
+    list: impl Fn(Prefix<'_>, usize) -> Vec<T>,
+    all: &BTreeMap<T, Option<String>>,
+    is_indexed: bool,
+) {
+    for prefix in ["", "a", "ab", "zoë", "d", "g-0-1"] {
+        let due: Vec<T> =
+            all.keys().filter(|id| id.to_string().starts_with(prefix)).cloned().collect();
+        same(&format!("{what} by ID: {prefix:?}"), &list(Prefix::Id(prefix), due.len()), &due);
+    }
+    let name = |id: &T| {
+        all.get(id)?.as_ref().filter(|it| !it.is_empty()).map(|it| it.to_ascii_lowercase())
+    };
+    for prefix in ["", "a", "aNn", "Ä", "bob \""] {
+        let fits =
+            |id: &&T| name(id).is_some_and(|it| it.starts_with(&prefix.to_ascii_lowercase()));
+        let mut due: Vec<T> = all.keys().filter(fits).cloned().collect();
+        let mut found = list(Prefix::Name(prefix), due.len());
+        assert!(found.is_sorted_by_key(name), "{what} out of order: {found:?}");
+        found.sort();
+        due.retain(|id| is_indexed || found.contains(id));
+        same(&format!("{what} by name: {prefix:?}"), &found, &due);
+    }
+}

@@ -1,0 +1,128 @@
+//! The lists of all users and conversations: after an upgrade, across tiers, and past many that were deleted.
+
+use roost_storage::command::{Actor, Command, Description};
+use roost_storage::limits::{LISTED_PER_PAGE, NAMES_PER_STEP};
+use roost_storage::note::About;
+use roost_storage::store::{Listing, NEWEST_RULES, Prefix};
+
+use crate::due::node_under;
+use crate::erasing::delete_user;
+use crate::support::*;
+
+fn name_user(node: &mut Node, who: &str, name: &str) {
+    let value = Some(format!(r#"{{"name":"{name}"}}"#).into());
+    node.run(Command::Note { about: About::User(user(who)), value }).unwrap();
+}
+
+fn name_group(node: &mut Node, id: &str, name: &str) {
+    let wanted = Description { name: Some(name.into()), ..Description::default() };
+    let (actor, conversation) = (Actor::Admin, conversation(id));
+    node.run(Command::Describe { actor, conversation, version: None, wanted }).unwrap();
+}
+
+/// The IDs on all pages of a list, and how many each page had.
+fn pages<T: ToString>(page: impl Fn(&[u8]) -> Listing<T>) -> (Vec<String>, Vec<usize>) {
+    let (mut all, mut sizes, mut after) = (Vec::new(), Vec::new(), Some(Vec::new()));
+    while let Some(last) = after {
+        let Listing { ids, next } = page(&last);
+        all.extend(ids.iter().map(T::to_string));
+        sizes.push(ids.len());
+        after = next;
+    }
+    (all, sizes)
+}
+
+fn users_by(node: &Node, prefix: Prefix<'_>) -> Vec<String> {
+    pages(|after| node.store.view(|view| view.list_users(prefix, after, 7)).unwrap()).0
+}
+
+fn conversations_by(node: &Node, prefix: Prefix<'_>) -> (Vec<String>, Vec<usize>) {
+    pages(|after| node.store.view(|view| view.list_conversations(prefix, after, 7)).unwrap())
+}
+
+#[test]
+fn older_names_are_indexed_while_renames_and_deletions_go_on() {
+    let mut node = node_under(9);
+    let count = 4 * NAMES_PER_STEP;
+    let (mut people, mut groups) = (Vec::new(), Vec::new());
+    for n in 0..count {
+        people.push(format!("u{n:04}"));
+        groups.push(node.group("owner", &[]));
+        name_user(&mut node, &people[n], &format!("Old {n:04}"));
+        name_group(&mut node, &groups[n], &format!("Old {n:04}"));
+    }
+    node.store.checkpoint().unwrap();
+    let is_indexed = |node: &Node| node.store.view(|view| view.has_all_names()).unwrap();
+    assert!(!is_indexed(&node));
+    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+
+    // The first ones change behind the job, and the last ones ahead of it.
+    let (renamed, deleted) = ([0, count - 1], [1, count - 2]);
+    node.run(Command::IndexNames).unwrap();
+    renamed.iter().for_each(|n| name_group(&mut node, &groups[*n], &format!("New {n:04}")));
+    deleted.iter().for_each(|n| drop(node.run(delete(&groups[*n])).unwrap()));
+    (0..4).for_each(|_| drop(node.run(Command::IndexNames).unwrap()));
+    assert_eq!(users_by(&node, Prefix::Name("")), people[..NAMES_PER_STEP]);
+    renamed.iter().for_each(|n| name_user(&mut node, &people[*n], &format!("New {n:04}")));
+    deleted.iter().for_each(|n| delete_user(&mut node, &people[*n], true));
+    node.store.checkpoint().unwrap();
+    node.reopen();
+    for _ in 0..3 {
+        assert!(!is_indexed(&node));
+        node.run(Command::IndexNames).unwrap();
+    }
+    assert!(is_indexed(&node));
+
+    assert_eq!(users_by(&node, Prefix::Name("old")), people[2..count - 2]);
+    assert_eq!(users_by(&node, Prefix::Name("NEW")), renamed.map(|n| people[n].clone()));
+    assert_eq!(conversations_by(&node, Prefix::Name("old")).0, groups[2..count - 2]);
+    assert_eq!(conversations_by(&node, Prefix::Name("NEW")).0, renamed.map(|n| groups[n].clone()));
+    let indexed = node
+        .store
+        .checkpoint()
+        .map(|_| node.engine.scan(&[0, 0, 13, 79], &[0, 0, 13, 82], usize::MAX));
+    assert_eq!(indexed.unwrap().unwrap().len(), 2 * (count - 2), "nothing else is in the indexes");
+}
+
+#[test]
+fn a_new_cluster_has_no_names_to_index() {
+    assert!(node_under(NEWEST_RULES).store.view(|view| view.has_all_names()).unwrap());
+}
+
+#[test]
+fn a_list_merges_all_tiers_on_every_engine() {
+    on_each_engine(|engine| {
+        let mut node = Node::with(engine(), options());
+        node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+        // Neighbours in the list are in different tiers.
+        for tier in 0..3 {
+            node.store.checkpoint().unwrap();
+            for n in (tier..60).step_by(3) {
+                name_user(&mut node, &format!("u{n:02}"), &format!("N{:02}", 59 - n));
+            }
+        }
+        let look = |node: &Node| {
+            let mut all: Vec<_> = (0..60).map(|n| format!("u{n:02}")).collect();
+            assert_eq!(users_by(node, Prefix::Id("")), all);
+            assert_eq!(users_by(node, Prefix::Id("u1")), all[10..20]);
+            all.reverse();
+            assert_eq!(users_by(node, Prefix::Name("n")), all);
+        };
+        look(&node);
+        node.reopen();
+        look(&node);
+        look(&node.clone_by_snapshot(engine()));
+    });
+}
+
+#[test]
+fn a_page_looks_at_a_limited_number_of_deleted_conversations() {
+    let mut node = node_under(NEWEST_RULES);
+    let mut all: Vec<_> = (0..LISTED_PER_PAGE + 20).map(|_| node.group("owner", &[])).collect();
+    all.sort();
+    node.store.checkpoint().unwrap();
+    all.drain(1..all.len() - 1).for_each(|id| drop(node.run(delete(&id)).unwrap()));
+    assert_eq!(conversations_by(&node, Prefix::Id("g")), (all.clone(), vec![1, 1]));
+    // The index of names has no entries for them.
+    assert_eq!(conversations_by(&node, Prefix::Name("a")).1, [2]);
+}

@@ -1,0 +1,139 @@
+//! The model's new conversations.
+
+use std::collections::BTreeSet;
+
+use roost_storage::command::{Attempt, Creation, Details, Outcome, Rejection, Reply};
+use roost_storage::limits::{
+    MAX_CONVERSATION_KEY_BYTES, MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES, MAX_PICTURE_BYTES,
+    MAX_TTL_MS,
+};
+use roost_storage::model::{
+    ClientId, ConversationId, ConversationKind, FileId, FileRef, MemberChange, Retention, ShardId,
+    UserId,
+};
+
+use super::describe::check_data;
+use super::retries::Request;
+use super::{Model, bad, too_large};
+
+/// What both commands that create a conversation ask for.
+pub(super) struct New {
+    pub(super) owner: UserId,
+    pub(super) kind: ConversationKind,
+    pub(super) members: Vec<UserId>,
+    pub(super) name: Option<String>,
+    pub(super) retention: Retention,
+}
+
+impl New {
+    /// Checks what needs no state; returns all members, and the request.
+    fn checked(&self) -> Result<(BTreeSet<UserId>, Request), Rejection> {
+        let Self { owner, kind, members, name, retention } = self;
+        if members.len() > MAX_MEMBERS_PER_COMMAND
+            || name.as_ref().is_some_and(|name| name.len() > MAX_NAME_BYTES)
+        {
+            return Err(too_large());
+        }
+        if retention.ttl_ms().is_some_and(|ttl_ms| ttl_ms == 0 || ttl_ms > MAX_TTL_MS) {
+            return Err(bad());
+        }
+        let all: BTreeSet<UserId> = members.iter().chain([owner]).cloned().collect();
+        let is_pair = all.len() == 2 || all.len() == 1 && members.contains(owner);
+        if *kind == ConversationKind::Direct && !is_pair {
+            return Err(bad());
+        }
+        Ok((all.clone(), Request::Create(*kind, all, name.clone(), *retention)))
+    }
+}
+
+impl Model {
+    pub(super) fn create(&mut self, new: New, client_id: ClientId, attempt: Attempt) -> Outcome {
+        let (all, request) = new.checked()?;
+        let owner = new.owner.clone();
+        if let Some(outcome) = self.recall(&owner, &client_id, &request, attempt) {
+            return outcome;
+        }
+        let mut duplicate = false;
+        let id = if new.kind == ConversationKind::Direct {
+            let id = self.direct(all.first().unwrap(), all.last().unwrap());
+            let peer = all.iter().find(|user| **user != owner).unwrap_or(&owner);
+            if self.is_free(&id) || self.was_left(&id, &owner, peer) {
+                self.check_there(&all)?;
+                self.check_welcome(&owner, &all)?;
+                drop(self.delete_conversation(&id));
+                self.make(&id, new.kind, new.retention, &all, None);
+                self.live(&id)?.name = new.name;
+            } else {
+                self.live(&id)?;
+                self.check_there_since_sixth(&all)?;
+                duplicate = true;
+            }
+            id
+        } else {
+            self.check_there(&all)?;
+            self.check_welcome(&owner, &all)?;
+            self.make_group(new, &all)
+        };
+        let reply = Reply::Created { conversation: id, duplicate };
+        self.remember(owner, client_id, request, attempt, reply)
+    }
+
+    pub(super) fn create_detailed(&mut self, creation: Creation) -> Outcome {
+        let Creation {
+            owner,
+            kind,
+            members,
+            name,
+            retention,
+            client_id,
+            attempt,
+            by_back_end,
+            details,
+        } = creation;
+        let new = New { owner: owner.clone(), kind, members, name, retention };
+        let (all, request) = new.checked()?;
+        let request = Request::Detailed(Box::new((request, details.clone())));
+        let Details { key, picture, data, terms } = details;
+        if key.as_ref().is_some_and(|key| key.len() > MAX_CONVERSATION_KEY_BYTES)
+            || picture.as_ref().is_some_and(|picture| picture.len() > MAX_PICTURE_BYTES)
+        {
+            return Err(too_large());
+        }
+        check_data(&data)?;
+        if kind == ConversationKind::Direct || key.as_deref() == Some("") {
+            return Err(bad());
+        }
+        if let Some(outcome) = self.recall(&owner, &client_id, &request, attempt) {
+            return outcome;
+        }
+        if let Some(id) = key.as_ref().and_then(|key| self.keys().get(key)) {
+            let reply = Reply::Created { conversation: id.clone(), duplicate: true };
+            return self.remember(owner, client_id, request, attempt, reply);
+        }
+        self.check_there(&all)?;
+        self.check_welcome(&owner, &all)?;
+        let file = picture.as_deref().and_then(FileId::of_picture);
+        if let Some(id) = file {
+            self.usable(Some(&owner).filter(|_| !by_back_end), &FileRef { id, from: None })?;
+        }
+        let id = self.make_group(new, &all);
+        self.uploads.pictures.extend(file.map(|file| (id.clone(), file)));
+        self.directory.keys.extend(key.map(|key| (key, id.clone())));
+        let known = self.live(&id)?;
+        (known.card.data, known.terms) = (data, terms);
+        known.card.picture = picture.filter(|picture| !picture.is_empty());
+        let reply = Reply::Created { conversation: id, duplicate: false };
+        self.remember(owner, client_id, request, attempt, reply)
+    }
+
+    fn make_group(&mut self, new: New, all: &BTreeSet<UserId>) -> ConversationId {
+        self.assigned += 1;
+        let id = ConversationId::assigned(new.kind, ShardId(0), self.assigned);
+        self.make(&id, new.kind, new.retention, all, Some(&new.owner));
+        for member in all {
+            self.tell_member(member, &id, member, MemberChange::Joined);
+        }
+        self.live(&id).unwrap().name = new.name;
+        id
+    }
+}

@@ -1,0 +1,258 @@
+//! The model's threads, streaming messages and edits. It keeps no count: after each command it counts the replies again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use roost_storage::command::{
+    Actor, Amendment, Command, Outcome, Rejection, Reply, Target, Wanted,
+};
+use roost_storage::limits::MAX_BODY_BYTES;
+use roost_storage::model::{
+    ConversationId, DeviceId, Extras, Message, Progress, Replies, Retention, Tone, UserId,
+};
+
+use super::describe::check_data;
+use super::feed::Event;
+use super::releasing::seen;
+use super::retries::Request;
+use super::{Model, Reference, bad, forbidden, not_yet, shown, too_large};
+
+#[derive(Debug, Default)]
+pub(super) struct Threads {
+    /// Whether the tenth rules are in force.
+    pub(super) is_known: bool,
+    /// The replies and streamed messages whose content is still stored, by their places.
+    pub(super) stored: BTreeSet<(ConversationId, usize)>,
+    /// The newest reply to each message that has any, both by their sequences.
+    last: BTreeMap<(ConversationId, u64), u64>,
+}
+
+impl Threads {
+    /// Refuses the commands and values of the tenth rules under older ones.
+    pub(super) fn check_known(&self, command: &Command) -> Result<(), Rejection> {
+        let is_new = |target: &Target, extras: &Extras| {
+            matches!(target, Target::Announcement(_))
+                || extras.tone == Tone::Notice
+                || (extras.thread, extras.replies, extras.progress) != Default::default()
+        };
+        let needs_them = match command {
+            Command::Send { target, .. } => is_new(target, &Extras::default()),
+            Command::Post { wanted: Wanted::Message { target, extras, .. }, .. } => {
+                is_new(target, extras)
+            }
+            Command::Deliver { answers, .. } => {
+                answers.iter().any(|it| is_new(&it.target, &Extras::default()))
+            }
+            Command::DeliverFull { answers, .. } => {
+                answers.iter().any(|it| is_new(&it.answer.target, &it.extras))
+            }
+            Command::Describe { wanted, .. } => wanted.terms.is_open.is_some(),
+            Command::Create(_)
+            | Command::Amend(_)
+            | Command::Join { .. }
+            | Command::Report { .. }
+            | Command::CloseReport(_)
+            | Command::ExpireReports
+            | Command::Seen(_)
+            | Command::IndexNames => true,
+            _ => false,
+        };
+        if needs_them && !self.is_known { Err(not_yet()) } else { Ok(()) }
+    }
+
+    pub(super) fn sent(&mut self, id: &ConversationId, seq: u64, extras: &Extras) {
+        if extras.thread.is_some() || extras.progress == Progress::Streaming {
+            self.stored.insert((id.clone(), seq as usize - 1));
+        }
+        self.last.extend(extras.thread.map(|root| ((id.clone(), root), seq)));
+    }
+}
+
+/// A sender says neither that its message has replies, nor that it has ended.
+pub(super) fn check_new(extras: &Extras) -> Result<(), Rejection> {
+    let has_ended =
+        matches!(extras.progress, Progress::Finished { .. } | Progress::Interrupted { .. });
+    if has_ended || extras.replies != Replies::default() { Err(bad()) } else { Ok(()) }
+}
+
+pub(super) fn no_root() -> Rejection {
+    Rejection::NotFound("the message that starts this thread".to_owned())
+}
+
+/// Gives a message a new body, or interrupts it, or both; says whether it stops streaming with that.
+pub(super) fn edit(
+    message: &mut Message,
+    body: Option<Bytes>,
+    interrupts: bool,
+    now_ms: u64,
+) -> bool {
+    let more = message.more.get_or_insert_default();
+    let (before, progress) = (more.extras.progress, &mut more.extras.progress);
+    if interrupts {
+        *progress = Progress::Interrupted { at_ms: now_ms };
+    } else if body.is_some() {
+        match before {
+            Progress::Streaming => *progress = Progress::Finished { at_ms: now_ms },
+            Progress::Interrupted { at_ms } => *progress = Progress::Finished { at_ms },
+            Progress::Whole | Progress::Finished { .. } => more.edited_at_ms = Some(now_ms),
+        }
+    }
+    let ends = before == Progress::Streaming && (interrupts || body.is_some());
+    message.body = body.unwrap_or_else(|| message.body.clone());
+    ends
+}
+
+impl Model {
+    /// A message that commands may act on: it is shown, and not hidden from the user.
+    pub(super) fn visible(
+        &self,
+        user: Option<&UserId>,
+        id: &ConversationId,
+        seq: u64,
+    ) -> Result<&Message, Rejection> {
+        let known = &self.conversations[id];
+        let message = known.messages[known.gone..].iter().find(|message| message.seq == seq);
+        message
+            .filter(|message| shown(&seen(message, known.lifetimes()), self.shown_ms()))
+            .filter(|_| user.is_none_or(|user| seq > self.past(user, id)))
+            .ok_or_else(|| Rejection::NotFound("message".to_owned()))
+    }
+
+    pub(super) fn check_root(
+        &self,
+        sender: &UserId,
+        id: &ConversationId,
+        root: u64,
+    ) -> Result<(), Rejection> {
+        let known = &self.conversations[id];
+        // Devices keep what was delivered to all of them.
+        let on_devices = self.past(sender, id).max(known.deleted_to as u64) + 1..=known.gone as u64;
+        if matches!(known.retention, Retention::UntilDelivered { .. }) && on_devices.contains(&root)
+        {
+            return Ok(());
+        }
+        let message = self.visible(Some(sender), id, root).map_err(|_| no_root())?;
+        if message.thread().is_some() { Err(bad()) } else { Ok(()) }
+    }
+
+    pub(super) fn amend(&mut self, amendment: Amendment) -> Outcome {
+        let Amendment {
+            actor,
+            conversation: id,
+            seq,
+            client_id,
+            attempt,
+            asked,
+            body,
+            data,
+            interrupts,
+        } = amendment;
+        if body.as_ref().is_some_and(|body| body.len() > MAX_BODY_BYTES) {
+            return Err(too_large());
+        }
+        data.as_ref().map_or(Ok(()), check_data)?;
+        if body.is_none() && data.is_none() && !interrupts {
+            return Err(bad());
+        }
+        let user = if let Actor::User(user) = &actor { Some(user) } else { None };
+        let requester = user.cloned().unwrap_or_else(UserId::feed);
+        let request = Request::Amend(id.clone(), seq, body.clone(), data.clone(), interrupts);
+        let request = asked.map_or(request, Request::Asked);
+        if let Some(outcome) = self.recall(&requester, &client_id, &request, attempt) {
+            return outcome;
+        }
+        self.live(&id)?;
+        if let Some(user) = user {
+            self.role(user, &id)?;
+            self.check_muted(user, &id)?;
+        }
+        let message = self.visible(user, &id, seq)?;
+        if user.is_some_and(|user| *user != message.sender) {
+            return Err(forbidden());
+        }
+        if interrupts && message.progress() != Progress::Streaming {
+            return Err(bad());
+        }
+        let (at_ms, event, place) = (self.now_ms, self.event(), seq as usize - 1);
+        let known = self.live(&id)?;
+        known.changes.extend(event.map(|event| (place, event)));
+        let message = &mut known.messages[place];
+        let ends = edit(message, body, interrupts, at_ms);
+        if let Some(data) = data {
+            message.more.get_or_insert_default().extras.data = data;
+        }
+        self.tell_of_revision(&id, place, ends);
+        let reply = Reply::Revised { seq: user.map_or(0, |user| self.tail(user)), at_ms };
+        self.remember(requester, client_id, request, attempt, reply)
+    }
+
+    /// Tells all members of a change, and the feed also whether it `ends` a streaming message.
+    pub(super) fn tell_of_revision(&mut self, id: &ConversationId, place: usize, ends: bool) {
+        let reference = Reference::Revision(id.clone(), place);
+        for (member, _) in self.members(id) {
+            self.tell(&member, reference.clone());
+        }
+        self.report(if ends { Event::Finished(reference) } else { Event::Told(reference) });
+    }
+
+    /// Counts the stored replies of each thread.
+    pub(super) fn settle_threads(&mut self) {
+        let Self { threads: Threads { stored, last, .. }, conversations, .. } = self;
+        stored.retain(|(id, place)| !conversations[id].messages[*place].is_recalled());
+        for ((id, root), last) in last {
+            let messages = &mut conversations.get_mut(id).unwrap().messages;
+            let own = stored.range((id.clone(), 0)..(id.clone(), usize::MAX));
+            let count = own.filter(|(_, place)| messages[*place].thread() == Some(*root)).count();
+            let first = &mut messages[*root as usize - 1];
+            if !first.is_recalled() {
+                first.more.get_or_insert_default().extras.replies =
+                    Replies { count: count as u64, last: *last };
+            }
+        }
+    }
+
+    /// The messages of a conversation that were ever replied to in a thread.
+    pub(crate) fn roots(&self, id: &ConversationId) -> Vec<u64> {
+        self.threads.last.keys().filter(|(of, _)| of == id).map(|(_, root)| *root).collect()
+    }
+
+    /// How many replies in a thread are neither recalled nor past their own lifetime. The conversation's retention ends
+    /// the first message before them.
+    pub(crate) fn reply_count(&self, id: &ConversationId, root: u64, now_ms: u64) -> u64 {
+        let messages = self.conversations[id].messages.iter();
+        messages.filter(|it| it.thread() == Some(root) && shown(it, now_ms)).count() as u64
+    }
+
+    /// The stored messages that are streaming, with their sequences and times.
+    pub(crate) fn streaming(&self) -> Vec<(ConversationId, u64, u64)> {
+        let streaming = |(id, place): &(ConversationId, usize)| {
+            let message = &self.conversations[id].messages[*place];
+            (message.progress() == Progress::Streaming)
+                .then(|| (id.clone(), message.seq, message.at_ms))
+        };
+        self.threads.stored.iter().filter_map(streaming).collect()
+    }
+
+    /// The messages whose changes are in a user's queue, each with whether this device has yet to acknowledge one.
+    pub(crate) fn changes_for(
+        &self,
+        user: &UserId,
+        device: &DeviceId,
+    ) -> BTreeMap<(&ConversationId, u64), bool> {
+        let known = &self.users[user];
+        let taken = known.trimmed.max(known.devices[device].1 as usize);
+        // A long backlog is not looked through.
+        let is_long = known.queue.len() - taken > 1_000;
+        let changes =
+            known.queue.iter().enumerate().filter_map(|(item, reference)| match reference {
+                Reference::Revision(id, place) => {
+                    Some(((id, *place as u64 + 1), item >= taken || is_long))
+                }
+                _ => None,
+            });
+        let mut all = BTreeMap::new();
+        // The newest change decides.
+        all.extend(changes);
+        all
+    }
+}

@@ -1,0 +1,145 @@
+//! Threads and streaming messages, where they meet expiry and retention.
+
+use roost_storage::command::{Actor, Amendment, Attempt, Command, Outcome, Target, Wanted};
+use roost_storage::limits::EXPIRED_KEPT_MS;
+use roost_storage::model::{Extras, Progress, Replies, Retention};
+use roost_storage::store::{HistoryRange, NEWEST_RULES};
+
+use crate::due::{DAY, node_under};
+use crate::support::*;
+
+/// Has alice send a message with these extras.
+pub(crate) fn post(node: &mut Node, id: &str, ttl_ms: Option<u64>, extras: Extras) -> Outcome {
+    let (target, body) = (Target::Conversation(conversation(id)), "so far".into());
+    let wanted = Wanted::Message { target, body, content_type: None, ttl_ms, extras };
+    let client_id = client_id(&node.log.len().to_string());
+    node.run(Command::Post {
+        user: user("alice"),
+        client_id,
+        attempt: Attempt(1),
+        asked: None,
+        wanted,
+    })
+}
+
+fn reply(node: &mut Node, id: &str, root: u64, ttl_ms: Option<u64>) {
+    post(node, id, ttl_ms, Extras { thread: Some(root), ..Extras::default() }).unwrap();
+}
+
+/// Has the phones of both members acknowledge everything, and asks for the release of all; returns what is gone then.
+fn deliver(node: &mut Node, id: &str) -> u64 {
+    for who in ["alice", "bob"] {
+        node.run(register(who, "phone")).unwrap();
+        node.run(acknowledge(who, "phone", node.store.queue_bounds(&user(who)).unwrap().tail))
+            .unwrap();
+    }
+    release(node, id)
+}
+
+fn release(node: &mut Node, id: &str) -> u64 {
+    node.run(Command::ReleaseDue { conversation: conversation(id), to: u64::MAX }).unwrap();
+    node.store.conversation(&conversation(id)).unwrap().unwrap().gone_to()
+}
+
+fn until_delivered() -> (Node, String) {
+    let mut node = node_under(NEWEST_RULES);
+    let id = node.group("alice", &["bob"]);
+    let retention = Retention::UntilDelivered { ttl_ms: DAY };
+    node.run(Command::Retain { actor: Actor::Admin, conversation: conversation(&id), retention })
+        .unwrap();
+    (node, id)
+}
+
+#[test]
+fn a_streaming_message_is_kept_until_its_end_is_delivered() {
+    for interrupts in [false, true] {
+        let (mut node, id) = until_delivered();
+        for progress in [Progress::Whole, Progress::Streaming, Progress::Whole] {
+            post(&mut node, &id, None, Extras { progress, ..Extras::default() }).unwrap();
+        }
+        assert_eq!(deliver(&mut node, &id), 1);
+        node.store.checkpoint().unwrap();
+        node.reopen();
+        assert_eq!(release(&mut node, &id), 1);
+
+        let end = Amendment {
+            actor: if interrupts { Actor::Admin } else { by("alice") },
+            conversation: conversation(&id),
+            seq: 2,
+            client_id: client_id("end"),
+            attempt: Attempt(1),
+            asked: None,
+            body: Some("so far, so good".into()),
+            data: None,
+            interrupts,
+        };
+        node.run(Command::Amend(Box::new(end))).unwrap();
+        assert_eq!(release(&mut node, &id), 1, "no device has the end yet");
+        assert_eq!(node.queue("bob").last().unwrap(), &format!("6 {id}#2 edited: so far, so good"));
+        assert_eq!(deliver(&mut node, &id), 3);
+        assert_whole(&node);
+    }
+}
+
+#[test]
+fn a_streaming_message_does_not_outlast_the_retention() {
+    let (mut node, id) = until_delivered();
+    post(&mut node, &id, None, Extras { progress: Progress::Streaming, ..Extras::default() })
+        .unwrap();
+    let streaming = |node: &Node| node.store.view(|view| view.streaming(None, 9)).unwrap().len();
+    assert_eq!(streaming(&node), 1);
+    node.run_at(DAY + EXPIRED_KEPT_MS, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
+    assert_eq!((release(&mut node, &id), streaming(&node)), (1, 0));
+    assert_whole(&node);
+}
+
+#[test]
+fn a_thread_goes_on_after_its_first_message_was_delivered() {
+    let (mut node, id) = until_delivered();
+    post(&mut node, &id, None, Extras::default()).unwrap();
+    reply(&mut node, &id, 1, None);
+    assert_eq!(deliver(&mut node, &id), 2);
+    reply(&mut node, &id, 1, None);
+    let at = conversation(&id);
+    let page = node.store.view(|view| view.thread((&at, 1), None, HistoryRange::Newest, 9, 0));
+    assert_eq!(page.unwrap().messages.iter().map(|it| it.seq).collect::<Vec<_>>(), [3]);
+    assert_whole(&node);
+}
+
+#[test]
+fn pages_and_counts_pass_over_many_expired_replies_in_every_tier() {
+    let mut node = node_under(NEWEST_RULES);
+    let id = node.group("alice", &["bob"]);
+    post(&mut node, &id, None, Extras::default()).unwrap();
+    for seq in 2..=400 {
+        reply(&mut node, &id, 1, (seq % 150 != 2).then_some(1_000 + seq));
+        if seq % 130 == 0 {
+            node.store.checkpoint().unwrap();
+        }
+    }
+    let at = conversation(&id);
+    let look = |node: &Node| {
+        let page = |range| {
+            let page =
+                node.store.view(|view| view.thread((&at, 1), None, range, 2, 2_000)).unwrap();
+            (page.messages.iter().map(|it| it.seq).collect::<Vec<_>>(), page.more)
+        };
+        assert_eq!(page(HistoryRange::Newest), (vec![152, 302], true));
+        assert_eq!(page(HistoryRange::Before(302)), (vec![2, 152], false));
+        assert_eq!(page(HistoryRange::After(0)), (vec![2, 152], true));
+        assert_eq!(page(HistoryRange::After(152)), (vec![302], false));
+        let mut root = node.store.view(|view| view.message(&at, None, 1, 2_000)).unwrap().unwrap();
+        let stored = root.replies().count;
+        node.store.view(|view| view.count_replies(&at, &mut root, 2_000)).unwrap();
+        assert_eq!(root.replies(), Replies { count: 3, last: 400 });
+        stored
+    };
+    assert_eq!(look(&node), 399);
+    node.run_at(2_000 + EXPIRED_KEPT_MS, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
+    node.run(Command::Expire { conversation: at.clone(), first: 1, last: 400 }).unwrap();
+    assert_eq!(look(&node), 3);
+    node.store.checkpoint().unwrap();
+    node.reopen();
+    assert_eq!(look(&node), 3);
+    assert_whole(&node);
+}

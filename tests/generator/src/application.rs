@@ -1,0 +1,195 @@
+//! The commands and fields of the tenth rules: keys, names, threads, streaming messages, open conversations and reports.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use roost_storage::command::{Actor, Amendment, Command, Creation, Details, Target};
+use roost_storage::limits::{
+    MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_NOTE_BYTES, MAX_PICTURE_BYTES, MAX_REASON_BYTES,
+};
+use roost_storage::model::{ConversationId, Progress, Replies, Reported, Terms, Tone, UserId, Who};
+
+use crate::Generator;
+use crate::known::Chat;
+
+/// Names that are equal but for case, or of which one is the start of another.
+const NAMES: [&str; 7] = ["An", "Ann", "ann", "ANNA", "Änne", "änne", "Bob \"B\""];
+
+impl Generator {
+    /// `true` in so many of 100 cases under the tenth rules, and seldom before: older rules refuse the whole command.
+    fn extends(&mut self, percent: u32) -> bool {
+        self.rng.chance(percent) && (self.known.rules >= 10 || self.errs(5))
+    }
+
+    /// One of the messages that `which` picks from what is known of a conversation.
+    fn known_message(
+        &mut self,
+        id: &ConversationId,
+        which: fn(&Chat) -> &BTreeSet<u64>,
+    ) -> Option<u64> {
+        self.rng.any(which(self.known.chats.get(id)?).iter()).copied()
+    }
+
+    /// A conversation as a target, now and then that of an announcement.
+    pub(crate) fn target(&mut self, id: ConversationId) -> Target {
+        if self.extends(12) { Target::Announcement(id) } else { Target::Conversation(id) }
+    }
+
+    pub(crate) fn tone(&mut self) -> Tone {
+        let older = self.rng.weighted(&[(4, Tone::Normal), (1, Tone::Silent), (1, Tone::System)]);
+        if self.extends(10) { Tone::Notice } else { older }
+    }
+
+    /// Now and then a thread, often one that has replies.
+    pub(crate) fn thread(&mut self, id: &ConversationId) -> Option<u64> {
+        let tail = self.tail_of(id);
+        if !self.extends(if tail > 0 { 35 } else { 2 }) {
+            return None;
+        }
+        let known = self.known_message(id, |chat| &chat.roots).filter(|_| self.rng.chance(60));
+        Some(known.unwrap_or_else(|| self.place(tail)))
+    }
+
+    /// No replies, unless it is meant to be refused.
+    pub(crate) fn replies(&mut self) -> Replies {
+        if self.errs(1) { Replies { count: self.number(3), last: 1 } } else { Replies::default() }
+    }
+
+    pub(crate) fn progress(&mut self) -> Progress {
+        if self.errs(1) {
+            return self
+                .rng
+                .pick(&[Progress::Finished { at_ms: 1 }, Progress::Interrupted { at_ms: 1 }]);
+        }
+        if self.extends(20) { Progress::Streaming } else { Progress::Whole }
+    }
+
+    pub(crate) fn terms(&mut self) -> Terms {
+        let mut who =
+            || self.rng.weighted(&[(6, None), (2, Some(Who::Members)), (1, Some(Who::Admins))]);
+        let (write, add, change) = (who(), who(), who());
+        let is_open = self.extends(50).then(|| self.rng.chance(80));
+        Terms { write, add, change, hides_past: self.flag(), is_open }
+    }
+
+    /// The name of a user or a conversation.
+    pub(crate) fn display_name(&mut self) -> String {
+        if self.rng.chance(50) {
+            self.rng.pick(&NAMES).to_owned()
+        } else {
+            self.text(MAX_NAME_BYTES)
+        }
+    }
+
+    /// A profile: as JSON or packed, with a name or without; or text that is neither.
+    pub(crate) fn profile(&mut self) -> Bytes {
+        let name = self.display_name();
+        let packed = |name: &str| {
+            let length = char::from_u32(name.len() as u32 + 1).expect("a name is short");
+            format!("\u{1}{length}{name}\0")
+        };
+        match self.rng.below(10) {
+            0..3 => format!(r#"{{"name":"{}"}}"#, name.replace('"', "\\\"")).into(),
+            3 => r#"{"data":{"name":"Ann"}}"#.into(),
+            4 | 5 => packed(&name).into(),
+            6 => "\u{1}\0\0".into(),
+            _ => self.text(MAX_NOTE_BYTES).into(),
+        }
+    }
+
+    /// Often a key that was used before.
+    fn key(&mut self) -> String {
+        let own = format!("{}{}", self.options.prefix, self.rng.pick(&["k", "k1", "k12", "K1"]));
+        match self.text(MAX_CONVERSATION_KEY_BYTES) {
+            key if self.rng.chance(50) && (self.options.invalid || !key.is_empty()) => key,
+            _ => own,
+        }
+    }
+
+    pub(crate) fn detailed_creation(&mut self) -> Command {
+        let Command::CreateConversation {
+            owner,
+            kind,
+            members,
+            name,
+            retention,
+            client_id,
+            attempt,
+        } = self.creation()
+        else {
+            unreachable!("a creation was drawn");
+        };
+        let picture = self.picture_file(&owner).map(Into::into);
+        let details = Details {
+            key: self.maybe(70, |this| this.key().into()),
+            picture: picture.or_else(|| self.maybe_text(MAX_PICTURE_BYTES)),
+            data: self.maybe(50, Self::data).unwrap_or_default(),
+            terms: self.terms(),
+        };
+        let by_back_end = self.rng.chance(50);
+        Command::Create(Box::new(Creation {
+            owner,
+            kind,
+            members,
+            name,
+            retention,
+            client_id,
+            attempt,
+            by_back_end,
+            details,
+        }))
+    }
+
+    /// Often of a message that was sent as streaming.
+    pub(crate) fn amendment(&mut self) -> Command {
+        let (conversation, seq, user) = self.message();
+        let streamed = self.known_message(&conversation, |chat| &chat.streamed);
+        let streamed = streamed.filter(|_| self.rng.chance(70));
+        let sender = streamed.and_then(|seq| self.known.chats[&conversation].senders.get(&seq));
+        let user = sender.cloned().unwrap_or(user);
+        Command::Amend(Box::new(Amendment {
+            actor: if self.rng.chance(30) { Actor::Admin } else { Actor::User(user) },
+            conversation,
+            seq: streamed.unwrap_or(seq),
+            client_id: self.client_id(),
+            attempt: self.attempt(),
+            asked: self.maybe(20, |this| u128::from(this.rng.number()).to_be_bytes()),
+            body: self.maybe(65, Self::body),
+            data: self.maybe(50, Self::data),
+            interrupts: self.rng.chance(if streamed.is_some() { 40 } else { 5 }),
+        }))
+    }
+
+    /// Mostly to a conversation that was opened.
+    pub(crate) fn joining(&mut self) -> Command {
+        let open = self.known.chats.iter().filter(|(_, chat)| chat.is_open);
+        let open = self.rng.any(open.map(|(id, _)| id.clone()).collect::<Vec<_>>().into_iter());
+        let conversation = open.filter(|_| self.rng.chance(80)).unwrap_or_else(|| self.group());
+        Command::Join { user: self.user(), conversation }
+    }
+
+    pub(crate) fn report(&mut self) -> Command {
+        let (conversation, seq, _) = self.message();
+        let reporter = self.member(&conversation);
+        let subject = match self.rng.chance(60) {
+            true => Reported::Message(conversation, seq),
+            false => Reported::User(self.any_user()),
+        };
+        let reason =
+            if self.rng.chance(40) { "spam".to_owned() } else { self.text(MAX_REASON_BYTES) };
+        Command::Report { reporter, subject, reason: reason.into() }
+    }
+
+    pub(crate) fn sighting(&mut self) -> Command {
+        let mut users = self.members();
+        if let Some(last) = users.last_mut() {
+            *last = self.any_user();
+        }
+        Command::Seen(users)
+    }
+
+    /// Mostly one of the users who act; else one that nothing has named.
+    fn any_user(&mut self) -> UserId {
+        if self.errs(10) { self.name("nobody", 1) } else { self.user() }
+    }
+}

@@ -1,0 +1,111 @@
+//! The fields of creations, and of the commands of the tenth rules.
+
+use roost_storage::command::{Amendment, Attempt, Creation, Details};
+use roost_storage::limits::{
+    MAX_BODY_BYTES, MAX_CONVERSATION_KEY_BYTES, MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES,
+    MAX_PICTURE_BYTES, MAX_REASON_BYTES,
+};
+use roost_storage::model::{
+    ClientId, ConversationKind, Progress, Replies, Reported, Retention, Tone, UserId,
+};
+
+use super::Seen;
+
+impl Seen {
+    pub(super) fn creation(
+        &mut self,
+        (owner, members): (&UserId, &[UserId]),
+        (kind, name, retention): (ConversationKind, Option<&String>, Retention),
+        (client_id, attempt): (&ClientId, Attempt),
+    ) {
+        self.user("owner", owner);
+        variant!(
+            self,
+            "kind",
+            kind,
+            ConversationKind::Direct,
+            ConversationKind::Group,
+            ConversationKind::Channel
+        );
+        self.size("members", members.len(), MAX_MEMBERS_PER_COMMAND);
+        self.text("name", name, MAX_NAME_BYTES);
+        self.retention(retention);
+        self.request(client_id.as_str(), attempt);
+    }
+
+    pub(super) fn detailed_creation(&mut self, creation: &Creation) {
+        let Creation {
+            owner,
+            kind,
+            members,
+            name,
+            retention,
+            client_id,
+            attempt,
+            by_back_end,
+            details,
+        } = creation;
+        self.creation((owner, members), (*kind, name.as_ref(), *retention), (client_id, *attempt));
+        self.flag("by_back_end", *by_back_end);
+        let Details { key, picture, data, terms } = details;
+        self.text("key", key.as_ref(), MAX_CONVERSATION_KEY_BYTES);
+        self.text("picture", picture.as_ref(), MAX_PICTURE_BYTES);
+        self.data(data);
+        self.terms(*terms);
+    }
+
+    pub(super) fn amendment(&mut self, amendment: &Amendment) {
+        let Amendment {
+            actor,
+            conversation,
+            seq,
+            client_id,
+            attempt,
+            asked,
+            body,
+            data,
+            interrupts,
+        } = amendment;
+        self.actor(actor, conversation);
+        self.number("seq", *seq);
+        self.request(client_id.as_str(), *attempt);
+        self.flag("asked", asked.is_some());
+        self.text("body", body.as_ref(), MAX_BODY_BYTES);
+        variant!(self, "has data", data, None, Some(data) => self.data(data));
+        self.flag("interrupts", *interrupts);
+    }
+
+    pub(super) fn report(&mut self, reporter: &UserId, subject: &Reported, reason: &str) {
+        self.user("reporter", reporter);
+        variant!(self, "subject", subject,
+            Reported::User(user) => self.user("user", user),
+            Reported::Message(conversation, seq) => {
+                self.conversation(conversation);
+                self.number("seq", *seq);
+            },
+        );
+        self.size("reason", reason.len(), MAX_REASON_BYTES);
+    }
+
+    /// Those fields of a message's extras that have no limit.
+    pub(super) fn manner(
+        &mut self,
+        tone: Tone,
+        thread: Option<u64>,
+        replies: Replies,
+        progress: Progress,
+    ) {
+        variant!(self, "tone", tone, Tone::Normal, Tone::Silent, Tone::System, Tone::Notice);
+        self.maybe_number("thread", thread);
+        self.flag("has replies", replies != Replies::default());
+        variant!(
+            self,
+            "progress",
+            progress,
+            Progress::Whole,
+            Progress::Streaming,
+            Progress::Finished { .. },
+            Progress::Interrupted { .. }
+        );
+    }
+}
