@@ -334,7 +334,7 @@ fn role(role: Role) -> u8 {
 mod tests {
     use super::*;
     use crate::command::Attempt;
-    use crate::model::{ConversationId, MemberChange};
+    use crate::model::{ConversationId, MemberChange, UserChange};
     use crate::store::dedup::DedupKey;
     use crate::store::reference::SpanContent;
 
@@ -434,6 +434,17 @@ mod tests {
             "64d53d531a59d224bd62d6837a768b63",
         ];
         assert_eq!(hashes.map(|hash| format!("{hash:032x}")), golden);
+    }
+
+    #[test]
+    fn hashes_of_the_feed_events_of_the_tenth_rules_keep_their_values() {
+        let events = [
+            SpanContent::Finished { conversation: id("g-0-1"), seq: 2 },
+            SpanContent::Report { id: 2 },
+            SpanContent::User { user: id("al"), change: UserChange::Profile },
+        ];
+        let golden = ["H1", "H2", "H3"];
+        assert_eq!(events.map(|event| format!("{:032x}", references(1, &event))), golden);
     }
 
     #[test]

@@ -373,6 +373,15 @@ mod tests {
     }
 
     #[test]
+    fn so_does_the_state_of_the_tenth_rules() {
+        let mut state = State { settings_version: 300, turn: 9, ..state_with_feed() };
+        state.raise_rules(10, 5);
+        let golden = "0c0102fb2c0101010001aa05010203040600000000000a05000000000000000106070108090000fb2c0109";
+        assert_eq!(hex(&state.encode()), golden);
+        assert_eq!(State::decode(&state.encode()).unwrap(), state);
+    }
+
+    #[test]
     fn the_tables_from_before_messages_could_change_are_read() {
         let mut bytes = state().encode();
         bytes[0] = LAYOUT_WITHOUT_REVISIONS;

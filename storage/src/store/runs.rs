@@ -169,7 +169,7 @@ fn impossible(what: &str) -> Fault {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::MemberChange;
+    use crate::model::{MemberChange, UserChange};
 
     fn encode(run: &[Span]) -> Vec<u8> {
         codec::encode(&Segment::of(&run.iter().map(Span::by_ref).collect::<Vec<_>>()))
@@ -224,6 +224,19 @@ mod tests {
         ];
         let hex: String = encode(&run).iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(hex, "010105672d302d31020200fb2c01030002616c09");
+        assert_eq!(decode(1, &encode(&run)).unwrap(), run);
+    }
+
+    #[test]
+    fn the_feed_events_of_the_tenth_rules_keep_their_bytes() {
+        let (conversation, user) = ("g-0-1".parse().unwrap(), "al".parse().unwrap());
+        let run = [
+            Span { first: 1, content: SpanContent::Finished { conversation, seq: 300 } },
+            Span { first: 2, content: SpanContent::Report { id: 7 } },
+            Span { first: 3, content: SpanContent::User { user, change: UserChange::Profile } },
+        ];
+        let hex: String = encode(&run).iter().map(|byte| format!("{byte:02x}")).collect();
+        assert_eq!(hex, "010105672d302d31030900fb2c010a070502616c02");
         assert_eq!(decode(1, &encode(&run)).unwrap(), run);
     }
 

@@ -45,6 +45,33 @@ fn every_table_keeps_its_bytes() {
 }
 
 #[test]
+fn the_notes_of_the_tenth_rules_keep_their_keys() {
+    let user_id: UserId = "bob".parse().unwrap();
+    let id: ConversationId = "g-0-1".parse().unwrap();
+    let golden = [
+        (reply(&id, 7, 258), "0d4605672d302d3100000000000000070000000000000102"),
+        (
+            reply_end(&id, 7, 9, 258),
+            "0d4705672d302d31000000000000000700000000000000090000000000000102",
+        ),
+        (streaming(&id, 258), "0d4805672d302d310000000000000102"),
+        (report(258), "0d49000000000000000102"),
+        (last_report(), "0d4a00"),
+        (report_by(&user_id, 258), "0d4b03626f620000000000000102"),
+        (report_about(&user_id, 258), "0d4c03626f620000000000000102"),
+        (keyed("K1"), "0d4d004b31"),
+        (key_of(&id), "0d4e00672d302d31"),
+        (named(Names::Conversations, "AÄ", "g-0-1"), "0d4f0061c38400672d302d3105"),
+        (named(Names::Users, "Al", "bob"), "0d5000616c00626f6203"),
+        (unindexed_names(), "0d5100"),
+        (last_seen(&user_id), "0d5200626f62"),
+    ];
+    for (key, bytes) in golden {
+        assert_eq!(hex(&key), bytes);
+    }
+}
+
+#[test]
 fn keys_come_apart_as_they_were_put_together() {
     let user_id: UserId = "bob".parse().unwrap();
     let conversation_id: ConversationId = "g-0-1".parse().unwrap();
