@@ -10,6 +10,9 @@ mod newer;
 mod additions;
 
 #[cfg(test)]
+mod added;
+
+#[cfg(test)]
 mod golden;
 
 #[cfg(test)]

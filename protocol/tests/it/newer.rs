@@ -11,7 +11,7 @@ use roost_protocol::request::{
 use roost_protocol::{
     Attachment, Body, Contact, ConversationSummary, Extras, FileRef, Item, ItemContent, Message,
     More, OkBody, Operation, OperationKind, Past, Post, Reacted, Reaction, Relation, Retention,
-    Role, Target, Terms, Who,
+    Role, Status, Target, Terms, Who,
 };
 
 use crate::samples;
@@ -61,7 +61,8 @@ pub(crate) fn item_with_files() -> Item {
     (picture.size, picture.width, picture.height, picture.thumbnail) =
         (70_000, Some(640), Some(480), true);
     recording.duration_ms = Some(1_500);
-    let message = samples::message(Body::from("hi").with_attachments(vec![picture, recording]));
+    let message =
+        samples::message(Body::from("hi").sent_with(vec![picture, recording], Status::default()));
     Item { seq: 41, content: ItemContent::Message { conversation: "g-0-1".into(), message } }
 }
 

@@ -22,7 +22,8 @@ async fn a_key_names_one_conversation_at_every_node_until_that_is_deleted() {
         node.http("POST", "/v1/conversations", Some(&node.back_end()), Some(fields)).await
     };
     let mut answers = join_all((0..6).map(|place| create(place, order.clone()))).await;
-    answers.push(create(0, with(order.clone(), json!({ "name": "Other", "members": ["eve"] }))).await);
+    answers
+        .push(create(0, with(order.clone(), json!({ "name": "Other", "members": ["eve"] }))).await);
     let id = answers[0].1["conversation"].as_str().unwrap().to_owned();
     assert!(answers.iter().all(|(_, answer)| answer["conversation"] == id), "{answers:?}");
     assert_eq!(answers.iter().filter(|(status, _)| *status == 201).count(), 1, "{answers:?}");
@@ -57,7 +58,8 @@ async fn a_system_message_needs_no_member_and_is_unread_only_if_it_notifies() {
     let node = node().await;
     let id = group(&node, &["ann", "bob"], json!({})).await;
     let path = format!("/v1/conversations/{id}/messages");
-    let system = |more| with(json!({ "system": true, "client_id": unique(), "body": "shipped" }), more);
+    let system =
+        |more| with(json!({ "system": true, "client_id": unique(), "body": "shipped" }), more);
     let unread = async || ask(&node, "ann", "unread", json!({})).await["unread"].take();
 
     let first = system(json!({}));
@@ -73,7 +75,7 @@ async fn a_system_message_needs_no_member_and_is_unread_only_if_it_notifies() {
     assert_eq!(each(&members["members"], "user"), json!(["ann", "bob"]));
 
     let plain = json!({ "sender": "desk", "client_id": "plain", "body": "hi" });
-    assert_eq!(refusal(&node, "POST", &path, Some(plain)).await, "not_member");
+    assert_eq!(refusal(&node, "POST", &path, Some(plain)).await, "not_a_member");
     delete_user(&node, "desk").await;
     let by_deleted = system(json!({ "sender": "desk" }));
     assert_eq!(refusal(&node, "POST", &path, Some(by_deleted)).await, "forbidden");
@@ -144,7 +146,9 @@ async fn lists_follow_new_names_and_deletions_and_are_for_back_ends_only() {
     assert_eq!(users("prefix=u").await, json!(["u1", "u2", "u30"]));
 
     let mut ids = Vec::new();
-    for (key, name) in [("order-2", "Lamp"), ("order-1", "lamb"), ("order-10", "Rug"), ("ticket", "Late")] {
+    for (key, name) in
+        [("order-2", "Lamp"), ("order-1", "lamb"), ("order-10", "Rug"), ("ticket", "Late")]
+    {
         ids.push(group(&node, &["u1"], json!({ "key": key, "name": name })).await);
     }
     let keys = async |filter| listed(&node, "conversations", filter, "key").await;
@@ -159,10 +163,11 @@ async fn lists_follow_new_names_and_deletions_and_are_for_back_ends_only() {
     for query in ["users?prefix=a&name_prefix=b", "users?after=*", "conversations?limit=0"] {
         assert_eq!(refusal(&node, "GET", &format!("/v1/{query}"), None).await, "bad_request");
     }
-    let long = format!("/v1/users?prefix={}", "x".repeat(129));
+    let long = format!("/v1/users?prefix={}", "x".repeat(65));
     assert_eq!(refusal(&node, "GET", &long, None).await, "too_large");
     for list in ["users", "conversations", "presence?users=u1", "users/u1/presence", "reports"] {
-        let (status, _) = node.http("GET", &format!("/v1/{list}"), Some(&node.token("u1")), None).await;
+        let (status, _) =
+            node.http("GET", &format!("/v1/{list}"), Some(&node.token("u1")), None).await;
         assert_eq!(status, 403, "{list}");
     }
     node.node.shutdown().await;
@@ -173,7 +178,10 @@ async fn presence_is_known_at_every_node_and_last_seen_goes_with_the_user() {
     let (cluster, [leader, near, far]) = cluster().await;
     let (node, before_ms) = (cluster.node(far), cluster.node(leader).node.cluster().unix_ms());
     let presence = async || node.administer("GET", "/v1/users/ann/presence", None).await;
-    assert_eq!(json!([presence().await["online"], presence().await["last_seen_at_ms"]]), json!([false, null]));
+    assert_eq!(
+        json!([presence().await["online"], presence().await["last_seen_at_ms"]]),
+        json!([false, null])
+    );
 
     let ann = cluster.node(near).client("ann", "phone").await;
     eventually("Ann is online", async || presence().await["online"] == true).await;

@@ -2,9 +2,7 @@
 
 use serde_json::json;
 
-use super::{
-    cluster, delete_user, each, group, history, message, node, recall, refused, say,
-};
+use super::{cluster, delete_user, each, group, history, message, node, recall, refused, say};
 use crate::bots::ask;
 use crate::support::{code, eventually};
 
@@ -30,8 +28,14 @@ async fn a_thread_pages_both_ways_and_counts_the_replies_that_are_left() {
     assert_eq!(replies(json!({ "before": 8, "limit": 2 })).await, json!([4, 6]));
     assert_eq!(replies(json!({ "after": 2, "limit": 2 })).await, json!([4, 6]));
     assert_eq!(counts().await, json!([4, 8]));
-    assert_eq!(refused(node, "bob", "send", message(&id, json!({ "thread": 2 }))).await, "bad_request");
-    assert_eq!(refused(node, "bob", "send", message(&id, json!({ "thread": 99 }))).await, "not_found");
+    assert_eq!(
+        refused(node, "bob", "send", message(&id, json!({ "thread": 2 }))).await,
+        "bad_request"
+    );
+    assert_eq!(
+        refused(node, "bob", "send", message(&id, json!({ "thread": 99 }))).await,
+        "not_found"
+    );
 
     recall(node, "bob", &id, 8).await;
     assert_eq!(counts().await, json!([3, 8]));
@@ -43,7 +47,10 @@ async fn a_thread_pages_both_ways_and_counts_the_replies_that_are_left() {
     assert_eq!(counts().await, json!([shown, fleeting]), "{left:?}");
 
     recall(node, "ann", &id, root).await;
-    assert_eq!(refused(node, "bob", "send", message(&id, json!({ "thread": root }))).await, "not_found");
+    assert_eq!(
+        refused(node, "bob", "send", message(&id, json!({ "thread": root }))).await,
+        "not_found"
+    );
     assert_eq!(replies(json!({ "after": 0, "limit": 2 })).await, json!([2, 4]));
 }
 
@@ -80,11 +87,15 @@ async fn anyone_but_the_banned_joins_an_open_channel_and_sees_no_hidden_thread()
     let id = group(&node, &["ann", "eve"], json!({ "terms": terms })).await;
     let root = say(&node, "ann", &id, json!({})).await;
     ask(&node, "bob", "join", join(&id)).await;
-    assert_eq!(refused(&node, "bob", "send", message(&id, json!({ "thread": root }))).await, "not_found");
-    node.administer("PUT", &format!("/v1/conversations/{id}/members/eve/mute"), Some(json!({}))).await;
+    assert_eq!(
+        refused(&node, "bob", "send", message(&id, json!({ "thread": root }))).await,
+        "not_found"
+    );
+    node.administer("PUT", &format!("/v1/conversations/{id}/members/eve/mute"), Some(json!({})))
+        .await;
     ask(&node, "eve", "leave", join(&id)).await;
     ask(&node, "eve", "join", join(&id)).await;
-    assert_eq!(refused(&node, "eve", "send", message(&id, json!({}))).await, "muted");
+    assert_eq!(refused(&node, "eve", "send", message(&id, json!({}))).await, "forbidden");
     node.node.shutdown().await;
 }
 
@@ -101,7 +112,10 @@ async fn a_watched_profile_is_pushed_from_any_node_until_the_watch_ends() {
 
     rename("zoe", "Zoe").await;
     rename("eve", "Eve").await;
-    assert_eq!(bob.push_of("profile").await, json!({ "user": "eve", "profile": { "name": "Eve" } }));
+    assert_eq!(
+        bob.push_of("profile").await,
+        json!({ "user": "eve", "profile": { "name": "Eve" } })
+    );
     delete_user(other, "eve").await;
     assert_eq!(bob.push_of("profile").await, json!({ "user": "eve", "profile": {} }));
 

@@ -15,8 +15,10 @@ async fn open(node: &TestNode) -> Value {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_report_keeps_its_evidence_until_it_is_closed_or_a_party_is_deleted() {
     let node = node().await;
-    let hook = Hook::set(&node, "desk", json!({ "kinds": ["report"] }), |_| (200, String::new())).await;
-    let id = group(&node, &["ann", "bob", "eve"], json!({ "terms": { "history": "joined" } })).await;
+    let hook =
+        Hook::set(&node, "desk", json!({ "kinds": ["report"] }), |_| (200, String::new())).await;
+    let id =
+        group(&node, &["ann", "bob", "eve"], json!({ "terms": { "history": "joined" } })).await;
     let seq = say(&node, "eve", &id, json!({ "body": "buy <b>now</b>" })).await;
     let spam = about(&id, seq, json!({ "reason": "spam" }));
     for user in ["ann", "ann", "bob"] {
@@ -26,7 +28,7 @@ async fn a_report_keeps_its_evidence_until_it_is_closed_or_a_party_is_deleted() 
     ask(&node, "ann", "report", json!({ "user": "eve", "reason": "rude" })).await;
     node.administer("PUT", &format!("/v1/conversations/{id}/members/late"), None).await;
     assert_eq!(refused(&node, "late", "report", spam.clone()).await, "not_found");
-    assert_eq!(refused(&node, "stranger", "report", spam.clone()).await, "not_member");
+    assert_eq!(refused(&node, "stranger", "report", spam.clone()).await, "not_a_member");
     recall(&node, "eve", &id, seq).await;
 
     let reports = open(&node).await;
@@ -58,7 +60,10 @@ async fn reports_are_bounded_and_closing_one_makes_room() {
     let users: Vec<_> = (0..=MAX_OPEN_REPORTS).map(|n| format!("u{n}")).collect();
     group(&node, &Vec::from_iter(users.iter().map(String::as_str)), json!({})).await;
     let report = |user: &str, bytes| json!({ "user": user, "reason": "x".repeat(bytes) });
-    assert_eq!(refused(&node, "ann", "report", report("u0", MAX_REASON_BYTES + 1)).await, "too_large");
+    assert_eq!(
+        refused(&node, "ann", "report", report("u0", MAX_REASON_BYTES + 1)).await,
+        "too_large"
+    );
     for fields in [json!({}), json!({ "user": "u0", "conversation": "g-0-1", "seq": 1 })] {
         assert_eq!(refused(&node, "ann", "report", fields).await, "bad_request");
     }

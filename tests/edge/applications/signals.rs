@@ -1,7 +1,7 @@
 //! Signals reach connected members at any node, in order, and leave no trace.
 
-use roost::service::limits::{MAX_SIGNAL_MEMBERS, SIGNALS_PER_MINUTE};
 use roost_protocol::limits::MAX_SIGNAL_BYTES;
+use roost_service::limits::{MAX_SIGNAL_MEMBERS, SIGNALS_PER_MINUTE};
 use serde_json::{Value, json};
 
 use super::{cluster, group, node, refused, with};
@@ -52,11 +52,12 @@ async fn signals_arrive_in_order_at_other_nodes_and_nowhere_else() {
 async fn a_signal_is_refused_like_a_message_and_past_its_limits() {
     let node = node().await;
     let id = group(&node, &["ann", "bob", "muted"], json!({})).await;
-    node.administer("PUT", &format!("/v1/conversations/{id}/members/muted/mute"), Some(json!({}))).await;
+    node.administer("PUT", &format!("/v1/conversations/{id}/members/muted/mute"), Some(json!({})))
+        .await;
     let long = json!({ "data": { "k": "v".repeat(MAX_SIGNAL_BYTES) } });
     for (user, more, expected) in [
-        ("stranger", json!({}), "not_member"),
-        ("muted", json!({}), "muted"),
+        ("stranger", json!({}), "not_a_member"),
+        ("muted", json!({}), "forbidden"),
         ("ann", json!({ "to": "stranger" }), "not_found"),
         ("ann", long, "too_large"),
     ] {

@@ -84,8 +84,10 @@ async fn members_see_it_grow_and_end_with_one_message_and_one_notification() {
 async fn it_is_interrupted_with_its_text_when_the_bot_dies_with_the_leader() {
     let (mut cluster, [leader, near, far]) = cluster().await;
     let id = group(cluster.node(leader), &["ann", "bot"], json!({})).await;
-    let mut readers =
-        [cluster.node(near).client("ann", "phone").await, cluster.node(far).client("ann", "laptop").await];
+    let mut readers = [
+        cluster.node(near).client("ann", "phone").await,
+        cluster.node(far).client("ann", "laptop").await,
+    ];
     let seq = begin(cluster.node(leader), &id, "").await;
     ask(cluster.node(leader), "bot", "append", piece(&id, seq, 0, "so far")).await;
     for reader in &mut readers {
@@ -97,9 +99,15 @@ async fn it_is_interrupted_with_its_text_when_the_bot_dies_with_the_leader() {
     let path = format!("/v1/conversations/{id}/messages?local=true");
     let stored = async || node.administer("GET", &path, None).await["messages"][0].take();
     eventually("the interruption", async || stored().await["interrupted"] == true).await;
-    assert_eq!(json!([stored().await["body"], stored().await["streaming"]]), json!(["so far", null]));
+    assert_eq!(
+        json!([stored().await["body"], stored().await["streaming"]]),
+        json!(["so far", null])
+    );
     ask(node, "bot", "edit", about(&id, seq, json!({ "client_id": "end", "body": "all" }))).await;
-    assert_eq!(json!([stored().await["body"], stored().await["interrupted"]]), json!(["all", null]));
+    assert_eq!(
+        json!([stored().await["body"], stored().await["interrupted"]]),
+        json!(["all", null])
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -110,10 +118,14 @@ async fn pieces_stop_at_limits_mutes_recalls_and_hidden_history() {
     let append = async |seq, offset, body: &str| {
         ask(&node, "bot", "append", piece(&id, seq, offset, body)).await["offset"].take()
     };
-    let refusal = async |user, offset| refused(&node, user, "append", piece(&id, seq, offset, "x")).await;
-    assert_eq!([append(seq, 1, "b").await, append(seq, 0, "abc").await, append(seq, 9, "gap").await], [2, 3, 3]);
+    let refusal =
+        async |user, offset| refused(&node, user, "append", piece(&id, seq, offset, "x")).await;
+    assert_eq!(
+        [append(seq, 1, "b").await, append(seq, 0, "abc").await, append(seq, 9, "gap").await],
+        [2, 3, 3]
+    );
     assert_eq!(refusal("ann", 3).await, "forbidden");
-    assert_eq!(refused(&node, "eve", "partial", about(&id, seq, json!({}))).await, "not_member");
+    assert_eq!(refused(&node, "eve", "partial", about(&id, seq, json!({}))).await, "not_a_member");
 
     node.administer("PUT", &format!("/v1/conversations/{id}/members/eve"), None).await;
     let mut eve = node.client("eve", "phone").await;
@@ -126,7 +138,7 @@ async fn pieces_stop_at_limits_mutes_recalls_and_hidden_history() {
 
     let mute = format!("/v1/conversations/{id}/members/bot/mute");
     node.administer("PUT", &mute, Some(json!({}))).await;
-    assert_eq!(refusal("bot", 0).await, "muted");
+    assert_eq!(refusal("bot", 0).await, "forbidden");
     node.administer("DELETE", &mute, None).await;
     recall(&node, "bot", &id, seq).await;
     assert_eq!(refusal("bot", 0).await, "not_found");

@@ -7,7 +7,9 @@
 use futures_util::future::try_join_all;
 use roost_storage::command::{Actor, Attempt, Command, Relating, Reply, Revision, Target, Wanted};
 use roost_storage::limits::{MAX_MEMBERS_PER_COMMAND, STREAM_MEMBERS};
-use roost_storage::model::{ConversationId, ConversationKind, DeviceKind, Extras, Retention, UserId};
+use roost_storage::model::{
+    ConversationId, ConversationKind, DeviceKind, Extras, Retention, UserId,
+};
 use roost_storage::note::About;
 use tokio::time::Instant;
 

@@ -185,9 +185,8 @@ fn applications() -> Vec<Case> {
     let end = || in_group("edit", json!({ "seq": "$seq", "client_id": "e-$n", "body": "all" }));
     let report = || in_group("report", json!({ "seq": 1, "reason": "$n" }));
     let (list, close) = (|| http("GET /v1/reports"), || http("DELETE /v1/reports/$report"));
-    let set_join = |join| {
-        http_with("PATCH /v1/conversations/$channel", json!({ "terms": { "join": join } }))
-    };
+    let set_join =
+        |join| http_with("PATCH /v1/conversations/$channel", json!({ "terms": { "join": join } }));
     let order = json!({ "kind": "group", "key": "order-$n", "members": ["ann"] });
     let change = json!({ "data": { "n": "$n" } });
     vec![

@@ -1,0 +1,87 @@
+//! The operations, fields and pushes of `docs/applications.md`, as literals: each survives both encodings.
+
+use bytes::BytesMut;
+use roost_protocol::added::AddedKind;
+use roost_protocol::{AnyAnswer, AnyFrame, AnyKind, Encoding, OperationKind};
+use serde_json::{Value, json};
+
+fn requests() -> Vec<Value> {
+    let id = "g-0-1";
+    vec![
+        json!({ "join": { "conversation": id } }),
+        json!({ "report": { "conversation": id, "seq": 7, "reason": "spam" } }),
+        json!({ "report": { "user": "eve", "reason": "" } }),
+        json!({ "signal": { "conversation": id, "type": "offer", "data": { "sdp": "v=0" }, "to": "bob" } }),
+        json!({ "append": { "conversation": id, "seq": 7, "offset": 3, "body": "好" } }),
+        json!({ "partial": { "conversation": id, "seq": 7 } }),
+        json!({ "send": { "conversation": id, "client_id": "c", "body": "", "thread": 7, "streaming": true } }),
+        json!({ "history": { "conversation": id, "after": 8, "thread": 7 } }),
+        json!({ "edit": { "conversation": id, "seq": 7, "client_id": "c", "data": { "a": "b" } } }),
+        json!({ "edit": { "conversation": id, "seq": 7, "client_id": "c", "body": "so", "interrupted": true } }),
+        json!({ "profiles": { "users": ["ann"], "watch": true } }),
+        json!({ "change_conversation": { "conversation": id, "terms": { "join": "anyone" } } }),
+        json!({ "create_conversation": {
+            "kind": "group", "members": ["ann"], "client_id": "c", "picture": "https://example.com/a.png",
+            "data": { "order": "17" }, "terms": { "add": "admins", "join": "added" },
+        } }),
+    ]
+}
+
+#[test]
+fn every_request_is_written_as_it_was_read() {
+    let mut kinds = Vec::new();
+    for mut request in requests() {
+        request["id"] = 9.into();
+        let read = Encoding::Json.decode_any_request(request.to_string().as_bytes()).unwrap();
+        let [json, packed] = [Encoding::Json, Encoding::MessagePack].map(|encoding| {
+            let mut out = BytesMut::new();
+            encoding.encode_any_request(read.0, &read.1, false, &mut out);
+            out
+        });
+        assert_eq!(serde_json::from_slice::<Value>(&json).unwrap(), request);
+        assert_eq!(Encoding::MessagePack.decode_any_request(&packed).unwrap(), read);
+        kinds.push(read.1.kind());
+    }
+    assert!(AddedKind::ALL.iter().all(|kind| kinds.contains(&(*kind).into())), "{kinds:?}");
+}
+
+/// Reads a node's envelope in both encodings.
+fn read(envelope: &Value, kind: AnyKind) -> AnyFrame {
+    let (json, packed) = (envelope.to_string(), rmp_serde::to_vec_named(envelope).unwrap());
+    let frame = Encoding::Json.decode_any_server(json.as_bytes(), &|_| Some(kind)).unwrap();
+    assert_eq!(Encoding::MessagePack.decode_any_server(&packed, &|_| Some(kind)).unwrap(), frame);
+    frame.unwrap()
+}
+
+#[test]
+fn a_caller_of_the_released_decoder_passes_over_the_new_pushes() {
+    for push in [
+        json!({ "signal": { "conversation": "g", "user": "ann", "device": "d", "type": "t", "data": {} } }),
+        json!({ "piece": { "conversation": "g", "seq": 7, "offset": 3, "body": "好" } }),
+        json!({ "profile": { "user": "ann", "profile": { "name": "Ann" } } }),
+    ] {
+        let AnyFrame::Push(read) = read(&push, AddedKind::Join.into()) else { panic!("{push}") };
+        assert_eq!(serde_json::to_value(read).unwrap(), push);
+        assert_eq!(Encoding::Json.decode_server(push.to_string().as_bytes(), &|_| None), Ok(None));
+    }
+}
+
+#[test]
+fn responses_keep_the_new_fields() {
+    let message = json!({
+        "seq": 7, "sender": "bot", "at_ms": 1, "body": "so", "client_id": "c", "thread": 2, "reply_count": 3,
+        "last_reply": 11, "streaming": true, "interrupted": true, "system": true, "notify": true,
+    });
+    for (kind, ok) in [
+        (AddedKind::Append.into(), json!({ "offset": 6 })),
+        (AddedKind::Partial.into(), json!({ "body": "so far", "streaming": true })),
+        (
+            OperationKind::History.into(),
+            json!({ "messages": [message], "more": false, "applied": 9 }),
+        ),
+    ] {
+        let frame = read(&json!({ "id": 9, "ok": ok }), kind);
+        let AnyFrame::Outcome(9, Ok::<AnyAnswer, _>(answer)) = frame else { panic!("{ok}") };
+        assert_eq!(serde_json::to_value(answer).unwrap(), ok);
+    }
+}
