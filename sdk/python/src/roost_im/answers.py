@@ -7,7 +7,7 @@ from typing import Literal
 
 from roost_im.attachments import FileRef, picture_file
 from roost_im.items import Item
-from roost_im.model import ConversationKind, Json, Member, Message, Terms
+from roost_im.model import ConversationKind, Json, Member, Message, Online, Profile, Terms
 
 Whom = Literal["anyone", "shared", "contacts", "back_end"]
 
@@ -39,6 +39,7 @@ class ConversationInfo:
     banned: list[str]
     # Of many, `members` has the first 5,000; `Backend.members` has all.
     member_count: int
+    key: str | None = None
 
     @property
     def picture_file(self) -> FileRef | None:
@@ -64,7 +65,86 @@ class ConversationInfo:
             found.get("pins", []),
             found.get("banned", []),
             found.get("member_count", len(found["members"])),
+            found.get("key"),
         )
+
+
+@dataclass(frozen=True, slots=True)
+class ConversationEntry:
+    """A conversation in the list of all. `key` is the application's own name for it."""
+
+    id: str
+    kind: ConversationKind
+    key: str | None
+    name: str | None
+    picture: str | None
+    data: Json
+    terms: Terms
+    created_at_ms: int
+    tail: int
+    member_count: int
+
+    @property
+    def picture_file(self) -> FileRef | None:
+        """Its picture, if that is a file to download."""
+        return picture_file(self.picture, conversation=self.id)
+
+    @classmethod
+    def parse(cls, found: Json) -> ConversationEntry:
+        """Takes an element of `conversations`."""
+        named = {one.name: found[one.name] for one in fields(cls)}
+        return cls(**{**named, "terms": Terms.parse(found["terms"])})
+
+
+@dataclass(frozen=True, slots=True)
+class UserEntry:
+    """A user in the list of all. `last_seen_at_ms` is None for one who never connected."""
+
+    id: str
+    profile: Profile
+    suspended: bool
+    last_seen_at_ms: int | None
+
+    @classmethod
+    def parse(cls, found: Json) -> UserEntry:
+        """Takes an element of `users`."""
+        profile = Profile.parse(found["profile"], found["id"])
+        return cls(found["id"], profile, found["suspended"], found["last_seen_at_ms"])
+
+
+@dataclass(frozen=True, slots=True)
+class UserPresence:
+    """Whether a user is online, on which devices, and when it last was, to within a minute."""
+
+    online: bool
+    devices: list[Online]
+    last_seen_at_ms: int | None
+
+    @classmethod
+    def parse(cls, found: Json) -> UserPresence:
+        """Takes what the API says of one user's presence."""
+        devices = [Online(one["device"], one["kind"], one["since_ms"]) for one in found["devices"]]
+        return cls(found["online"], devices, found["last_seen_at_ms"])
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """An open report of a `user`, or of that user's `message`, which is a copy from that time."""
+
+    id: int
+    at_ms: int
+    reporter: str
+    user: str
+    reason: str
+    message: Message | None
+
+    @classmethod
+    def parse(cls, found: Json) -> Report:
+        """Takes an element of `reports`."""
+        copy = found.get("message")
+        message = None if copy is None else Message.parse(found["conversation"], copy)
+        people = (found["reporter"], found["user"])
+        return cls(found["id"], found["at_ms"], *people, found["reason"], message)
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,6 +198,24 @@ class Event:
         """The message that it is about; one that was taken back has no body."""
         found = self.fields.get("message")
         return None if found is None else Message.parse(self.fields["conversation"], found)
+
+    @property
+    def report(self) -> Report | None:
+        """The report of a `report` event."""
+        found = self.fields.get("report")
+        return None if found is None else Report.parse(found)
+
+    @property
+    def user(self) -> str | None:
+        """The user of a `user`, `member` or `relation` event."""
+        user: str | None = self.fields.get("user")
+        return user
+
+    @property
+    def change(self) -> str | None:
+        """What happened to the user or conversation: `profile`, `joined`, `created` and so on."""
+        change: str | None = self.fields.get("change")
+        return change
 
 
 @dataclass(frozen=True, slots=True)

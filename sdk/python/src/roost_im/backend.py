@@ -8,21 +8,26 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import itertools
 import ssl
 import uuid
-from collections.abc import Callable, Coroutine, Iterable, Mapping
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from roost_im.answers import (
+    ConversationEntry,
     ConversationInfo,
     Deletion,
     Event,
     EventsPage,
     Policies,
     QueuePage,
+    Report,
     Token,
+    UserEntry,
+    UserPresence,
     Webhook,
 )
 from roost_im.async_files import AsyncFiles
@@ -48,6 +53,7 @@ from roost_im.model import (
     as_written,
     change_fields,
     content_fields,
+    edit_fields,
     extra_fields,
     given,
 )
@@ -55,6 +61,8 @@ from roost_im.nodes import Addresses
 
 # Direct conversations whose ids are kept, so that a send is one request.
 DIRECT = 10_000
+# Entries of one request for a list, and users of one request for presence.
+PAGE = 100
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -114,19 +122,26 @@ class Backend(Files):
         name: str | None = None,
         ttl_ms: int | None = None,
         client_id: str | None = None,
+        key: str | None = None,
+        picture: str | Attachment | None = None,
+        data: Mapping[str, str] | None = None,
+        terms: Terms | None = None,
     ) -> str:
         """Makes a conversation and returns its id.
 
         The owner is the first member if none is named; `ttl_ms` is each message's lifetime. With a
         `client_id` of one's own the same call gives the same conversation, also in another process.
+        A `key`, such as `order-17`, names a group or channel for as long as that exists: a later
+        call with it returns the same one, and changes nothing.
         """
         wish = given(
             kind=kind,
             members=list(members),
             owner=owner,
-            name=name,
             retention=None if ttl_ms is None else {"ttl_ms": ttl_ms},
             client_id=client_id or uuid.uuid4().hex,
+            key=key,
+            **change_fields(None, name, picture, data, terms),
         )
         return str(self._http.request("POST", path("conversations"), wish)["conversation"])
 
@@ -134,6 +149,57 @@ class Backend(Files):
         """A conversation with all of its members."""
         found = self._http.request("GET", path("conversations", conversation))
         return ConversationInfo.parse(found)
+
+    def find_conversation(self, key: str) -> ConversationEntry | None:
+        """The conversation that was created with this key, if there is one."""
+        return next(map(ConversationEntry.parse, self._all("conversations", key=key)), None)
+
+    def all_conversations(
+        self,
+        *,
+        prefix: str | None = None,
+        key_prefix: str | None = None,
+        name_prefix: str | None = None,
+    ) -> Iterator[ConversationEntry]:
+        """All conversations, or those whose ID, key or name begins so, in that order.
+
+        It takes at most one filter, and reads pages as they are needed.
+        """
+        query = {"prefix": prefix, "key_prefix": key_prefix, "name_prefix": name_prefix}
+        return map(ConversationEntry.parse, self._all("conversations", **query))
+
+    def all_users(
+        self, *, prefix: str | None = None, name_prefix: str | None = None
+    ) -> Iterator[UserEntry]:
+        """All users, or those whose ID or name begins so, in that order.
+
+        It takes at most one filter, and reads pages as they are needed.
+        """
+        return map(UserEntry.parse, self._all("users", prefix=prefix, name_prefix=name_prefix))
+
+    def _all(self, name: str, **filters: str | None) -> Iterator[Json]:
+        """The entries of all pages of a list. A page may be empty although more follow."""
+        after, more = None, True
+        while more:
+            query = {**filters, "after": after, "limit": PAGE}
+            page = self._http.request("GET", path(name), query=query)
+            after, more = page["next"], page["more"]
+            yield from page[name]
+
+    def presence(self, users: Iterable[str]) -> dict[str, UserPresence]:
+        """Whether each of these users is online, and when it was last seen."""
+        wanted = list(dict.fromkeys(users))
+        # Commas separate the IDs of one request.
+        found = {
+            user: self._http.request("GET", path("users", user, "presence"))
+            for user in wanted
+            if "," in user
+        }
+        others = [user for user in wanted if user not in found]
+        for start in range(0, len(others), PAGE):
+            query = {"users": ",".join(others[start : start + PAGE])}
+            found |= self._http.request("GET", path("presence"), query=query)["users"]
+        return {user: UserPresence.parse(found[user]) for user in wanted}
 
     def conversations(
         self,
@@ -238,11 +304,13 @@ class Backend(Files):
         silent: bool = False,
         system: bool = False,
         files: Iterable[File] = (),
+        thread: int | None = None,
     ) -> Sent:
         """Sends in a user's name: `to` another user, or into a `conversation` of the sender.
 
         Neither `silent` nor `system` ones count as unread; in the latter, the application speaks.
         `files` are the sender's uploads, or files of messages that the sender sees.
+        `thread` is the `seq` of the first message of the thread that it is a reply in.
         Once this returns, the message is stored on a majority of the nodes. If it raises
         `Unreachable`, repeat it with the same `client_id`, within a day: it is stored once.
         """
@@ -254,6 +322,7 @@ class Backend(Files):
             content_type=content_type,
             ttl_ms=ttl_ms,
             system=system or None,
+            thread=thread,
             **extra_fields(reply_to, mentions, data, silent),
             **content_fields(body, files),
         )
@@ -271,6 +340,39 @@ class Backend(Files):
         self._direct[sender, to] = made
         return self._send(made, wish)
 
+    def send_system(
+        self,
+        conversation: str,
+        body: str | bytes | None = None,
+        *,
+        sender: str | None = None,
+        notify: bool = False,
+        client_id: str | None = None,
+        content_type: str | None = None,
+        ttl_ms: int | None = None,
+        reply_to: int | None = None,
+        mentions: Iterable[str] = (),
+        data: Mapping[str, str] | None = None,
+        files: Iterable[File] = (),
+        thread: int | None = None,
+    ) -> Sent:
+        """Sends a message of the application. `sender`, `system` by default, need not be a member.
+
+        Only with `notify` does it count as unread and cause a notification.
+        """
+        wish = given(
+            sender=sender,
+            client_id=client_id or uuid.uuid4().hex,
+            content_type=content_type,
+            ttl_ms=ttl_ms,
+            system=True,
+            notify=notify or None,
+            thread=thread,
+            **extra_fields(reply_to, mentions, data, silent=False),
+            **content_fields(body, files),
+        )
+        return self._send(conversation, wish)
+
     def _send(self, conversation: str, wish: Json) -> Sent:
         messages = path("conversations", conversation, "messages")
         return Sent.parse(self._http.request("POST", messages, wish))
@@ -282,14 +384,30 @@ class Backend(Files):
         before: int | None = None,
         after: int | None = None,
         limit: int | None = None,
+        thread: int | None = None,
     ) -> Page[Message]:
-        """The newest messages, the newest `before` one, or the oldest `after` one; ascending."""
-        query = {"before": before, "after": after, "limit": limit}
+        """The newest messages, the newest `before` one, or the oldest `after` one; ascending.
+
+        With `thread`, only the replies in the thread that starts at that message.
+        """
+        query = {"before": before, "after": after, "limit": limit, "thread": thread}
         page = self._http.request(
             "GET", path("conversations", conversation, "messages"), query=query
         )
         messages = [Message.parse(conversation, message) for message in page["messages"]]
         return Page(messages, page["more"])
+
+    def edit_message(
+        self,
+        conversation: str,
+        seq: int,
+        *,
+        body: str | bytes | None = None,
+        data: Mapping[str, str] | None = None,
+    ) -> None:
+        """Gives a message another body, or replaces its `data`, or both, whoever sent it."""
+        wish = {"client_id": uuid.uuid4().hex, **edit_fields(body, data)}
+        self._http.request("PATCH", path("conversations", conversation, "messages", str(seq)), wish)
 
     def recall(self, conversation: str, seq: int) -> None:
         """Takes a message back, whoever sent it."""
@@ -336,6 +454,18 @@ class Backend(Files):
         page = self._http.request("GET", path("events"), query=query, wait_s=wait_s)
         events = [Event(event["id"], event["kind"], event) for event in page["events"]]
         return EventsPage(events, page["next"], page["more"])
+
+    def reports(self) -> Iterator[Report]:
+        """All open reports, the oldest first. It reads pages as they are needed."""
+        return map(Report.parse, self._all("reports"))
+
+    def report(self, id: int) -> Report:  # noqa: A002 - the API's name
+        """An open report. Raises `NotFound` for one that was closed."""
+        return Report.parse(self._http.request("GET", path("reports", str(id))))
+
+    def close_report(self, id: int) -> None:  # noqa: A002 - the API's name
+        """Deletes a report, with its copy of the message. The message itself stays."""
+        self._http.request("DELETE", path("reports", str(id)))
 
     def webhooks(self) -> list[Webhook]:
         """All webhooks. This and what changes them takes an administrator's token."""
@@ -444,6 +574,25 @@ def in_thread(
     return method
 
 
+def each_in_thread(
+    call: Callable[Concatenate[Backend, P], Iterator[R]],
+) -> Callable[Concatenate[AsyncBackend, P], AsyncIterator[R]]:
+    """The same list for `async for`."""
+
+    @functools.wraps(call)
+    async def method(self: AsyncBackend, /, *args: P.args, **kwargs: P.kwargs) -> AsyncIterator[R]:
+        entries, loop = call(self._core, *args, **kwargs), asyncio.get_running_loop()
+
+        def page() -> list[R]:
+            return list(itertools.islice(entries, PAGE))
+
+        while found := await loop.run_in_executor(self._threads, page):
+            for entry in found:
+                yield entry
+
+    return method
+
+
 class AsyncBackend(AsyncFiles):
     """The same calls as `Backend` has, to be awaited. A call that is cancelled may still happen."""
 
@@ -481,6 +630,10 @@ class AsyncBackend(AsyncFiles):
     create_token = in_thread(Backend.create_token)
     create_conversation = in_thread(Backend.create_conversation)
     conversation = in_thread(Backend.conversation)
+    find_conversation = in_thread(Backend.find_conversation)
+    all_conversations = each_in_thread(Backend.all_conversations)
+    all_users = each_in_thread(Backend.all_users)
+    presence = in_thread(Backend.presence)
     conversations = in_thread(Backend.conversations)
     members = in_thread(Backend.members)
     delete_conversation = in_thread(Backend.delete_conversation)
@@ -493,11 +646,16 @@ class AsyncBackend(AsyncFiles):
     mute = in_thread(Backend.mute)
     ban = in_thread(Backend.ban)
     send = in_thread(Backend.send)
+    send_system = in_thread(Backend.send_system)
     history = in_thread(Backend.history)
+    edit_message = in_thread(Backend.edit_message)
     recall = in_thread(Backend.recall)
     act = in_thread(Backend.act)
     queue = in_thread(Backend.queue)
     events = in_thread(Backend.events)
+    reports = each_in_thread(Backend.reports)
+    report = in_thread(Backend.report)
+    close_report = in_thread(Backend.close_report)
     webhooks = in_thread(Backend.webhooks)
     set_webhook = in_thread(Backend.set_webhook)
     renew_webhook_secret = in_thread(Backend.renew_webhook_secret)

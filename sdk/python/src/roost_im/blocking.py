@@ -10,18 +10,28 @@ import functools
 import math
 import ssl
 import threading
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import (
+    AsyncIterator,
+    Callable,
+    Coroutine,
+    Generator,
+    Iterable,
+    Iterator,
+    Mapping,
+)
+from contextlib import suppress
 from os import PathLike
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
-from roost_im.client import AsyncClient
+from roost_im.client import AsyncClient, outgoing
 from roost_im.errors import Closed
 from roost_im.files import Files, Transfers
 from roost_im.http import Http
-from roost_im.items import Delivery, Notice
-from roost_im.model import DeviceKind
+from roost_im.items import Delivery, Notice, Piece, ProfileChange, Signal
+from roost_im.model import DeviceKind, Sent, extra_fields, given
 from roost_im.nodes import Addresses
 from roost_im.store import Store
+from roost_im.streaming import START
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -164,13 +174,63 @@ class Client(Files):
 
     def notices(self) -> Iterator[Notice]:
         """Who types, and which devices of watched users come and go."""
-        notices = self._core.notices()
+        yield from self._each(self._core.notices())
 
-        async def one() -> Notice | None:
-            return await anext(notices, None)
+    def signals(self) -> Iterator[Signal]:
+        """The signals that members send while this device is connected."""
+        return self._each(self._core.signals())
 
-        while (notice := self._wait(one(), None)) is not None:
-            yield notice
+    def profile_changes(self) -> Iterator[ProfileChange]:
+        """The changes of watched profiles, including those made between two connections."""
+        return self._each(self._core.profile_changes())
+
+    def pieces(self) -> Iterator[Piece]:
+        """The pieces of all streaming messages. Some may be lost: `follow` makes up for that."""
+        return self._each(self._core.pieces())
+
+    def follow(self, conversation: str, seq: int) -> Iterator[str]:
+        """A streaming message's whole text so far, each time it changes, until it is stored.
+
+        Raises `NotFound` if the message is recalled.
+        """
+        return self._each(self._core.follow(conversation, seq))
+
+    def _each(self, elements: AsyncIterator[R]) -> Iterator[R]:
+        async def one() -> R | None:
+            return await anext(elements, None)
+
+        while (element := self._wait(one(), None)) is not None:
+            yield element
+
+    def send_stream(
+        self,
+        pieces: Iterable[str],
+        *,
+        to: str | None = None,
+        conversation: str | None = None,
+        client_id: str | None = None,
+        content_type: str | None = None,
+        ttl_ms: int | None = None,
+        reply_to: int | None = None,
+        mentions: Iterable[str] = (),
+        data: Mapping[str, str] | None = None,
+        silent: bool = False,
+        thread: int | None = None,
+    ) -> Sent | None:
+        """Like that of `AsyncClient`. `pieces` is read in this thread, without a timeout."""
+        more = given(content_type=content_type, ttl_ms=ttl_ms, thread=thread)
+        more |= extra_fields(reply_to, mentions, data, silent)
+        start = outgoing(START, to, conversation, client_id, more)
+        stream = self._wait(self._core._stream_of(start), None)
+        try:
+            for piece in pieces:
+                self._wait(stream.write(piece), self._timeout)
+            return self._wait(stream.finish(), self._timeout)
+        finally:
+            with suppress(Closed):
+                self._wait(stream.interrupt(), None)
+            if isinstance(pieces, Generator):
+                pieces.close()
 
     user = waiting(AsyncClient.user)
     send = waiting(AsyncClient.send)
@@ -183,6 +243,8 @@ class Client(Files):
     pin = waiting(AsyncClient.pin)
     read = waiting(AsyncClient.read)
     history = waiting(AsyncClient.history)
+    message = waiting(AsyncClient.message)
+    partial = waiting(AsyncClient.partial)
     conversations = waiting(AsyncClient.conversations)
     conversation = waiting(AsyncClient.conversation)
     unread = waiting(AsyncClient.unread)
@@ -196,16 +258,21 @@ class Client(Files):
     ban = waiting(AsyncClient.ban)
     add_members = waiting(AsyncClient.add_members)
     remove_members = waiting(AsyncClient.remove_members)
+    join = waiting(AsyncClient.join)
     leave = waiting(AsyncClient.leave)
     set_profile = waiting(AsyncClient.set_profile)
     profiles = waiting(AsyncClient.profiles)
     set_relation = waiting(AsyncClient.set_relation)
     relations = waiting(AsyncClient.relations)
     typing = waiting(AsyncClient.typing)
+    signal = waiting(AsyncClient.signal)
+    report = waiting(AsyncClient.report)
     set_push = waiting(AsyncClient.set_push)
     set_notifications = waiting(AsyncClient.set_notifications)
     watch = waiting(AsyncClient.watch)
     unwatch = waiting(AsyncClient.unwatch)
+    watch_profiles = waiting(AsyncClient.watch_profiles)
+    unwatch_profiles = waiting(AsyncClient.unwatch_profiles)
 
 
 async def end_tasks() -> None:

@@ -8,25 +8,35 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import itertools
 import logging
 import re
 import ssl
 from collections import Counter, deque
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import (
+    AsyncIterable,
+    Awaitable,
+    Callable,
+    Generator,
+    Iterable,
+    Iterator,
+    Sequence,
+)
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from os import PathLike
 from typing import TypeVar
 
 from roost_im.attachments import File
 from roost_im.client import AsyncClient
-from roost_im.errors import ClientIdReused, Refused
+from roost_im.errors import ClientIdReused, Refused, Restored
 from roost_im.files import Files, Transfers
 from roost_im.inbox import Ticket
 from roost_im.items import MessageItem
 from roost_im.model import Message
 from roost_im.nodes import Addresses
 from roost_im.store import Store
+from roost_im.streaming import START, Stream
 from roost_im.tokens import TokenSource
 
 log = logging.getLogger("roost_im")
@@ -48,11 +58,16 @@ class Reply:
             raise TypeError("a reply's files are what `upload` returns, or those of a message")
 
 
-Answer = str | bytes | Reply | Iterable[str | bytes | Reply] | None
+Part = str | bytes | Reply
+Parts = Generator[Part, None, object] | AsyncIterable[Part]
+Answer = Part | Iterable[Part] | AsyncIterable[Part] | None
 Handler = Callable[[Message], Answer | Awaitable[Answer]]
 H = TypeVar("H", bound=Handler)
 
 WEEK_S = 7 * 86_400.0
+# A message is acknowledged once it is answered, so other conversations get this many items ahead of
+# a long answer. It is the most that nodes allow.
+WINDOW = 4096
 # The client ids of answers: those of a `Bot`, and those of a webhook.
 OF_A_BOT = re.compile(r"re-\d+-\d+$|bot/")
 
@@ -83,7 +98,9 @@ class Bot(Files):
         Of the answers of other bots in a row, it handles `max_chain` in one conversation; 0 is no
         limit. Any other message there starts the count again.
         """
-        self.client = AsyncClient(nodes, token=token, store=store, device=device, tls=tls)
+        self.client = AsyncClient(
+            nodes, token=token, store=store, device=device, window=WINDOW, tls=tls
+        )
         self._max_age_ms = max_age_s * 1000
         self._max_chain = max_chain
         self._chains: Counter[str] = Counter()
@@ -94,6 +111,9 @@ class Bot(Files):
 
     def on_message(self, handler: H) -> H:
         """Decorates what gets a message and returns the answer: a text or `Reply`, many, or None.
+
+        The texts that a generator yields are streamed as one message. A `Reply` that it yields ends
+        that message, and is one of its own.
 
         It may be `async`. If not, it runs in a thread, and may take its time there as well.
         """
@@ -156,14 +176,32 @@ class Bot(Files):
         lane = self._lanes[conversation]
         while lane:
             item, ticket = lane[0]
-            async with self._places:
-                await self._answer(item)
+            if (message := await self._whole(item.message)) is not None:
+                async with self._places:
+                    await self._answer(replace(item, message=message))
             await self.client.finish(ticket)
             lane.popleft()
         del self._lanes[conversation]
 
+    async def _whole(self, message: Message) -> Message | None:
+        """A message once it has stopped streaming; None if it is gone by then."""
+        if not message.streaming:
+            return message
+        try:
+            async for _ in self.client.follow(message.conversation, message.seq):
+                pass
+            return await self.client.message(message.conversation, message.seq)
+        except (Refused, Restored) as error:
+            self._check_running(error)
+            return None
+
+    def _check_running(self, error: Exception) -> None:
+        """Raises the error if it ended the client, so that the message stays for the next run."""
+        if error is self.client._link.ended_by:
+            raise error
+
     async def _answer(self, item: MessageItem) -> None:
-        place = 0
+        places = itertools.count()
         for handler in self._handlers:
             try:
                 answers = await ask(handler, item.message)
@@ -171,14 +209,43 @@ class Bot(Files):
                 # One message that a handler cannot take must not keep the others waiting.
                 log.exception("a handler failed at message %d of %s", *where(item))
                 continue
-            for answer in answers:
-                try:
-                    await self.client.answer(item, place, answer.body, answer.files)
-                except ClientIdReused:
-                    log.info("message %d of %s was answered before, in other words", *where(item))
-                except Refused as error:
-                    log.warning("no answer to message %d of %s: %s", *where(item), error)
-                place += 1
+            if isinstance(answers, list):
+                for answer in answers:
+                    await self._reply(item, next(places), answer)
+            else:
+                await self._stream(item, places, answers)
+
+    async def _reply(self, item: MessageItem, place: int, reply: Reply) -> None:
+        try:
+            await self.client.answer(item, place, reply.body, reply.files)
+        except (Refused, Restored) as error:
+            self._refused(item, error)
+
+    async def _stream(self, item: MessageItem, places: Iterator[int], parts: Parts) -> None:
+        stream = Stream(self.client._link, lambda: self.client._answer(item, next(places), START))
+
+        async def write(part: Part) -> None:
+            if isinstance(part, str):
+                await stream.write(part)
+            else:
+                reply = as_reply(part)
+                await stream.finish()
+                await self._reply(item, next(places), reply)
+
+        try:
+            await stream.write_all(parts, write)
+        except (Refused, Restored) as error:
+            self._refused(item, error)
+        except Exception as error:
+            self._check_running(error)
+            log.exception("a handler failed at message %d of %s", *where(item))
+
+    def _refused(self, item: MessageItem, error: Refused | Restored) -> None:
+        self._check_running(error)
+        if isinstance(error, ClientIdReused):
+            log.info("message %d of %s was answered before, in other words", *where(item))
+        else:
+            log.warning("no answer to message %d of %s: %s", *where(item), error)
 
 
 def where(item: MessageItem) -> tuple[int, str]:
@@ -186,18 +253,25 @@ def where(item: MessageItem) -> tuple[int, str]:
     return item.message.seq, item.message.conversation
 
 
-async def ask(handler: Handler, message: Message) -> list[Reply]:
-    """What a handler answers to a message."""
-    if inspect.iscoroutinefunction(handler):
-        answer = await handler(message)
+async def ask(handler: Handler, message: Message) -> list[Reply] | Parts:
+    """What a handler answers to a message: a list of replies, or a generator to stream."""
+    lazy = (inspect.iscoroutinefunction, inspect.isasyncgenfunction, inspect.isgeneratorfunction)
+    if any(is_lazy(handler) for is_lazy in lazy):
+        answer = handler(message)
     else:
         answer = await asyncio.to_thread(handler, message)
-        if inspect.isawaitable(answer):
-            answer = await answer
+    if isinstance(answer, Awaitable):
+        answer = await answer
     if answer is None:
         return []
-    answers = [answer] if isinstance(answer, str | bytes | Reply) else list(answer)
-    for one in answers:
-        if not isinstance(one, str | bytes | Reply):
-            raise TypeError(f"an answer is a text, bytes or a `Reply`, not {one!r}")
-    return [one if isinstance(one, Reply) else Reply(one) for one in answers]
+    if isinstance(answer, Generator | AsyncIterable):
+        return answer
+    answers = [answer] if isinstance(answer, str | bytes | Reply) else answer
+    return [as_reply(one) for one in answers]
+
+
+def as_reply(answer: Part) -> Reply:
+    """One answer of a handler as a `Reply`."""
+    if not isinstance(answer, str | bytes | Reply):
+        raise TypeError(f"an answer is a text, bytes or a `Reply`, not {answer!r}")
+    return answer if isinstance(answer, Reply) else Reply(answer)

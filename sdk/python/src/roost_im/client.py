@@ -7,7 +7,14 @@ import math
 import ssl
 import threading
 import uuid
-from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterable,
+    AsyncIterator,
+    Coroutine,
+    Iterable,
+    Mapping,
+)
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from os import PathLike
@@ -15,18 +22,20 @@ from typing import Any
 
 from roost_im.async_files import AsyncFiles
 from roost_im.attachments import File
-from roost_im.errors import Closed, Refused, RoostError, StoreMismatch
+from roost_im.errors import ClientIdReused, Closed, NotFound, Refused, RoostError, StoreMismatch
 from roost_im.files import Transfers
 from roost_im.http import Http
 from roost_im.inbox import Inbox, Ticket
-from roost_im.items import Delivery, MessageItem, Notice
+from roost_im.items import Delivery, MessageItem, Notice, Piece, ProfileChange, Signal
 from roost_im.link import Link
-from roost_im.model import DeviceKind, Json, Sent, content_fields, extra_fields, given
+from roost_im.live import Live
+from roost_im.model import DeviceKind, Json, Profile, Sent, content_fields, extra_fields, given
 from roost_im.nodes import Addresses, Nodes
 from roost_im.notices import Devices, Notices
 from roost_im.operations import Operations
 from roost_im.outbox import Outbox, noticed
 from roost_im.store import Keeper, MemoryStore, Outgoing, SqliteStore, Store
+from roost_im.streaming import START, Stream
 from roost_im.tokens import AsyncTokens, TokenSource, for_threads
 
 # An acknowledgement waits this long for further items, and for its answer when the client ends.
@@ -106,6 +115,7 @@ class AsyncClient(Operations, AsyncFiles):
         self._link = Link(self._nodes, AsyncTokens(self._token), self, self._tls)
         self._link.applied = position.applied if position else 0
         self._notices = Notices(self._link)
+        self._live = Live(self._link)
         self._outbox = Outbox(self._link, self._keeper)
         await self._outbox.load()
         self._spawn(self._acknowledge())
@@ -172,9 +182,11 @@ class AsyncClient(Operations, AsyncFiles):
         else:
             self._inbox.connected(answer)
         self._spawn(self._watch_again())
+        self._spawn(self._watch_profiles_again())
 
     def pushed(self, push: Json) -> None:
         """See `link.Session`."""
+        self._live.pushed(push)
         if (items := push.get("items")) is None:
             self._notices.pushed(push)
             return
@@ -185,10 +197,15 @@ class AsyncClient(Operations, AsyncFiles):
         """See `link.Session`."""
         self._inbox.stop(error)
         self._notices.stop(error)
+        self._live.stop()
 
     async def _watch_again(self) -> None:
         with suppress(RoostError):
             await self._notices.watch_again()
+
+    async def _watch_profiles_again(self) -> None:
+        with suppress(RoostError):
+            await self._live.watch_again()
 
     async def _acknowledge(self) -> None:
         """Tells the node how far the consumer is: a few times a second, and each half window."""
@@ -219,10 +236,24 @@ class AsyncClient(Operations, AsyncFiles):
     async def answer(
         self, item: MessageItem, place: int, body: str | bytes, files: Iterable[File] = ()
     ) -> Sent:
-        """Answers a message once, however often this is called: in its name, with its `place`."""
-        fields = {"conversation": item.message.conversation, **content_fields(body, files)}
+        """Answers a message once, however often this is called: in its name, with its `place`.
+
+        The answer to a message in a thread goes to that thread.
+        """
+        return await self._answer(item, place, content_fields(body, files))
+
+    async def _answer(self, item: MessageItem, place: int, content: Json) -> Sent:
+        fields = {"conversation": item.message.conversation, **content}
         # A process before this one may have sent it, at the earliest when the question came.
-        message = Outgoing(f"re-{item.seq}-{place}", fields, item.message.at_ms)
+        client_id, tried_ms = f"re-{item.seq}-{place}", item.message.at_ms
+        if item.message.thread is not None:
+            # If the thread's first message is gone or hidden, the answer is outside the thread.
+            with suppress(NotFound, ClientIdReused):
+                in_thread = {**fields, "thread": item.message.thread}
+                return await self._send(Outgoing(client_id, in_thread, tried_ms))
+        return await self._send(Outgoing(client_id, fields, tried_ms))
+
+    async def _send(self, message: Outgoing) -> Sent:
         return await asyncio.shield(await self._outbox.add(message))
 
     # What the application asks.
@@ -263,6 +294,25 @@ class AsyncClient(Operations, AsyncFiles):
         """Who types, and which devices of watched users come and go."""
         return self._notices.follow()
 
+    def signals(self) -> AsyncIterator[Signal]:
+        """The signals that members send while this device is connected."""
+        return self._live.signals.read()
+
+    def profile_changes(self) -> AsyncIterator[ProfileChange]:
+        """The changes of watched profiles, including those made between two connections."""
+        return self._live.profile_changes.read()
+
+    def pieces(self) -> AsyncIterator[Piece]:
+        """The pieces of all streaming messages. Some may be lost: `follow` makes up for that."""
+        return self._live.pieces.read()
+
+    def follow(self, conversation: str, seq: int) -> AsyncGenerator[str, None]:
+        """A streaming message's whole text so far, each time it changes, until it is stored.
+
+        Raises `NotFound` if the message is recalled.
+        """
+        return self._live.follow(conversation, seq)
+
     async def send(
         self,
         body: str | bytes | None = None,
@@ -277,18 +327,49 @@ class AsyncClient(Operations, AsyncFiles):
         data: Mapping[str, str] | None = None,
         silent: bool = False,
         files: Iterable[File] = (),
+        thread: int | None = None,
     ) -> Sent:
         """Sends `to` a user or into a `conversation`, and waits until it is stored.
 
         `reply_to` is the `seq` of the message that it answers, `data` the application's own, and a
         `silent` one neither counts as unread nor is notified of. `files` are the user's uploads, or
         files of other messages, which are forwarded; with any, `body` may be left out.
+        `thread` is the `seq` of the first message of the thread that it is a reply in.
         Who stops waiting does not stop the message: it goes on its way.
         """
-        more = given(content_type=content_type, ttl_ms=ttl_ms)
+        more = given(content_type=content_type, ttl_ms=ttl_ms, thread=thread)
         more |= extra_fields(reply_to, mentions, data, silent)
         message = outgoing(content_fields(body, files), to, conversation, client_id, more)
-        return await asyncio.shield(await self._outbox.add(message))
+        return await self._send(message)
+
+    async def send_stream(
+        self,
+        pieces: Iterable[str] | AsyncIterable[str],
+        *,
+        to: str | None = None,
+        conversation: str | None = None,
+        client_id: str | None = None,
+        content_type: str | None = None,
+        ttl_ms: int | None = None,
+        reply_to: int | None = None,
+        mentions: Iterable[str] = (),
+        data: Mapping[str, str] | None = None,
+        silent: bool = False,
+        thread: int | None = None,
+    ) -> Sent | None:
+        """Sends one message that members see grow; None if `pieces` has no text.
+
+        A plain iterable is read in a thread, so it may block. If it raises, the call is cancelled
+        or the text passes 64 KiB (`TooLarge`), the message is marked as interrupted. The same
+        `client_id` again completes that message. A recall stops `pieces`, and raises `NotFound`.
+        """
+        more = given(content_type=content_type, ttl_ms=ttl_ms, thread=thread)
+        more |= extra_fields(reply_to, mentions, data, silent)
+        stream = await self._stream_of(outgoing(START, to, conversation, client_id, more))
+        return await stream.write_all(pieces, stream.write)
+
+    async def _stream_of(self, start: Outgoing) -> Stream:
+        return Stream(self._link, lambda: self._send(start))
 
     async def post(
         self,
@@ -304,9 +385,10 @@ class AsyncClient(Operations, AsyncFiles):
         data: Mapping[str, str] | None = None,
         silent: bool = False,
         files: Iterable[File] = (),
+        thread: int | None = None,
     ) -> str:
         """Like `send`, but returns the `client_id` once the store has the message."""
-        more = given(content_type=content_type, ttl_ms=ttl_ms)
+        more = given(content_type=content_type, ttl_ms=ttl_ms, thread=thread)
         more |= extra_fields(reply_to, mentions, data, silent)
         message = outgoing(content_fields(body, files), to, conversation, client_id, more)
         (await self._outbox.add(message)).add_done_callback(noticed)
@@ -323,6 +405,14 @@ class AsyncClient(Operations, AsyncFiles):
     async def unwatch(self) -> None:
         """Watches nobody any more."""
         await self._notices.unwatch()
+
+    async def watch_profiles(self, users: Iterable[str]) -> dict[str, Profile]:
+        """Like `profiles`, and `profile_changes()` reports their changes from now on."""
+        return await self._live.watch(users)
+
+    async def unwatch_profiles(self) -> None:
+        """Watches no profiles any more."""
+        await self._live.unwatch()
 
 
 def outgoing(

@@ -6,10 +6,11 @@ what a device missed. Match on the class, or on `kind`.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from roost_im.model import DeviceKind, Json, Message, Relation
+from roost_im.model import DeviceKind, Json, Message, Profile, Relation
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,7 +25,7 @@ class MessageItem:
 
 @dataclass(frozen=True, slots=True)
 class EditItem:
-    """A message has another body. It may be one that was never seen before."""
+    """A message has another body or data, or stopped streaming. It may not have come before."""
 
     seq: int
     message: Message
@@ -173,6 +174,51 @@ class Presence:
 
 
 Notice = Typing | Presence
+
+
+@dataclass(frozen=True, slots=True)
+class Signal:
+    """A member sent a signal. It has no `device` if a backend sent it for the user."""
+
+    conversation: str
+    user: str
+    device: str | None
+    type: str
+    data: Mapping[str, str] = field(hash=False)
+
+    @classmethod
+    def parse(cls, found: Json) -> Signal:
+        """Takes a `signal` push."""
+        sender = (found["user"], found.get("device"))
+        return cls(found["conversation"], *sender, found["type"], found["data"])
+
+
+@dataclass(frozen=True, slots=True)
+class Piece:
+    """A streaming message grew by `text`, which begins `offset` bytes of UTF-8 into it."""
+
+    conversation: str
+    seq: int
+    offset: int
+    text: str
+
+    @classmethod
+    def parse(cls, found: Json) -> Piece:
+        """Takes a `piece` push."""
+        return cls(found["conversation"], found["seq"], found["offset"], found["body"])
+
+
+@dataclass(frozen=True, slots=True)
+class ProfileChange:
+    """A watched user has another profile. A deleted user's is empty."""
+
+    user: str
+    profile: Profile
+
+    @classmethod
+    def parse(cls, found: Json) -> ProfileChange:
+        """Takes a `profile` push."""
+        return cls(found["user"], Profile.parse(found["profile"], found["user"]))
 
 
 def parse_item(item: Json) -> Item:

@@ -20,6 +20,7 @@ from roost_im.errors import (
     Restored,
     RoostError,
     Unauthorized,
+    Unreachable,
 )
 from roost_im.model import Json
 from roost_im.nodes import Node, Nodes
@@ -110,6 +111,14 @@ class Link:
         while (answer := await self.attempt(operation, fields, waits, life)) is None:
             pass
         return answer
+
+    async def once(self, operation: str, fields: Json) -> Json:
+        """Asks once, when there is a connection. Raises `Unreachable` if that ends meanwhile."""
+        connection = await self.connection()
+        try:
+            return await connection.request(operation, fields)
+        except Lost as lost:
+            raise Unreachable(f"the connection ended before the response: {lost}") from lost
 
     async def renew(self) -> None:
         """Connects anew, as `Session.resume` says by now."""

@@ -53,6 +53,11 @@ Operation = Literal[
     "profiles",
     "set_relation",
     "relations",
+    "join",
+    "report",
+    "signal",
+    "append",
+    "partial",
 ]
 
 
@@ -85,6 +90,14 @@ def content_fields(body: str | bytes | None, files: Iterable[File]) -> dict[str,
     if body is None and not attached:
         raise TypeError("a message needs a `body` or `files`")
     return {**body_fields("" if body is None else body), **given(files=attached or None)}
+
+
+def edit_fields(body: str | bytes | None, data: Mapping[str, str] | None) -> dict[str, Any]:
+    """What changes a message, as requests have it."""
+    if body is None and data is None:
+        raise TypeError("an edit needs a `body` or `data`")
+    fields = {} if body is None else body_fields(body)
+    return {**fields, **given(data=None if data is None else dict(data))}
 
 
 def picture_field(picture: str | Attachment | None) -> str | None:
@@ -127,7 +140,11 @@ class Message:
     """A message. `seq` counts within its conversation, and `reply_to` is that of another one.
 
     `silent` ones are neither unread nor notified of. Nor are `system` ones, where the application
-    speaks and not the sender.
+    speaks and not the sender, unless they have `notify`.
+
+    A reply in a thread has the `seq` of the thread's first message as `thread`, and that one has
+    `reply_count` and `last_reply`. The text of a `streaming` message is still arriving; that of an
+    `interrupted` one stopped before it was complete.
     """
 
     conversation: str
@@ -146,6 +163,12 @@ class Message:
     system: bool = False
     reactions: tuple[Reaction, ...] = ()
     files: tuple[Attachment, ...] = ()
+    thread: int | None = None
+    reply_count: int = 0
+    last_reply: int | None = None
+    streaming: bool = False
+    interrupted: bool = False
+    notify: bool = False
 
     @property
     def text(self) -> str:
@@ -183,7 +206,21 @@ class Message:
                 Attachment.parse(one, conversation, message["seq"])
                 for one in message.get("files", ())
             ),
+            message.get("thread"),
+            message.get("reply_count", 0),
+            message.get("last_reply"),
+            message.get("streaming", False),
+            message.get("interrupted", False),
+            message.get("notify", False),
         )
+
+
+@dataclass(frozen=True, slots=True)
+class PartialText:
+    """The text that a message has so far. While it is `streaming`, more may follow."""
+
+    text: str
+    streaming: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -215,18 +252,19 @@ class Terms:
 
     `change` is what it shows, and which messages are pinned; `history` is what newcomers see: all,
     or what is said after they joined. What is None goes by the conversation's kind, or stays as it
-    is where terms are changed.
+    is where terms are changed. With `join="anyone"`, users may join by themselves.
     """
 
     write: Who | None = None
     add: Who | None = None
     change: Who | None = None
     history: Literal["all", "joined"] | None = None
+    join: Literal["added", "anyone"] | None = None
 
     @classmethod
     def parse(cls, found: Json) -> Terms:
         """Takes a `terms` object."""
-        return cls(found.get("write"), found.get("add"), found.get("change"), found.get("history"))
+        return cls(*(found.get(name) for name in ("write", "add", "change", "history", "join")))
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,6 +15,7 @@ from roost_im.model import (
     Member,
     Message,
     Page,
+    PartialText,
     Profile,
     Reacting,
     Relation,
@@ -22,8 +23,8 @@ from roost_im.model import (
     Role,
     Terms,
     as_written,
-    body_fields,
     change_fields,
+    edit_fields,
     given,
     picture_field,
 )
@@ -35,14 +36,21 @@ PROFILES_THAT_FIT = 32
 
 
 class Operations:
-    """Each call is repeated until a node answers it."""
+    """Each call is repeated until a node answers it, except `signal`."""
 
     _link: Link
 
-    async def edit(self, conversation: str, seq: int, body: str | bytes) -> None:
-        """Gives a message of one's own another body."""
+    async def edit(
+        self,
+        conversation: str,
+        seq: int,
+        body: str | bytes | None = None,
+        *,
+        data: Mapping[str, str] | None = None,
+    ) -> None:
+        """Gives a message of one's own another body, or replaces its `data`, or both."""
         fields = {"conversation": conversation, "seq": seq, "client_id": uuid.uuid4().hex}
-        await self._link.call("edit", {**fields, **body_fields(body)}, sequences=True)
+        await self._link.call("edit", {**fields, **edit_fields(body, data)}, sequences=True)
 
     async def recall(self, conversation: str, seq: int) -> None:
         """Takes a message back: nobody is shown its body from then on."""
@@ -80,12 +88,26 @@ class Operations:
         before: int | None = None,
         after: int | None = None,
         limit: int | None = None,
+        thread: int | None = None,
     ) -> Page[Message]:
-        """The newest messages, the newest `before` one, or the oldest `after` one; ascending."""
-        wish = given(conversation=conversation, before=before, after=after, limit=limit)
-        ok = await self._link.call("history", wish)
+        """The newest messages, the newest `before` one, or the oldest `after` one; ascending.
+
+        With `thread`, only the replies in the thread that starts at that message.
+        """
+        wish = given(before=before, after=after, limit=limit, thread=thread)
+        ok = await self._link.call("history", {"conversation": conversation, **wish})
         messages = [Message.parse(conversation, message) for message in ok["messages"]]
         return Page(messages, ok["more"])
+
+    async def message(self, conversation: str, seq: int) -> Message | None:
+        """One message, such as a quoted one; None if it is gone or hidden from the user."""
+        return await read_message(self._link, conversation, seq)
+
+    async def partial(self, conversation: str, seq: int) -> PartialText:
+        """The text that a streaming message has so far, or the stored text of any other."""
+        fields = {"conversation": conversation, "seq": seq}
+        ok = await self._link.call("partial", fields, sequences=True)
+        return PartialText(ok["body"], ok["streaming"])
 
     async def conversations(
         self, *, after: str | None = None, limit: int | None = None, newest_first: bool = False
@@ -139,14 +161,17 @@ class Operations:
         kind: ConversationKind = "group",
         name: str | None = None,
         ttl_ms: int | None = None,
+        picture: str | Attachment | None = None,
+        data: Mapping[str, str] | None = None,
+        terms: Terms | None = None,
     ) -> str:
         """Makes a conversation, owned by this user, and returns its id."""
         wish = given(
             kind=kind,
             members=list(members),
-            name=name,
             retention=None if ttl_ms is None else {"ttl_ms": ttl_ms},
             client_id=uuid.uuid4().hex,
+            **change_fields(None, name, picture, data, terms),
         )
         return str((await self._link.call("create_conversation", wish))["conversation"])
 
@@ -201,6 +226,10 @@ class Operations:
         fields = {"conversation": conversation, "members": list(users)}
         return int((await self._link.call(operation, fields))["members"])
 
+    async def join(self, conversation: str) -> int:
+        """Joins a group or channel that is open to anyone; returns how many members there are."""
+        return int((await self._link.call("join", {"conversation": conversation}))["members"])
+
     async def leave(self, conversation: str) -> None:
         """Leaves a conversation."""
         await self._link.call("leave", {"conversation": conversation})
@@ -219,20 +248,7 @@ class Operations:
 
     async def profiles(self, users: Iterable[str]) -> dict[str, Profile]:
         """What users show of themselves; those who show nothing are left out."""
-        wanted = list(users)
-        found: dict[str, Profile] = {}
-        start, size = 0, PROFILES
-        while start < len(wanted):
-            try:
-                ok = await self._link.call("profiles", {"users": wanted[start : start + size]})
-            except TooLarge:
-                if size == PROFILES_THAT_FIT:
-                    raise
-                size = PROFILES_THAT_FIT
-                continue
-            start += size
-            found |= {user: Profile.parse(profile, user) for user, profile in ok.items()}
-        return found
+        return await read_profiles(self._link, list(users))
 
     async def set_relation(
         self,
@@ -263,6 +279,34 @@ class Operations:
         """Says that the user types: repeat it every few seconds."""
         await self._link.call("typing", {"conversation": conversation})
 
+    async def signal(
+        self,
+        conversation: str,
+        type: str,  # noqa: A002 - the protocol's name
+        data: Mapping[str, str] | None = None,
+        *,
+        to: str | None = None,
+    ) -> None:
+        """Tells the members' connected devices, or only those of `to`, something that is not kept.
+
+        It is sent at most once: it raises `Busy` past the rate limit, and `Unreachable` if the
+        connection ends before the response.
+        """
+        fields = given(conversation=conversation, type=type, data=dict(data or {}), to=to)
+        await self._link.once("signal", fields)
+
+    async def report(
+        self,
+        conversation: str | None = None,
+        seq: int | None = None,
+        *,
+        user: str | None = None,
+        reason: str | None = None,
+    ) -> None:
+        """Reports a message, or else a `user`, to the moderators."""
+        fields = given(conversation=conversation, seq=seq, user=user, reason=reason)
+        await self._link.call("report", fields, sequences=seq is not None)
+
     async def set_push(self, token: str | None, *, service: str | None = None) -> None:
         """Says how this device is notified while it is away.
 
@@ -280,3 +324,28 @@ class Operations:
         """
         wish = given(conversation=conversation, on=on, mentions=mentions or None)
         await self._link.call("set_notifications", wish)
+
+
+async def read_message(link: Link, conversation: str, seq: int) -> Message | None:
+    """One message, if the user sees it."""
+    wish = {"conversation": conversation, "before": seq + 1, "limit": 1}
+    found = (await link.call("history", wish, sequences=True))["messages"]
+    return next((Message.parse(conversation, one) for one in found if one["seq"] == seq), None)
+
+
+async def read_profiles(link: Link, users: list[str], *, watch: bool = False) -> dict[str, Profile]:
+    """The profiles of any number of users, in as many requests as that takes."""
+    found: dict[str, Profile] = {}
+    start, size = 0, PROFILES
+    while start < len(users):
+        try:
+            wish = given(users=users[start : start + size], watch=watch or None)
+            ok = await link.call("profiles", wish)
+        except TooLarge:
+            if size == PROFILES_THAT_FIT:
+                raise
+            size = PROFILES_THAT_FIT
+            continue
+        start += size
+        found |= {user: Profile.parse(profile, user) for user, profile in ok.items()}
+    return found

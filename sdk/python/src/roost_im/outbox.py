@@ -55,7 +55,7 @@ class Outbox:
             message = self._tried(message)
         life = self._link.life
         await self._keeper.run(self._keeper.store.put, message)
-        if life != self._link.life and "reply_to" in message.fields:
+        if life != self._link.life and is_reply(message):
             self._stale.add(message.client_id)
         self._enqueue(message)
         return answer
@@ -87,7 +87,7 @@ class Outbox:
     def restored(self) -> list[str]:
         """Gives up the waiting replies, whose `reply_to` may be another message now; their ids."""
         waiting = (message for lane in self._lanes.values() for message in lane)
-        replies = [message.client_id for message in waiting if "reply_to" in message.fields]
+        replies = [message.client_id for message in waiting if is_reply(message)]
         self._stale.update(replies)
         return replies
 
@@ -134,8 +134,9 @@ class Outbox:
             await self._link.connection()
             message = lane[0]
             if message.client_id in self._stale:
-                raise Restored("the cluster was restored from a backup: `reply_to` is out of date")
-            life = self._link.life if "reply_to" in message.fields else None
+                name = "reply_to" if "reply_to" in message.fields else "thread"
+                raise Restored(f"the cluster was restored from a backup: `{name}` is out of date")
+            life = self._link.life if is_reply(message) else None
             if message.tried_ms is None:
                 message = lane[0] = self._tried(message)
                 await self._keeper.run(self._keeper.store.put, message)
@@ -160,6 +161,11 @@ class Outbox:
             answer.set_result(result)
         else:
             answer.set_exception(result)
+
+
+def is_reply(message: Outgoing) -> bool:
+    """Whether a message names another one by its `seq`."""
+    return "reply_to" in message.fields or "thread" in message.fields
 
 
 def noticed(answer: asyncio.Future[Sent]) -> None:

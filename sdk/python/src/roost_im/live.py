@@ -1,0 +1,159 @@
+"""Signals, pieces of streamed messages and changes of profiles: pushed once, and not stored."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter, deque
+from collections.abc import AsyncGenerator, AsyncIterator, Iterable
+from typing import Generic, TypeVar
+
+from roost_im.items import Piece, ProfileChange, Signal
+from roost_im.link import Link
+from roost_im.model import Json, Profile
+from roost_im.operations import read_profiles
+
+T = TypeVar("T")
+
+# A reader that falls further behind misses the oldest.
+KEPT = 1000
+KEPT_PIECES = 256
+# Without a piece for this long, the text is read: large conversations get no pieces.
+POLL_S = 3.0
+
+
+class Mailbox(Generic[T]):
+    """The pushes of one kind that have not been read."""
+
+    def __init__(self, size: int) -> None:
+        self._waiting: deque[T] = deque(maxlen=size)
+        self._news = asyncio.Event()
+        self._stopped = False
+
+    def put(self, push: T) -> None:
+        """Keeps a push for the reader."""
+        self._waiting.append(push)
+        self._news.set()
+
+    def stop(self) -> None:
+        """Nothing comes any more."""
+        self._stopped = True
+        self._news.set()
+
+    async def read(self) -> AsyncIterator[T]:
+        """Each push as it comes."""
+        while self._waiting or not self._stopped:
+            if self._waiting:
+                yield self._waiting.popleft()
+            else:
+                self._news.clear()
+                await self._news.wait()
+
+
+class Live:
+    """Receives them on whichever connection there is."""
+
+    def __init__(self, link: Link) -> None:
+        self._link = link
+        self.signals: Mailbox[Signal] = Mailbox(KEPT)
+        self.pieces: Mailbox[Piece] = Mailbox(KEPT_PIECES)
+        self.profile_changes: Mailbox[ProfileChange] = Mailbox(KEPT)
+        # The watched users' profiles; None until the first is known.
+        self._profiles: dict[str, Profile | None] = {}
+        self._profile_pushes: Counter[str] = Counter()
+        # Who follows which message. None tells a follower to read the text again.
+        self._followers: dict[asyncio.Queue[Piece | None], tuple[str, int]] = {}
+
+    def pushed(self, push: Json) -> None:
+        """Takes any push."""
+        if signal := push.get("signal"):
+            self.signals.put(Signal.parse(signal))
+        elif found := push.get("piece"):
+            piece = Piece.parse(found)
+            self.pieces.put(piece)
+            self._tell((piece.conversation, piece.seq), piece)
+        elif changed := push.get("profile"):
+            change = ProfileChange.parse(changed)
+            if change.user in self._profiles:
+                self._profile_pushes[change.user] += 1
+                self._note(change)
+        elif self._followers and (items := push.get("items")):
+            for item in items["items"]:
+                if item["kind"] in {"edit", "recall"} and "message" in item:
+                    self._tell((item["conversation"], item["message"]["seq"]), None)
+
+    def stop(self) -> None:
+        """Nothing comes any more."""
+        for mailbox in (self.signals, self.pieces, self.profile_changes):
+            mailbox.stop()
+        for follower in self._followers:
+            follower.put_nowait(None)
+
+    async def watch(self, users: Iterable[str]) -> dict[str, Profile]:
+        """The profiles that are not empty; from now on, changes are reported."""
+        wanted = list(users)
+        new = [user for user in wanted if user not in self._profiles]
+        self._profiles |= dict.fromkeys(new)
+        try:
+            await self._read(wanted)
+        except BaseException:
+            for user in new:
+                self._profiles.pop(user, None)
+            raise
+        known = ((user, self._profiles.get(user)) for user in wanted)
+        return {user: one for user, one in known if one is not None and one != Profile()}
+
+    async def watch_again(self) -> None:
+        """After a new connection, which watches nobody; reports what changed meanwhile."""
+        await self._read(list(self._profiles))
+
+    async def unwatch(self) -> None:
+        """Ends all watches of profiles."""
+        self._profiles.clear()
+        self._profile_pushes.clear()
+        await self._link.call("profiles", {"users": [], "watch": True})
+
+    async def _read(self, users: list[str]) -> None:
+        pushes = [self._profile_pushes[user] for user in users]
+        found = await read_profiles(self._link, users, watch=True)
+        for user, before in zip(users, pushes, strict=True):
+            # A push that came meanwhile may be newer than the response.
+            if user in self._profiles and self._profile_pushes[user] == before:
+                self._note(ProfileChange(user, found.get(user, Profile())))
+
+    def _note(self, change: ProfileChange) -> None:
+        if self._profiles[change.user] not in (None, change.profile):
+            self.profile_changes.put(change)
+        self._profiles[change.user] = change.profile
+
+    def _tell(self, message: tuple[str, int], piece: Piece | None) -> None:
+        for follower, followed in self._followers.items():
+            if followed == message:
+                follower.put_nowait(piece)
+
+    async def follow(self, conversation: str, seq: int) -> AsyncGenerator[str, None]:
+        """A message's whole text each time it grows, and at last the stored one."""
+        news: asyncio.Queue[Piece | None] = asyncio.Queue()
+        self._followers[news] = (conversation, seq)
+        text, piece, streaming = b"", None, True
+        try:
+            while True:
+                before = text
+                if piece is not None and piece.offset <= len(text):
+                    text += piece.text.encode()[len(text) - piece.offset :]
+                else:
+                    place = {"conversation": conversation, "seq": seq}
+                    ok = await self._link.call("partial", place, sequences=True)
+                    found, streaming = ok["body"].encode(), ok["streaming"]
+                    # Another node may have less of it.
+                    text = max(text, found, key=len) if streaming else found
+                if text != before:
+                    yield text.decode(errors="replace")
+                if not streaming:
+                    return
+                timer = asyncio.get_running_loop().call_later(POLL_S, news.put_nowait, None)
+                try:
+                    piece = await news.get()
+                finally:
+                    timer.cancel()
+        finally:
+            del self._followers[news]

@@ -1,0 +1,262 @@
+"""Sends a message piece by piece: an empty `send`, any number of `append`s, and a final `edit`.
+
+The first request has no text, so a program that repeats it after a restart gets the same message,
+whatever it is going to say this time. Appends only show progress: the edit has the whole text.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import uuid
+from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import aclosing, suppress
+from typing import TypeVar
+
+from roost_im.backoff import Backoff
+from roost_im.errors import (
+    BadRequest,
+    Refused,
+    Restored,
+    RoostError,
+    TooLarge,
+    UnknownOperation,
+    Unreachable,
+)
+from roost_im.link import Link
+from roost_im.model import Json, Sent
+from roost_im.operations import read_message
+
+T = TypeVar("T")
+
+# The fields of the `send` that starts a message.
+START: Json = {"body": "", "streaming": True}
+MAX_BODY_BYTES = 64 * 1024
+# The leader interrupts a message after 15 seconds without an append.
+KEEP_ALIVE_S = 4.0
+# Pieces are collected for this long after each append.
+GATHER_S = 0.03
+# How long to try to mark a message as interrupted. Otherwise the leader does it later.
+INTERRUPT_S = 2.0
+
+
+class Stream:
+    """Writes one message at a time. The first text starts it, by calling `start`."""
+
+    def __init__(self, link: Link, start: Callable[[], Awaitable[Sent]]) -> None:
+        self._link = link
+        self._start = start
+        self._draft: Draft | None = None
+        self._failed = asyncio.Event()
+
+    async def write(self, text: str) -> None:
+        """Adds text. Raises why the message takes no more."""
+        if not isinstance(text, str):
+            raise TypeError(f"a piece of a streamed message is a string, not {text!r}")
+        if piece := text.encode():
+            if self._draft is None:
+                self._draft = Draft(self._link, await self._start(), self._failed)
+                await self._draft.begin()
+            self._draft.add(piece)
+        # A source that never waits must not keep the appends from running.
+        await asyncio.sleep(0)
+
+    async def finish(self) -> Sent | None:
+        """Stores the whole text; None if there was none."""
+        if self._draft is None:
+            return None
+        await self._draft.finish()
+        sent, self._draft = self._draft.sent, None
+        return sent
+
+    async def interrupt(self) -> None:
+        """Marks an unfinished message as interrupted."""
+        draft, self._draft = self._draft, None
+        if draft is not None:
+            await draft.interrupt()
+
+    async def write_all(
+        self,
+        source: Iterable[T] | AsyncIterable[T],
+        write: Callable[[T], Awaitable[None]],
+    ) -> Sent | None:
+        """Calls `write` with each element, and finishes. A failure also stops the source."""
+
+        async def read() -> Sent | None:
+            async with aclosing(elements(source)) as pieces:
+                async for piece in pieces:
+                    await write(piece)
+            return await self.finish()
+
+        reader, failed = asyncio.create_task(read()), asyncio.create_task(self._failed.wait())
+        try:
+            await asyncio.wait([reader, failed], return_when=asyncio.FIRST_COMPLETED)
+            if not reader.done() and self._draft is not None:
+                self._draft.check()
+            return await reader
+        finally:
+            reader.cancel()
+            failed.cancel()
+            await asyncio.gather(reader, failed, return_exceptions=True)
+            await self.interrupt()
+
+
+class Draft:
+    """A message that has been started. One task appends to it, with one request at a time."""
+
+    def __init__(self, link: Link, sent: Sent, failed: asyncio.Event) -> None:
+        self.sent = sent
+        self._link = link
+        self._life = link.life
+        self._place = {"conversation": sent.conversation, "seq": sent.seq}
+        self._text = bytearray()
+        # What the node has. After a restart it may be text that this program did not write.
+        self._shown = b""
+        # Whether an earlier program finished the message, which then stays as it is.
+        self._complete = False
+        self._due = asyncio.Event()
+        self._appending: asyncio.Task[None] | None = None
+        self._error: RoostError | None = None
+        self._failed = failed
+
+    async def begin(self) -> None:
+        """Begins to append, unless an earlier program finished the message."""
+        if self.sent.duplicate:
+            stored = await read_message(self._link, self.sent.conversation, self.sent.seq)
+            self._complete = stored is not None and not (stored.streaming or stored.interrupted)
+        if not self._complete:
+            self._appending = asyncio.create_task(self._run())
+
+    def check(self) -> None:
+        """Raises why an append was refused."""
+        if self._error is not None:
+            raise self._error
+
+    def add(self, piece: bytes) -> None:
+        """Adds as much of a piece as fits."""
+        self.check()
+        room = MAX_BODY_BYTES - len(self._text)
+        self._text += piece[:room].decode(errors="ignore").encode()
+        self._due.set()
+        if len(piece) > room:
+            raise TooLarge("too_large", f"a streamed message has at most {MAX_BODY_BYTES} bytes")
+
+    async def finish(self) -> None:
+        """Stores the whole text, even if the leader has interrupted the message."""
+        await self._stop_appending()
+        self.check()
+        try:
+            await self._edit({"body": self._text.decode()})
+        except RoostError as error:
+            self._error = error
+            raise
+
+    async def interrupt(self) -> None:
+        """Stores the text so far as incomplete, without any that a node has refused."""
+        await self._stop_appending()
+        has_more = self._error is None and self._text.startswith(self._shown)
+        text = self._text if has_more else self._shown
+        with suppress(RoostError, asyncio.TimeoutError):
+            edit = self._edit({"body": text.decode(), "interrupted": True})
+            await asyncio.wait_for(edit, INTERRUPT_S)
+
+    async def _edit(self, change: Json) -> None:
+        fields, waits = {**self._place, "client_id": uuid.uuid4().hex, **change}, Backoff()
+        while not self._complete:
+            self._complete = await self._link.attempt("edit", fields, waits, self._life) is not None
+
+    async def _stop_appending(self) -> None:
+        if self._appending is not None:
+            self._appending.cancel()
+            await asyncio.wait([self._appending])
+
+    async def _run(self) -> None:
+        try:
+            if self.sent.duplicate:
+                await self._read_shown()
+            await self._append_all()
+        except (BadRequest, UnknownOperation):
+            pass  # It was interrupted, or the node is older. The edit still completes it.
+        except RoostError as error:
+            self._error = error
+            self._failed.set()
+
+    async def _append_all(self) -> None:
+        waits = Backoff(most=KEEP_ALIVE_S / 2)
+        while True:
+            timer = asyncio.get_running_loop().call_later(KEEP_ALIVE_S, self._due.set)
+            try:
+                await self._due.wait()
+            finally:
+                timer.cancel()
+            self._due.clear()
+            continues = self._text.startswith(self._shown)
+            if await self._append(bytes(self._text[len(self._shown) :]) if continues else b""):
+                waits.reset()
+                await asyncio.sleep(GATHER_S)
+            else:
+                await asyncio.sleep(waits.next())
+                # A node without room for the piece still takes an empty one as a sign of life.
+                await self._append(b"")
+                self._due.set()
+
+    async def _append(self, piece: bytes) -> bool:
+        """Tries once, and notes what the node has then. False if it is worth trying again."""
+        await self._link.connection()
+        if self._life != self._link.life:
+            raise Restored("the cluster was restored from a backup during a streamed message")
+        offset = len(self._shown)
+        try:
+            fields = {**self._place, "offset": offset, "body": piece.decode()}
+            length = (await self._link.once("append", fields))["offset"]
+        except Unreachable:
+            return False
+        except Refused as error:
+            if not error.retry:
+                raise
+            return False
+        if length > offset + len(piece):
+            await self._read_shown()
+        else:
+            # A piece that a filter held back goes again with the next one.
+            self._shown = (self._shown + piece)[:length]
+        if length < offset:
+            # This node lacks earlier pieces.
+            self._due.set()
+        return True
+
+    async def _read_shown(self) -> None:
+        self._shown = (await self._link.call("partial", self._place))["body"].encode()
+
+
+async def elements(source: Iterable[T] | AsyncIterable[T]) -> AsyncGenerator[T, None]:
+    """The elements of either kind of source. Closing this closes a generator too."""
+    if isinstance(source, AsyncIterable):
+        iterator = aiter(source)
+        try:
+            async for element in iterator:
+                yield element
+        finally:
+            if aclose := getattr(iterator, "aclose", None):
+                await aclose()
+        return
+
+    # A plain source may block for long, so it has a thread of its own.
+    thread = ThreadPoolExecutor(1, thread_name_prefix="roost-pieces")
+    context, plain = contextvars.copy_context(), iter(source)
+
+    def step() -> list[T]:
+        for element in plain:
+            return [element]
+        return []
+
+    try:
+        while found := await asyncio.wrap_future(thread.submit(context.run, step)):
+            yield found[0]
+    finally:
+        if close := getattr(plain, "close", None):
+            # At the interpreter's exit, no thread takes work any more.
+            with suppress(RuntimeError):
+                thread.submit(context.run, close)
+        thread.shutdown(wait=False)
