@@ -177,7 +177,8 @@ def test_pictures_are_files(cluster: Cluster, ann: Client, ben: Client, cleo: Cl
 
     room = ann.create_conversation([ben.user()])
     ann.change_conversation(room, picture=ann.upload(b"logo"))
-    logo = ben.conversation(room).picture_file
+    # At a follower, one connection may read before it has another one's write.
+    logo = until("Ben sees the picture", lambda: ben.conversation(room).picture_file)
     assert (content(ben, logo), content(cleo, logo)) == (b"logo", None)
     backend = cluster.backend
     backend.change_conversation(room, picture=backend.upload(b"new", user=ann.user()))
