@@ -10,7 +10,7 @@ import asyncio
 import inspect
 import json
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, cast, get_args
 
@@ -29,6 +29,12 @@ UNUSED = {
     "Conversation": {"more"},
     "Created": {"duplicate"},
     "Device": {"push"},
+    # `Stream` and `Live` send these, and are tested on real nodes.
+    "edit": {"interrupted"},
+    "profiles": {"watch"},
+    # Backends do not stream.
+    "MessageChange": {"interrupted"},
+    "NewMessage": {"streaming"},
     "Suspension": {"user", "suspended"},
     "Webhook": {"created_at_ms"},
     "WebhookSecret": {"id"},
@@ -41,7 +47,7 @@ ARGUMENTS: dict[str, Any] = {
     "Iterable[str]": ["a"],
     "Iterable[File]": [FileRef("a", "a", 1)],
     "Mapping[str, str]": {"a": "b"},
-    "Terms": model.Terms("admins", "admins", "admins", "all"),
+    "Terms": model.Terms("admins", "admins", "admins", "all", "anyone"),
     "Policies": answers.Policies(user_rate=1, connection_rate=1),
 }
 # These take any fields, or call no operation.
@@ -126,6 +132,8 @@ class Node:
         self.sent(schema, fields, operation)
         return self.sample(schema["x-answer"], operation)
 
+    once = call
+
     def request(
         self, method: str, path: str, body: Any = None, query: Any = None, **_: object
     ) -> Any:
@@ -151,12 +159,14 @@ class Node:
             arguments = {
                 one.name: ARGUMENTS.get(one.annotation.removesuffix(" | None"), "a")
                 for one in inspect.signature(method).parameters.values()
-                if one.name != "to"
+                if (name, one.name) != ("send", "to")
             }
             if "body" in arguments and self.round % 2:
                 arguments["body"] = b"\xff"
             if inspect.iscoroutine(result := method(**arguments)):
                 asyncio.run(result)
+            elif isinstance(result, Iterator):
+                next(result)
 
 
 def differences(api: model.Json) -> list[str]:
@@ -170,8 +180,13 @@ def differences(api: model.Json) -> list[str]:
         node.round = number
         node.call_all(operations)
         node.call_all(backend)
+        backend.presence(["a,b"])
+        pushes = node.schemas["Push"]["properties"]
         for push in ("typing", "presence"):
-            items.parse_notice({push: node.sample(node.schemas["Push"]["properties"][push], push)})
+            items.parse_notice({push: node.sample(pushes[push], push)})
+        items.Signal.parse(node.sample(pushes["signal"], "signal"))
+        items.Piece.parse(node.sample(pushes["piece"], "piece"))
+        items.ProfileChange.parse(node.sample(pushes["profile"], "profile"))
     # One class stands for both schemas.
     node.described["Member"] = node.described["Membership"] = (
         node.described["Member"] | node.described["Membership"]

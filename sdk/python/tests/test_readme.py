@@ -8,7 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from cluster import Cluster
+from cluster import Cluster, until
 
 README = Path(__file__).parent.parent / "README.md"
 
@@ -16,7 +16,7 @@ README = Path(__file__).parent.parent / "README.md"
 def test_the_examples_of_the_readme_work_as_they_stand(cluster: Cluster, tmp_path: Path) -> None:
     text = README.read_text().replace("127.0.0.1:7070", cluster.addresses[0])
     examples = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
-    bot, client, client_of_asyncio, backend, files, bot_with_files = examples
+    bot, streaming_bot, client, client_of_asyncio, backend, files, bot_with_files = examples
 
     def run(example: str, user: str) -> str:
         done = subprocess.run(
@@ -44,6 +44,14 @@ def test_the_examples_of_the_readme_work_as_they_stand(cluster: Cluster, tmp_pat
         assert said == "alice Are you there?\necho You said: Are you there?\n"
         assert run(client_of_asyncio, "bob") == "You said: And now?\n"
         assert "Member(user='alice', role='owner'" in run(backend, "alice")
+    finally:
+        answering.terminate()
+        answering.wait()
+
+    answering = subprocess.Popen([sys.executable, "-c", streaming_bot], env=environment("loud"))
+    try:
+        chat = cluster.backend.send("one two", sender="dora", to="loud").conversation
+        until("the reply", lambda: cluster.backend.history(chat).items[-1].text == "ONE TWO ")
     finally:
         answering.terminate()
         answering.wait()
