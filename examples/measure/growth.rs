@@ -182,7 +182,7 @@ impl Sample {
 }
 
 /// Runs a request so many times, 64 at a time.
-async fn many_times(
+pub(crate) async fn many_times(
     count: usize,
     request: impl AsyncFn(usize) -> anyhow::Result<Value>,
 ) -> anyhow::Result<()> {

@@ -11,11 +11,12 @@
 //! target/release/examples/measure upkeep mend
 //! target/release/examples/measure connections
 //! target/release/examples/measure growth
+//! target/release/examples/measure lists
 //! target/release/examples/measure files
 //! ```
 //!
 //! [`targets`] compares deliveries, sends and large channels with the [`peers`] and an earlier build, and prints tables.
-//! Every other measurement but [`connections`], [`growth`] and [`files`] is a `roost bench` against a cluster of its own on this
+//! Every other measurement but [`connections`], [`growth`], [`lists`] and [`files`] is a `roost bench` against a cluster of its own on this
 //! machine (or the same load on Redis, with the same keys), and one line of JSON in a file. [`compare`] and [`sweep`] run
 //! them, [`report`] and [`svg`] show what the files hold. Figures of two machines, or of one on two
 //! days, do not compare; ratios from one sitting do.
@@ -34,6 +35,7 @@ mod files;
 mod growth;
 mod lines;
 mod link;
+mod lists;
 mod peers;
 mod process;
 mod report;
@@ -69,6 +71,8 @@ enum Command {
     Connections(connections::Connections),
     /// Measure pages, lists and notifications at one size and at ten times that
     Growth(growth::Growth),
+    /// Measure a page of users, of conversations and of a thread at two sizes
+    Lists(lists::Lists),
     /// Measure uploads beside dd, downloads beside nginx, their memory, and sends meanwhile
     Files(files::Files),
     /// Draw what `sweep` wrote
@@ -89,6 +93,7 @@ fn main() -> anyhow::Result<()> {
         Command::Upkeep(upkeep) => upkeep.run(),
         Command::Connections(connections) => connections.run(),
         Command::Growth(growth) => growth.run(),
+        Command::Lists(lists) => lists.run(),
         Command::Files(files) => files.run(),
         Command::Plot { file, folder } => svg::plot(&file, &folder),
     }

@@ -27,6 +27,8 @@ const SEND: u64 = 0;
 const ACK: u64 = 1;
 const LAST_ACK: u64 = 2;
 const LOGIN: u64 = 3;
+/// Requests that [`pipeline`] keeps in flight.
+const PIPELINED: usize = 1_000;
 
 /// The ID of a numbered user.
 pub(crate) fn user_id(user: usize) -> String {
@@ -79,6 +81,16 @@ impl Backend {
     pub(crate) async fn request(&self, user: &str, request: Value) -> anyhow::Result<Value> {
         let url = self.url(&format!("/v1/users/{user}/requests"));
         self.call(self.http.post(url).json(&request)).await
+    }
+
+    /// Reads a resource.
+    pub(crate) async fn get(&self, path: &str) -> anyhow::Result<Value> {
+        self.call(self.http.get(self.url(path))).await
+    }
+
+    /// Creates a resource.
+    pub(crate) async fn post(&self, path: &str, value: Value) -> anyhow::Result<Value> {
+        self.call(self.http.post(self.url(path)).json(&value)).await
     }
 
     /// Replaces a setting, such as a webhook or the policies.
@@ -177,6 +189,34 @@ pub(crate) async fn ask(
 ) -> anyhow::Result<()> {
     for _ in 0..count {
         exchange(client, request, |_| Ok(())).await?;
+    }
+    Ok(())
+}
+
+/// Makes requests, as many at a time as a node takes, until so many have succeeded. Skips pushes.
+pub(crate) async fn pipeline(
+    Client { link, protocol }: &mut Client<Roost>,
+    request: impl Fn() -> Operation,
+    count: usize,
+) -> anyhow::Result<()> {
+    let (mut done, mut in_flight) = (0, 0);
+    while done < count {
+        while in_flight < PIPELINED.min(count - done) {
+            protocol.request(LOGIN, &request(), &mut link.output);
+            in_flight += 1;
+        }
+        link.flush().await?;
+        let respond = |frame: &[u8], output: &mut Vec<u8>| {
+            let Some(envelope) = envelope(frame, output)? else { return Ok(()) };
+            in_flight -= usize::from(envelope.field("id")?.is_some());
+            done += usize::from(envelope.field("ok")?.is_some());
+            if let Some(error) = envelope.field("error")? {
+                let code = error.field("code")?.map(|mut code| code.bytes()).transpose()?;
+                ensure!(code == Some(b"overloaded"), refusal(frame));
+            }
+            Ok(())
+        };
+        link.frames(Roost::FRAMING, respond).await?;
     }
     Ok(())
 }
