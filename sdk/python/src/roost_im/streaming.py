@@ -35,6 +35,8 @@ START: Json = {"body": "", "streaming": True}
 MAX_BODY_BYTES = 64 * 1024
 # The leader interrupts a message after 15 seconds without an append.
 KEEP_ALIVE_S = 4.0
+# The first come sooner: a node drops a piece that precedes its message, and asks at the next one.
+FIRST_KEEP_ALIVE_S = 0.25
 # Pieces are collected for this long after each append.
 GATHER_S = 0.03
 # How long to try to mark a message as interrupted. Otherwise the leader does it later.
@@ -183,9 +185,9 @@ class Draft:
             self._failed.set()
 
     async def _append_all(self) -> None:
-        waits = Backoff(most=KEEP_ALIVE_S / 2)
+        waits, pauses = Backoff(most=KEEP_ALIVE_S / 2), Backoff(FIRST_KEEP_ALIVE_S, KEEP_ALIVE_S)
         while True:
-            timer = asyncio.get_running_loop().call_later(KEEP_ALIVE_S, self._due.set)
+            timer = asyncio.get_running_loop().call_later(pauses.next(), self._due.set)
             try:
                 await self._due.wait()
             finally:
