@@ -18,6 +18,7 @@ mod limits;
 mod dev;
 mod tail;
 mod user;
+mod applications;
 mod webhook;
 mod backup;
 mod chains;

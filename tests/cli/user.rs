@@ -16,3 +16,12 @@ fn a_suspension_outlasts_a_restart_and_a_sign_out_lets_new_tokens_in() {
     assert_eq!(node.lines(&["user", "sign-out", "alice"]), ["alice is signed out on all devices"]);
     node.lines(&send);
 }
+
+#[test]
+fn an_id_of_dots_reaches_no_other_route() {
+    let node = Node::start();
+    node.lines(&["send", "--as", "suspension", "--to", ".", "hi"]);
+    // `DELETE /v1/users/./suspension` would delete the user `suspension`.
+    assert!(node.failure(&["user", "unsuspend", "."]).contains("cannot be part of a URL"));
+    node.lines(&["send", "--as", "suspension", "--to", ".", "still here"]);
+}

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 from cluster import Cluster
 
-from roost_im import Backend, Client, TooLarge
+from roost_im import Backend, BadRequest, Client, TooLarge
 
 
 class Endless(BaseHTTPRequestHandler):
@@ -37,3 +37,9 @@ def test_profiles_that_exceed_a_frame_are_read_in_smaller_requests(cluster: Clus
         cluster.backend.act(user, "set_profile", picture="\1" * 1_024, data={"": "\1" * 2_048})
     with Client(cluster.addresses, token=cluster.token_of(users[0])) as client:
         assert set(client.profiles(users)) == set(users)
+
+
+def test_an_id_of_dots_reaches_no_other_route(cluster: Cluster) -> None:
+    # `DELETE /v1/users/./suspension` would delete the user `suspension`.
+    with pytest.raises(BadRequest, match="cannot be part of a URL"):
+        cluster.backend.suspend(".", on=False)

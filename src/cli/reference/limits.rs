@@ -148,7 +148,7 @@ fn transports() -> String {
         ("Requests in flight on a connection", count(protocol::MAX_IN_FLIGHT), "Further ones wait"),
         ("HTTP request line and headers", bytes(http::MAX_HEAD_BYTES), "Includes the query; HTTP 431 or 414"),
         ("HTTP headers", count(http::MAX_HEADERS), "HTTP 431"),
-        ("Parameter in an HTTP path", bytes(protocol::MAX_ID_BYTES), "After percent-decoding; `bad_request`"),
+        ("Parameter in an HTTP path", bytes(protocol::MAX_ID_BYTES), "After percent-decoding; `bad_request`. URL parsers resolve the IDs `.` and `..`, so the SDKs and commands refuse them there"),
         ("HTTP request body", bytes(http::MAX_REQUEST_BODY_BYTES), "As encoded; not for uploads"),
         ("`X-Request-Id`", bytes(http::MAX_REQUEST_ID_BYTES), "A longer one is replaced"),
         ("Message from a backend on the event feed's WebSocket", bytes(http::MAX_FEED_MESSAGE_BYTES), "A longer one closes the connection"),

@@ -171,6 +171,7 @@ impl Api {
         json: Option<Bytes>,
         deadline: Instant,
     ) -> Result<Answer, ApiError> {
+        check_path(path)?;
         let started = Instant::now();
         let mut pause = FIRST_PAUSE;
         let mut attempts = 0;
@@ -273,6 +274,7 @@ impl Api {
         path: &str,
         mut each: impl FnMut(&[u8]) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
+        check_path(path)?;
         // Who can't answer that knows why, and so does whoever asks the same in short.
         let mut reason = ApiError::NoAnswer("there is none".to_owned());
         for address in self.addresses.iter() {
@@ -426,6 +428,16 @@ pub(crate) fn path_segment(id: &str) -> String {
     const RESERVED: &AsciiSet = &WITH_DOTS.remove(b'.');
     // `.` and `..` would name another path.
     utf8_percent_encode(id, if id.len() > 2 { RESERVED } else { WITH_DOTS }).to_string()
+}
+
+/// Refuses the IDs `.` and `..`. A URL's parser resolves them even if they are escaped, so the request would reach another route.
+fn check_path(path: &str) -> Result<(), ApiError> {
+    if !path.split(['/', '?']).any(|segment| matches!(segment, "%2E" | "%2E%2E")) {
+        return Ok(());
+    }
+    let message =
+        "the IDs `.` and `..` cannot be part of a URL; use `curl --path-as-is`".to_owned();
+    Err(ApiError::Refused { code: "bad_request".to_owned(), message })
 }
 
 #[cfg(test)]

@@ -18,7 +18,15 @@ from urllib.parse import quote, urlencode
 import urllib3
 
 from roost_im.backoff import Backoff
-from roost_im.errors import NotFound, Refused, TooLarge, Unauthorized, Unreachable, refused
+from roost_im.errors import (
+    BadRequest,
+    NotFound,
+    Refused,
+    TooLarge,
+    Unauthorized,
+    Unreachable,
+    refused,
+)
 from roost_im.model import Json
 from roost_im.nodes import Addresses, Node, Nodes
 from roost_im.tokens import Tokens
@@ -38,6 +46,9 @@ Sleep = Callable[[float], None]
 
 def path(*parts: str) -> str:
     """A path of the API, with ids that may hold anything."""
+    # urllib3 and proxies resolve them, so the request would reach another route.
+    if {".", ".."} & set(parts):
+        raise BadRequest("bad_request", "the IDs `.` and `..` cannot be part of a URL")
     return "/v1/" + "/".join(quote(part, safe="") for part in parts)
 
 
