@@ -1,4 +1,4 @@
-// How files are named in messages, requests and pictures. Pure.
+// How files are named in messages, requests and pictures.
 //
 // A node serves or forwards a file only to a reader who says where it sees the file. So each file of a
 // stored message carries that message's place, and needs nothing else to be downloaded or forwarded.
@@ -16,6 +16,9 @@ export const ANY_TYPE = 'application/octet-stream'
 /** Begins a `picture` that is a file. */
 const PICTURE = 'roost-file:'
 
+/** The `data` of messages that the SDK has handed out, by which `edit` knows that it was not replaced. @type {WeakSet<object>} */
+export const handedOut = new WeakSet()
+
 /**
  * The message, with its place in each of its files once the cluster has stored it.
  * @template {Omit<Message, 'conversation'> & { conversation?: string }} T
@@ -24,7 +27,8 @@ const PICTURE = 'roost-file:'
  * @returns {T}
  */
 export function placed(message, conversation = message.conversation) {
-  const { files, seq } = message
+  const { files, seq, data } = message
+  if (data) handedOut.add(data)
   if (!files || !seq || files.every((file) => file.seq === seq && file.conversation === conversation))
     return message
   return { ...message, files: files.map((file) => ({ ...file, conversation, seq })) }
@@ -43,7 +47,7 @@ export const allPlaced = (changes) => ({
   messages: changes.messages?.map((message) => placed(message)),
   outbox: changes.outbox?.map((entry) => placed(entry)),
   items: changes.items?.map((item) =>
-    item.message?.files ? { ...item, message: placed(item.message, item.conversation) } : item,
+    item.message ? { ...item, message: placed(item.message, item.conversation) } : item,
   ),
 })
 

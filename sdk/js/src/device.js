@@ -2,7 +2,7 @@
 
 import { placed } from './attachments.js'
 import { address } from './connection.js'
-import { closed, LOGGED_OUT } from './errors.js'
+import { closed, LOGGED_OUT, lost } from './errors.js'
 import { State } from './state.js'
 import { IndexedStore, MemoryStore } from './store.js'
 import { Sync } from './sync.js'
@@ -15,7 +15,7 @@ import { claims, Tokens } from './token.js'
  * @typedef {import('./types.js').Store} Store
  * @typedef {object} Hearer
  * @property {(changes: Changes) => void} changed something was written: merges it into the state
- * @property {(notice: any) => void} noticed typing, presence, the status
+ * @property {(notice: any) => void} noticed what is not stored, such as typing and the status
  */
 
 export class Device {
@@ -32,6 +32,7 @@ export class Device {
   #hearing = Promise.resolve()
   #replaced = 0
   #ended = false
+  #isOnline = false
 
   /** @param {import('./roost.js').Options} options @param {Hearer} hearer */
   constructor(options, hearer) {
@@ -48,7 +49,7 @@ export class Device {
 
   /**
    * Has the tab that leads do something.
-   * @param {'call' | 'members' | 'older' | 'read' | 'wake'} what a method of `Sync`
+   * @param {'call' | 'members' | 'older' | 'read' | 'wake' | 'watch'} what a method of `Sync`
    * @param {unknown} [input]
    * @returns {Promise<any>}
    */
@@ -56,6 +57,29 @@ export class Device {
     await this.ready
     if (!this.#tabs || this.#ended) throw closed()
     return this.#tabs.ask(what, input)
+  }
+
+  /**
+   * Makes a request now or never: it fails with `lost` without a connection, and is not repeated.
+   * @param {string} operation
+   * @param {object} fields
+   * @returns {Promise<any>}
+   */
+  once(operation, fields) {
+    if (!this.#isOnline && !this.#ended) return Promise.reject(lost('there is no connection'))
+    return this.ask('call', { operation, fields, once: true })
+  }
+
+  /** Tells all tabs, this one too, something that is not stored. @param {object} notice */
+  notify(notice) {
+    this.#tabs?.tell({ notice })
+    this.#noticed(notice)
+  }
+
+  /** @param {{ status?: import('./types.js').Status }} notice */
+  #noticed(notice) {
+    if (notice.status) this.#isOnline = notice.status.state === 'online'
+    this.hearer.noticed(notice)
   }
 
   /** @type {Store['page']} */
@@ -68,7 +92,7 @@ export class Device {
     if (this.#ended) throw closed()
     const at_ms = Date.now() + this.tokens.ahead_ms
     // A reply stays in its conversation, even if another user has that name by the time it is sent.
-    if (message.reply_to) message.conversation ||= this.state.find(message)?.id ?? ''
+    if (message.reply_to || message.thread) message.conversation ||= this.state.find(message)?.id ?? ''
     this.#tell({
       outbox: [await this.#store.enqueue({ ...message, seq: 0, sender: this.state.user, at_ms })],
     })
@@ -120,7 +144,7 @@ export class Device {
     }
     this.#tabs.start()
     this.#tabs.ask('status', {}).then(
-      (status) => this.#ended || this.hearer.noticed({ status }),
+      (status) => this.#ended || this.#noticed({ status }),
       () => {},
     )
     globalThis.addEventListener?.('online', this.#wake)
@@ -183,10 +207,7 @@ export class Device {
       kind: kind ?? (globalThis.location ? 'web' : 'app'),
       page: this.page,
       Socket: WebSocket,
-      tell: (notice) => {
-        this.#tabs?.tell({ notice })
-        this.hearer.noticed(notice)
-      },
+      tell: (notice) => this.notify(notice),
       commit: (change) => this.#commit(change, term),
       refused: (error) => this.#refused(error, term),
     })
@@ -234,6 +255,7 @@ export class Device {
     if (what === 'older') return sync.older(input)
     if (what === 'read') return sync.read(input)
     if (what === 'wake') return sync.wake()
+    if (what === 'watch') return sync.watch(input)
     return sync.status
   }
 
@@ -256,7 +278,7 @@ export class Device {
   /** @param {{ changes?: Changes, notice?: any, logout?: boolean }} said by another tab */
   #heard({ changes, notice, logout }) {
     if (changes) this.#merge(changes)
-    if (notice) this.hearer.noticed(notice)
+    if (notice) this.#noticed(notice)
     if (logout) {
       this.#end(LOGGED_OUT)
       this.#store.close()

@@ -1,6 +1,6 @@
 // A conversation's messages on screen: the newest first, older ones as somebody scrolls up.
 
-import { Live } from './live.js'
+import { MessageList, merged } from './list.js'
 
 /**
  * @typedef {import('./types.js').Changes} Changes
@@ -11,18 +11,10 @@ import { Live } from './live.js'
 /** Groups of more members tell nobody how far each has read. */
 const READS_TOLD = 20
 
-/**
- * Messages in their order, with those on their way at the end.
- * @extends {Live<Message[]>}
- */
-export class History extends Live {
+/** The newest messages of a conversation, from the store. */
+export class History extends MessageList {
   /** In order; replaced with each change. @type {Message[]} */
   #stored = []
-  /** What of it is shown: all that has not expired. */
-  #lasting = this.#stored
-  #expiring = false
-  /** @type {Message[]} */
-  #outgoing = []
   /** The conversation that is shown; none before the first message to somebody. */
   #id = ''
   /** All stored messages from here on are in `#stored`; `Infinity` until the first page is read. */
@@ -33,20 +25,11 @@ export class History extends Live {
   #meanwhile
   /** @type {Promise<void> | undefined} */
   #loading
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #expiry
 
-  /** @param {Target} target @param {import('./device.js').Device} device */
-  constructor(target, device) {
-    super([])
-    this.target = target
-    this.device = device
+  /** @param {Target} target @param {import('./device.js').Device} device @param {import('./display.js').Display} display */
+  constructor(target, device, display) {
+    super(target, device, display)
     this.changed({})
-  }
-
-  /** The conversation as `conversations` has it; none before the first message to somebody. */
-  get conversation() {
-    return this.device.state.find(this.target)
   }
 
   /** Whether there are older messages than those shown. */
@@ -74,7 +57,7 @@ export class History extends Live {
 
   /** For the SDK. @param {Changes} changes */
   changed(changes) {
-    const row = this.conversation
+    const row = this.device.state.find(this.target)
     const id = row?.id ?? ''
     const newest = this.#stored[this.#stored.length - 1]?.seq ?? 0
     // Another conversation, or a hole between what is shown and what is stored.
@@ -109,7 +92,6 @@ export class History extends Live {
       if (beginning !== this.#beginning || from === undefined) return
       this.#meanwhile = undefined
       const page = read.filter(({ seq }) => seq >= from)
-      this.#expiring ||= page.some(({ expires_at_ms }) => expires_at_ms)
       this.#stored = this.#from === Infinity ? page : page.concat(this.#stored)
       this.#from = page.length === wanted ? page[0].seq : from
       for (const changes of meanwhile) this.#apply(changes)
@@ -126,66 +108,11 @@ export class History extends Live {
     const shown = (/** @type {{ conversation: string, seq: number }} */ { conversation, seq }) =>
       conversation === this.#id && seq >= this.#from
     const [fresh, taken] = [messages.filter(shown), recalled.filter(shown)]
-    if (!fresh.length && !taken.length) return
-    this.#expiring ||= fresh.some(({ expires_at_ms }) => expires_at_ms)
-    const stored = this.#stored.slice()
-    for (const message of fresh) {
-      const at = find(stored, message.seq)
-      stored.splice(at, stored[at]?.seq === message.seq ? 1 : 0, message)
-    }
-    for (const { seq } of taken) {
-      const at = find(stored, seq)
-      if (stored[at]?.seq === seq) stored.splice(at, 1)
-    }
-    this.#stored = stored
+    if (fresh.length || taken.length) this.#stored = merged(this.#stored, fresh, taken)
   }
 
   #show() {
     // What is on the screen stays until the first page is read.
-    if (this.#id && this.#from === Infinity) return
-    const { state } = this.device
-    const lane = state.lane(this.target)
-    const outgoing = [...state.outbox.values()].filter((entry) => state.lane(entry) === lane)
-    // One that the cluster has already may be in a page that was read since.
-    const sent = new Set(outgoing.length ? this.#stored.slice(-200).map(({ client_id }) => client_id) : [])
-    const waiting = outgoing.filter(({ seq, client_id }) => !seq || !sent.has(client_id))
-
-    const lasting = this.#last()
-    const same =
-      waiting.length === this.#outgoing.length && waiting.every((entry, at) => entry === this.#outgoing[at])
-    if (same && lasting === this.#lasting) return
-    this.#outgoing = waiting
-    this.#lasting = lasting
-    this.set(waiting.length ? lasting.concat(waiting) : lasting)
+    if (!this.#id || this.#from < Infinity) this.show(this.#stored)
   }
-
-  /** What has not expired; looks again when the next one does. */
-  #last() {
-    if (!this.#expiring) return this.#stored
-    const now = Date.now() + this.device.tokens.ahead_ms
-    let next = Infinity
-    const lasting = this.#stored.filter(({ expires_at_ms: end = Infinity }) => {
-      if (end > now) next = Math.min(next, end)
-      return end > now
-    })
-    clearTimeout(this.#expiry)
-    if (next - now < 2 ** 31) this.#expiry = setTimeout(() => this.#show(), next - now)
-    return lasting
-  }
-
-  /** For the SDK: the client is closed. */
-  close() {
-    clearTimeout(this.#expiry)
-  }
-}
-
-/** Where a sequence is or would be. @param {Message[]} messages @param {number} seq */
-function find(messages, seq) {
-  let [from, to] = [0, messages.length]
-  while (from < to) {
-    const middle = (from + to) >> 1
-    if (messages[middle].seq < seq) from = middle + 1
-    else to = middle
-  }
-  return from
 }

@@ -2,6 +2,7 @@
 
 export { pictureFile } from './attachments.js'
 export { RoostError } from './errors.js'
+export { Excerpt } from './excerpt.js'
 export { Files } from './files.js'
 export { History } from './history.js'
 export { Live } from './live.js'
@@ -19,6 +20,7 @@ export { MemoryStore } from './store.js'
  * @typedef {import('./types.js').Profile} Profile
  * @typedef {import('./types.js').Progress} Progress
  * @typedef {import('./types.js').Relation} Relation
+ * @typedef {import('./types.js').Signal} Signal
  * @typedef {import('./types.js').Status} Status
  * @typedef {import('./types.js').Store} Store
  * @typedef {import('./types.js').Terms} Terms

@@ -17,7 +17,7 @@ const ENDS = 200
 /** A conversation as the nodes tell it, with what the SDK adds. @param {any} told @param {string} user */
 export function conversation(told, user) {
   const last = told.last ? { ...told.last, conversation: told.id } : null
-  const other = last && last.sender !== user ? last.sender : undefined
+  const other = last && last.sender !== user && !last.system ? last.sender : undefined
   /** @type {Conversation} */
   const row = {
     ...told,
@@ -47,7 +47,8 @@ export const rank = (row) => row.rank_ms ?? row.active_ms
 export const keptTo = (row) => (row.retention === 'until_delivered' ? Infinity : (row.kept_to ?? 0))
 
 /** Whether a message counts while it is unread. @param {Message} message @param {string} user */
-export const counts = ({ sender, silent, system }, user) => sender !== user && !silent && !system
+export const counts = ({ sender, silent, system, notify = false }, user) =>
+  sender !== user && !silent && (!system || notify)
 
 /** Notes when unread messages expire. @param {Conversation} row @param {Message[]} messages @param {number} [now] */
 export function addEnds(row, messages, now = 0) {
@@ -266,7 +267,7 @@ const key = ({ conversation, seq }) => `${conversation} ${seq}`
  * @param {string} reader
  * @returns {Message}
  */
-function react(message, { user, text, on, count }, reader) {
+export function react(message, { user, text, on, count }, reader) {
   const reactions = [...(message.reactions ?? [])]
   const at = reactions.findIndex((one) => one.text === text)
   const mine = user === reader ? on : reactions[at]?.mine
@@ -278,7 +279,9 @@ function react(message, { user, text, on, count }, reader) {
 /** @param {Conversation} row @param {Message} message @param {string} user */
 function wrote(row, message, user) {
   row.typing = row.typing.filter((typist) => typist !== message.sender)
-  if (message.sender !== user) {
+  // The sender of a system message need not be a member.
+  const isMember = !message.system || message.sender === row.with || message.sender in row.reads
+  if (message.sender !== user && isMember) {
     readBy(row, { [message.sender]: message.seq })
     if (row.kind === 'direct') row.with ??= message.sender
     titled(row)

@@ -28,6 +28,11 @@ export class Live {
     return () => void this.#listeners.delete(own)
   }
 
+  /** For the SDK: whether it has a listener. */
+  get isObserved() {
+    return this.#listeners.size > 0
+  }
+
   /** For the SDK: takes the next value. @param {T} value */
   set(value) {
     this.value = value

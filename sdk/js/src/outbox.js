@@ -125,8 +125,8 @@ export class Outbox {
  */
 async function ask(connection, entry) {
   const { to, conversation, client_id, body, body_base64, content_type, ttl_ms } = entry
-  const { reply_to, mentions, data, silent, files } = entry
-  const target = to && !(reply_to && conversation) ? { to } : { conversation }
+  const { reply_to, thread, streaming, mentions, data, silent, files } = entry
+  const target = to && !((reply_to || thread) && conversation) ? { to } : { conversation }
   try {
     const answer = await connection.request('send', {
       ...target,
@@ -136,6 +136,8 @@ async function ask(connection, entry) {
       content_type,
       ttl_ms,
       reply_to,
+      thread,
+      streaming,
       mentions,
       data,
       silent,

@@ -1,13 +1,18 @@
 // The SDK's face: one object for each tab or program.
 
-import { allPlaced, lastPlaced, pending, pictureText } from './attachments.js'
+import { allPlaced, handedOut, lastPlaced, pending, pictureText } from './attachments.js'
 import { Device } from './device.js'
+import { Display } from './display.js'
 import { RoostError } from './errors.js'
+import { Excerpt, readOne, storedOne } from './excerpt.js'
 import { Files } from './files.js'
 import { History } from './history.js'
 import { conversation, readBy } from './items.js'
 import { Live, tell } from './live.js'
 import { randomId } from './random.js'
+import { Stream } from './stream.js'
+import { same } from './variant.js'
+import { inBatches } from './watches.js'
 
 /**
  * @typedef {import('./types.js').Changes} Changes
@@ -24,6 +29,15 @@ import { randomId } from './random.js'
  * @typedef {{ conversation: string, to?: undefined } | { to: string, conversation?: undefined }} Target
  *   a conversation, or the direct one with a user
  * @typedef {{ conversation: string, seq: number }} Place a message, or anything that names one
+ * @typedef {Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, files?: (FileRef | string)[] }} SendOptions
+ * @typedef {object} NewConversation
+ * @property {'group' | 'channel'} [kind]
+ * @property {string} [name]
+ * @property {string[]} members
+ * @property {Retention} [retention]
+ * @property {string | FileRef} [picture] may be an uploaded file
+ * @property {Record<string, string>} [data] the application's own
+ * @property {Terms} [terms]
  */
 
 /**
@@ -52,6 +66,7 @@ import { randomId } from './random.js'
  * @property {{ conversation: string }} conversation one shows something else, or its members have other roles
  * @property {Relation} relation another user is something else to this one
  * @property {{ conversation: string, user: string }} typing
+ * @property {import('./types.js').Signal} signal
  */
 
 /** How long somebody types after the last sign of it, in milliseconds. */
@@ -68,6 +83,12 @@ const unlessClosed = (error) => {
 /** A message that left the outbox, without what only that needs. @param {import('./types.js').Outgoing} entry @returns {Message} */
 const stored = ({ place: _, to: __, ttl_ms: ___, ...message }) => message
 
+/** @param {Target | string} target a conversation's id stands for it @returns {Target} */
+const targetOf = (target) =>
+  typeof target === 'string'
+    ? { conversation: target }
+    : /** @type {Target} */ ({ conversation: target.conversation, to: target.to })
+
 /** A user's connection to a Roost cluster, with all that this device keeps of it. */
 export class Roost {
   /** The user's conversations, by newest activity. @type {Live<Conversation[]>} */
@@ -78,7 +99,8 @@ export class Roost {
   online = new Live({})
 
   #device
-  /** @type {Map<string, History>} */
+  #display
+  /** @type {Map<string, History | Excerpt>} */
   #histories = new Map()
   /** Sends that nobody has answered yet, by `client_id`. @type {Map<string | undefined, { resolve: (message: Message) => void, reject: (error: Error) => void }>} */
   #sends = new Map()
@@ -95,6 +117,11 @@ export class Roost {
       changed: (changes) => this.#changed(allPlaced(changes)),
       noticed: (notice) => this.#noticed(notice),
     })
+    this.#display = new Display(this.#device, (conversation) => {
+      this.#showList()
+      for (const history of this.#histories.values())
+        if (conversation && this.#device.state.lane(history.target) === conversation) history.refresh()
+    })
     /** Uploads, downloads and signed URLs. */
     this.files = new Files(this.#device, this.status)
   }
@@ -109,29 +136,49 @@ export class Roost {
   /**
    * Sends a message into a `conversation`, or `to` a user. It is in `history` at once, and goes out
    * when there is a connection, also after a restart. `reply_to` is the `seq` of the message that it answers.
+   * `thread` is the `seq` of the message in whose thread it is a reply.
    * `files` are uploaded ones, or those of other messages, which are forwarded.
-   * @param {Target & Pick<Message, 'body' | 'body_base64' | 'content_type' | 'reply_to' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, files?: (FileRef | string)[] }} message
+   * @param {Target & Pick<Message, 'body' | 'body_base64'> & SendOptions} message
    * @returns {Promise<Message>} resolves when the cluster has stored it, rejects if it refuses
    */
-  send({
-    conversation = '',
-    to,
-    body,
-    body_base64,
-    content_type,
-    ttl_ms,
-    reply_to,
-    mentions,
-    data,
-    silent,
-    files,
-  }) {
+  send(message) {
+    return this.#send(message)
+  }
+
+  /**
+   * Sends a message whose text members see grow. If `pieces` throws or passes 64 KiB, the message is marked as
+   * interrupted. If the message is recalled, `pieces` is stopped.
+   * @param {Target | string} target
+   * @param {import('./stream.js').Pieces} pieces of its text
+   * @param {SendOptions} [options]
+   * @returns {Promise<Message>} resolves when the cluster has stored the whole text; rejects in all other cases
+   */
+  async stream(target, pieces, options) {
+    const stream = new Stream(this, this.#device, pieces)
+    return stream.write(this.#send({ ...options, ...targetOf(target), body: '' }, true))
+  }
+
+  /** @param {Parameters<Roost['send']>[0]} given @param {true} [streaming] */
+  #send({ conversation = '', to, body, body_base64, files, ...options }, streaming) {
+    const { content_type, ttl_ms, reply_to, thread, mentions, data, silent } = options
     const client_id = randomId()
     /** @type {Promise<Message>} */
     const sent = new Promise((resolve, reject) => this.#sends.set(client_id, { resolve, reject }))
     // Who does not wait for it finds a refused message in the history.
     sent.catch(() => {})
-    const given = { to, body, body_base64, content_type, ttl_ms, reply_to, mentions, data, silent }
+    const given = {
+      to,
+      body,
+      body_base64,
+      content_type,
+      ttl_ms,
+      reply_to,
+      thread,
+      streaming,
+      mentions,
+      data,
+      silent,
+    }
     // Without a body, a message with files is stored with an empty one.
     const attached = files?.length && { files: files.map(pending), body: body_base64 ? body : (body ?? '') }
     // A copy: each repetition must be the same request, whatever becomes of what was given.
@@ -145,20 +192,65 @@ export class Roost {
     if (place) await this.#device.discard(place)
   }
 
-  /** The messages of a conversation, live; the same object each time. @param {Target} target @returns {History} */
-  history({ conversation, to }) {
-    const key = conversation ?? `to ${to}`
+  /**
+   * The newest messages of a conversation, live; the same object each time.
+   * @overload
+   * @param {Target | string} target
+   * @returns {History}
+   */
+  /**
+   * The messages `around` one or the replies in a `thread`, live; the same object until it is closed.
+   * @overload
+   * @param {Target | string} target
+   * @param {import('./excerpt.js').Part} part
+   * @returns {Excerpt}
+   */
+  /** @param {Target | string} given @param {import('./excerpt.js').Part} [part] @returns {History | Excerpt} */
+  history(given, { around, thread } = {}) {
+    const target = targetOf(given)
+    const key = JSON.stringify([target.conversation ?? [target.to], around, thread])
     let history = this.#histories.get(key)
     if (!history) {
-      history = new History({ conversation, to }, this.#device)
+      history =
+        around === undefined && thread === undefined
+          ? new History(target, this.#device, this.#display)
+          : new Excerpt(target, this.#device, this.#display, { around, thread }, () =>
+              this.#histories.delete(key),
+            )
       this.#histories.set(key, history)
+      if (this.status.value.state === 'closed') history.close()
     }
     return history
   }
 
-  /** Gives a message another body. @param {Place & { body: string }} message */
-  async edit({ conversation, seq, body }) {
-    await this.request('edit', { conversation, seq, body, client_id: randomId() })
+  /**
+   * One message as it is now; without a connection, the stored one if there is one.
+   * @param {string} conversation
+   * @param {number} seq
+   * @returns {Promise<Message | undefined>} `undefined` if it was recalled, has expired or is hidden from the user
+   */
+  async message(conversation, seq) {
+    const kept = this.status.value.state !== 'online' && (await storedOne(this.#device, conversation, seq))
+    const message = kept || (await readOne(this.#device, conversation, seq))
+    if (!message?.streaming) return message
+    const text = await this.#device.once('partial', { conversation, seq }).catch(() => message)
+    return { ...message, body: text.body }
+  }
+
+  /**
+   * Gives a message another `body`, other `data` as a whole, or both. In `{ ...message, body }` and
+   * `{ ...message, data }`, only the field that was replaced changes.
+   * @param {Place & Pick<Message, 'body' | 'data'>} message
+   */
+  async edit(message) {
+    const { conversation, seq } = message
+    let { body, data } = message
+    if (data && 'sender' in message) {
+      if (handedOut.has(data)) data = undefined
+      else if ('streaming' in message || body === (await this.message(conversation, seq))?.body)
+        body = undefined
+    }
+    await this.request('edit', { conversation, seq, body, data, client_id: randomId() })
   }
 
   /** Takes a message back. @param {Place} message */
@@ -194,16 +286,49 @@ export class Roost {
       .catch((error) => error.code === 'restored' || unlessClosed(error))
   }
 
+  /**
+   * Reports a message or a user to the moderators.
+   * @param {(Place | { user: string }) & { reason?: string }} report
+   */
+  async report(report) {
+    const about =
+      'seq' in report ? { conversation: report.conversation, seq: report.seq } : { user: report.user }
+    await this.request('report', { ...about, reason: report.reason })
+  }
+
+  /**
+   * Gives the members' connected devices a `signal` event, or only those of the member `to`. It is never stored, kept
+   * for later or repeated: without a connection this fails with `lost`.
+   * @param {string} conversation
+   * @param {string} type the application's own name for this kind of signal
+   * @param {Record<string, string>} [data]
+   * @param {{ to?: string }} [options]
+   */
+  async signal(conversation, type, data, { to } = {}) {
+    await this.#device.once('signal', { conversation, type, data, to })
+  }
+
   // People
 
-  /** Makes a group or channel. @param {{ kind?: 'group' | 'channel', name?: string, members: string[], retention?: Retention }} wish @returns {Promise<string>} its id */
-  async create({ kind = 'group', ...wish }) {
+  /** Makes a group or channel. @param {NewConversation} wish @returns {Promise<string>} its id */
+  async createConversation({ kind = 'group', picture, ...wish }) {
     const { conversation } = await this.request('create_conversation', {
       kind,
       ...wish,
+      picture: pictureText(picture),
       client_id: randomId(),
     })
     return conversation
+  }
+
+  /** The same as `createConversation`. @param {NewConversation} wish */
+  create(wish) {
+    return this.createConversation(wish)
+  }
+
+  /** Joins a group or channel whose `terms.join` is `anyone`. @param {string} conversation */
+  async join(conversation) {
+    await this.request('join', { conversation })
   }
 
   /**
@@ -226,7 +351,8 @@ export class Roost {
   async conversation(id) {
     const { conversation: told, banned = [] } = await this.request('conversation', { conversation: id })
     const { reads = {}, typing = [] } = this.#device.state.conversations.get(id) ?? {}
-    return { ...lastPlaced(readBy(conversation(told, this.user), reads)), typing, banned }
+    const row = lastPlaced(readBy(conversation(told, this.user), reads))
+    return { ...this.#display.conversation(row), typing, banned }
   }
 
   /** How many messages the user has not read, in all conversations. @returns {Promise<number>} */
@@ -291,17 +417,17 @@ export class Roost {
 
   /** What users show of themselves; those who show nothing are left out. @param {string[]} users @returns {Promise<Record<string, Profile>>} */
   async profiles(users) {
+    /** @type {[string, Profile][]} */
     const found = []
-    for (let from = 0, size = 100; from < users.length; )
-      try {
-        found.push(await this.request('profiles', { users: users.slice(from, from + size) }))
-        from += size
-      } catch (error) {
-        if (size < 100 || /** @type {any} */ (error).code !== 'too_large') throw error
-        // So many always fit in a frame.
-        size = 32
-      }
-    return Object.fromEntries(found.flatMap((page) => Object.entries(page)))
+    await inBatches(users, async (batch) =>
+      found.push(...Object.entries(await this.request('profiles', { users: batch }))),
+    )
+    return Object.fromEntries(found)
+  }
+
+  /** What a user shows of itself, live; empty until a node has answered. @param {string} user @returns {Live<Profile>} */
+  profile(user) {
+    return this.#display.profile(user)
   }
 
   /**
@@ -416,11 +542,8 @@ export class Roost {
     const { reset, conversations = [], gone = [], outbox = [], settled = [] } = changes
     const answered = settled.flatMap((place) => state.outbox.get(place) ?? [])
     state.merge(changes)
-    if (reset || conversations.length || gone.length || outbox.length || settled.length) {
-      const [list, { value }] = [state.list(), this.conversations]
-      if (list.length !== value.length || list.some((row, at) => row !== value[at]))
-        this.conversations.set(list)
-    }
+    this.#display.texts.changed(changes)
+    if (reset || conversations.length || gone.length || outbox.length || settled.length) this.#showList()
     for (const history of this.#histories.values()) history.changed(changes)
     for (const entry of outbox) {
       if (entry.error)
@@ -437,6 +560,11 @@ export class Roost {
     for (const item of changes.items ?? []) this.#emit(item)
   }
 
+  #showList() {
+    const list = this.#display.list(this.#device.state.list())
+    if (!same(list, this.conversations.value)) this.conversations.set(list)
+  }
+
   /** Tells who waits for a message how it went. @param {{ client_id?: string }} sent @param {Message | Error} outcome */
   #settle({ client_id }, outcome) {
     const waiting = this.#sends.get(client_id)
@@ -449,12 +577,19 @@ export class Roost {
   #emit({ kind, conversation, message, read, reaction, relation, user, change }) {
     if (kind === 'message' && message?.sender === this.user) return
     const about = message ?? read ?? reaction ?? (user && { user, change })
-    const event = relation ?? { conversation, ...about }
-    for (const listener of [...(this.#listeners.get(kind) ?? [])]) tell(listener, event)
+    this.#tell(kind, relation ?? { conversation, ...about })
   }
 
-  /** @param {{ status?: Status, typing?: { conversation: string, user: string }, presence?: { user: string, device: string, online: boolean } }} notice */
-  #noticed({ status, typing, presence }) {
+  /** @param {string} name @param {object} event */
+  #tell(name, event) {
+    for (const listener of [...(this.#listeners.get(name) ?? [])]) tell(listener, event)
+  }
+
+  /** @param {{ status?: Status, typing?: Events['typing'], signal?: Events['signal'], presence?: { user: string, device: string, online: boolean } }} notice */
+  #noticed(notice) {
+    const { status, typing, presence, signal } = notice
+    this.#display.noticed(notice)
+    if (signal) this.#tell('signal', signal)
     if (status) {
       this.status.set(status)
       if (status.state === 'closed') this.#end(status.error)

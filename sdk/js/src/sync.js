@@ -13,6 +13,7 @@ import { Outbox } from './outbox.js'
 import { PATIENCE } from './pulse.js'
 import { isRankedBy, ranked } from './review.js'
 import { Reviewer } from './reviewer.js'
+import { Watches } from './watches.js'
 
 /**
  * @typedef {import('./types.js').Changes} Changes
@@ -48,6 +49,8 @@ export class Sync {
   /** The same, also before it serves. @type {Connection | undefined} */
   #opened
   #calls = new Calls()
+  /** Those of `#connection`. @type {Watches | undefined} */
+  #watches
   /** The queue's newest item when this connection began. */
   #tail = 0
   /** Pushes that wait for their turn. @type {{ items: Item[], applied: number, mark?: string }[]} */
@@ -74,7 +77,7 @@ export class Sync {
    * @param {typeof WebSocket} parts.Socket
    * @param {import('./types.js').Store['page']} parts.page
    * @param {(change: () => Changes | Promise<Changes>) => Promise<void>} parts.commit calls `change` when its turn has come
-   * @param {(notice: object) => void} parts.tell what is not stored: typing, presence, the status
+   * @param {(notice: object) => void} parts.tell what is not stored, such as typing and the status
    * @param {(error: RoostError) => Promise<void>} parts.refused the device is connected elsewhere, or its
    *   only token is not taken: stops this, unless trying again makes sense
    */
@@ -87,9 +90,15 @@ export class Sync {
 
   // What tabs ask for
 
-  /** @param {{ operation: string, fields: object }} request */
-  call({ operation, fields }) {
-    return this.#calls.make(operation, fields)
+  /** @param {{ operation: string, fields: object, once?: boolean }} request with `once`, it is neither kept nor repeated */
+  call({ operation, fields, once }) {
+    if (!once) return this.#calls.make(operation, fields)
+    return this.#connection?.request(operation, fields) ?? Promise.reject(lost('there is no connection'))
+  }
+
+  /** Tells all tabs these users' profiles, and their changes while this connection lasts. @param {string[]} users */
+  async watch(users) {
+    await this.#watches?.add(users)
   }
 
   /** Fetches the messages before those that are stored. @param {{ conversation: string, limit: number }} page */
@@ -246,6 +255,7 @@ export class Sync {
       if (!position || !answer.resumed) return await this.#begin(connection, answer)
 
       this.#connection = connection
+      this.#watches = new Watches(connection, this.parts.tell)
       this.#tail = answer.tail
       this.#acknowledged = Math.min(answer.cursor, position.after)
       const renew = async () => {
@@ -264,7 +274,7 @@ export class Sync {
       clearTimeout(renewal)
       clearTimeout(this.#ackTimer)
       this.#ackTimer = undefined
-      this.#connection = undefined
+      this.#connection = this.#watches = undefined
       this.#calls.use()
       this.outbox.use()
       connection.end()
@@ -307,6 +317,11 @@ export class Sync {
 
   /** @param {any} push */
   #pushed(push) {
+    if (push.profile) {
+      const { user, profile } = push.profile
+      this.#watches?.pushed.add(user)
+      return this.parts.tell({ profiles: [[user, profile]] })
+    }
     if (!push.items) return this.parts.tell(push)
     this.#inbox.push(push.items)
     this.#take()
@@ -453,7 +468,11 @@ export class Sync {
       /** @type {import('./types.js').Outgoing[]} */
       const outbox = []
       for (const entry of state.outbox.values())
-        if (restored && (entry.reply_to || others.has(entry.conversation)) && !settled.includes(entry.place))
+        if (
+          restored &&
+          (entry.reply_to || entry.thread || others.has(entry.conversation)) &&
+          !settled.includes(entry.place)
+        )
           outbox.push({ ...entry, error: RESTORED.code, error_message: RESTORED.message })
       for (const [at, row] of listed.entries()) {
         // One without a message has the time of the one above it.

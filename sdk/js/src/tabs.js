@@ -5,7 +5,7 @@
 // comes: that finds a frozen leader too. Two tabs may believe to lead for a moment. It does no harm:
 // each took a higher term from the shared database, which refuses what an older term writes.
 
-import { closed, refused } from './errors.js'
+import { closed, lost, refused } from './errors.js'
 import { randomId } from './random.js'
 
 /** How often a tab that follows asks for a sign of life, in milliseconds. */
@@ -26,8 +26,8 @@ const GREETING = 150
  */
 
 /**
- * @typedef {{ what: string, input: any, resolve: (ok: any) => void, reject: (error: Error) => void }} Asked
- * @typedef {{ ok?: any, error?: { code: string, message: string } }} Result
+ * @typedef {{ what: string, input: any, isSubmitted?: boolean, resolve: (ok: any) => void, reject: (error: Error) => void }} Asked
+ * @typedef {{ ok?: any, error?: { code: string, message: string, retry?: boolean, retry_after_ms?: number } }} Result
  */
 
 export class Tabs {
@@ -84,7 +84,7 @@ export class Tabs {
     this.#post({ said, told: this.leads ? this.#told : undefined })
   }
 
-  /** Has the leading tab do something, or the next one that leads. @param {string} what @param {any} input @returns {Promise<any>} */
+  /** Has the leading tab do something, or the next one that leads unless `input` has `once`. @param {string} what @param {any} input @returns {Promise<any>} */
   ask(what, input) {
     return new Promise((resolve, reject) => {
       this.#asked.set(++this.#next, { what, input, resolve, reject })
@@ -189,7 +189,10 @@ export class Tabs {
 
   /** @param {number} ask */
   #submit(ask) {
-    const { what, input } = /** @type {Asked} */ (this.#asked.get(ask))
+    const asked = /** @type {Asked} */ (this.#asked.get(ask))
+    const { what, input } = asked
+    if (asked.isSubmitted && input?.once) return this.#answered(ask, { error: lost('another tab leads now') })
+    asked.isSubmitted = true
     if (this.leads) this.#serve(what, input, (result) => this.#answered(ask, result))
     else this.#post({ ask, what, input, from: this.#id })
   }
@@ -199,7 +202,8 @@ export class Tabs {
     this.role.serve(what, input).then(
       (ok) => reply({ ok }),
       // Who no longer leads says nothing: the next one is asked again.
-      ({ code, message }) => code !== 'closed' && reply({ error: { code, message } }),
+      ({ code, message, retry, retry_after_ms }) =>
+        code !== 'closed' && reply({ error: { code, message, retry, retry_after_ms } }),
     )
   }
 

@@ -12,12 +12,18 @@
  * @property {string} [content_type]
  * @property {string} [client_id]
  * @property {number} [expires_at_ms]
- * @property {number} [edited_at_ms] when it got its present body
+ * @property {number} [edited_at_ms] when it got its present body; not set by new `data`, or by the end of streaming
  * @property {number} [reply_to] the `seq` of the message that it answers
+ * @property {number} [thread] the `seq` of the message that starts the thread in which it is a reply
+ * @property {number} [reply_count] how many replies its thread has; absent for none
+ * @property {number} [last_reply] the `seq` of the newest reply in its thread, even if that is gone
+ * @property {boolean} [streaming] `body` is the text so far, and still grows
+ * @property {boolean} [interrupted] its text stopped before it was complete
  * @property {string[]} [mentions] users
  * @property {Record<string, string>} [data] the application's own
  * @property {boolean} [silent] it doesn't count as unread, and nobody is notified of it
  * @property {boolean} [system] the same, and the application speaks, not the sender
+ * @property {boolean} [notify] it counts as unread and notifies, although it is a `system` message
  * @property {Reaction[]} [reactions]
  * @property {Attachment[]} [files]
  * @property {string} [error] the code of why the cluster refused it for good
@@ -86,7 +92,7 @@
  * @property {string} id
  * @property {'direct' | 'group' | 'channel'} kind
  * @property {string | null} name
- * @property {string} title its name, or whom it is with
+ * @property {string} title its name; for a direct one, the other user's name or else ID
  * @property {string} [with] in a direct conversation, the other user
  * @property {number} [member_count]
  * @property {'owner' | 'admin' | 'member'} role
@@ -98,7 +104,7 @@
  * @property {Message | null} last the newest message
  * @property {false} [notifications] there, and false, if this user turned them off
  * @property {true} [mentions_only] there, and true, if messages that mention this user still notify
- * @property {string} [picture] where its picture is
+ * @property {string} [picture] where its picture is; for a direct one, the other user's
  * @property {Record<string, string>} [data] the application's own
  * @property {number} [version] how often name, picture, data or terms were changed
  * @property {Terms} [terms] who may do what, where that was said
@@ -143,11 +149,22 @@
  * @property {'members' | 'admins'} [add] members
  * @property {'members' | 'admins'} [change] what it shows, and which messages are pinned
  * @property {'all' | 'joined'} [history] what newcomers see: all, or what is said after they joined
+ * @property {'added' | 'anyone'} [join] whether users must be added, or may `join` by themselves
  */
 
 /**
  * What a user shows of itself: `picture` is where that is, `data` the application's own.
  * @typedef {{ name?: string, picture?: string, data?: Record<string, string> }} Profile
+ */
+
+/**
+ * What a member tells the connected devices of the others. It is not stored.
+ * @typedef {object} Signal
+ * @property {string} conversation
+ * @property {string} user who sent it
+ * @property {string} [device] from where; absent if a back end sent it for the user
+ * @property {string} type the application's own name for this kind of signal
+ * @property {Record<string, string>} data
  */
 
 /**

@@ -322,3 +322,71 @@ test('on plain HTTP, a picture gets a thumbnail, and its message waits in the da
   })()`)
   assert.deepEqual(sides, [1000, 10, 320, 3])
 })
+
+/** Runs in a page: one side of a call, which is set up by signals alone. @param {{ conversation: string, to: string, calls: boolean }} side */
+async function call({ conversation, to, calls }) {
+  const page = /** @type {{ roost: Roost, peer: RTCPeerConnection, heard: string[] }} */ (
+    /** @type {unknown} */ (window)
+  )
+  const { roost } = page
+  const peer = new RTCPeerConnection()
+  Object.assign(page, { peer, heard: [] })
+  const tell = (/** @type {string} */ type, /** @type {unknown} */ what) =>
+    roost.signal(conversation, type, { json: JSON.stringify(what) }, { to })
+  const describe = async () => {
+    await peer.setLocalDescription()
+    await tell('description', peer.localDescription)
+  }
+  peer.onicecandidate = ({ candidate }) => candidate && tell('candidate', candidate)
+  peer.ontrack = ({ track }) => page.heard.push(track.kind)
+  roost.on('signal', async ({ type, data }) => {
+    if (type === 'candidate') return peer.addIceCandidate(JSON.parse(data.json))
+    await peer.setRemoteDescription(JSON.parse(data.json))
+    if (!calls) await describe()
+  })
+  const channel = peer.createDataChannel('chat', { negotiated: true, id: 0 })
+  channel.onopen = () => channel.send(`hello from ${roost.user}`)
+  channel.onmessage = ({ data }) => page.heard.push(data)
+  if (!calls) return
+  for (const kind of ['audio', 'video']) peer.addTransceiver(kind)
+  await describe()
+}
+
+test('tabs that follow set up a WebRTC call across nodes by signals, and see names and streamed text', async (test) => {
+  await cluster.upgraded()
+  const tabs = []
+  for (const [at, user] of ['caller', 'callee'].entries()) {
+    const [context, nodes] = [await person(test), [cluster.addresses[at + 1]]]
+    await online(await open(context, user, { nodes }))
+    tabs.push(await open(context, user, { nodes }))
+    await online(tabs[at])
+  }
+  const [caller, callee] = tabs
+  const conversation = await caller.evaluate(
+    "roost.send({ to: 'callee', body: 'ring' }).then((m) => m.conversation)",
+  )
+  await shows(callee, 'caller', ['ring'])
+  await callee.evaluate(call, { conversation, to: 'caller', calls: false })
+  await caller.evaluate(call, { conversation, to: 'callee', calls: true })
+  await Promise.all([
+    caller.waitForFunction('heard.length === 1'),
+    callee.waitForFunction('heard.length === 3'),
+  ])
+  assert.deepEqual(await callee.evaluate('[peer.connectionState, ...heard]'), [
+    'connected',
+    'audio',
+    'video',
+    'hello from caller',
+  ])
+
+  await caller.evaluate("roost.setProfile({ name: 'Cal' })")
+  await callee.waitForFunction("roost.conversations.value[0].title === 'Cal'")
+  await caller.evaluate(
+    `void roost.stream({ to: 'callee' }, new ReadableStream({ start: (own) => (window.source = own) }))`,
+  )
+  await caller.evaluate("source.enqueue('so far')")
+  await callee.waitForFunction("roost.conversations.value[0].last.body === 'so far'")
+  await caller.evaluate("source.enqueue(', so good'), source.close()")
+  await callee.waitForFunction('!roost.conversations.value[0].last.streaming')
+  await shows(callee, 'caller', ['ring', 'so far, so good'])
+})

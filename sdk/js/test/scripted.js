@@ -20,6 +20,7 @@ export class ScriptedNode {
     /** @type {Record<string, (fields: any) => object>} */
     this.answers = {
       connect: () => ({}),
+      profiles: () => ({}),
       conversations: () => ({ conversations: [], more: false }),
       ...answers,
     }

@@ -10,6 +10,8 @@ export type Message = import('./types.js').Message;
  */
 /** The media type of a file that names none. */
 export declare const ANY_TYPE = "application/octet-stream";
+/** The `data` of messages that the SDK has handed out, by which `edit` knows that it was not replaced. @type {WeakSet<object>} */
+export declare const handedOut: WeakSet<object>;
 /**
  * The message, with its place in each of its files once the cluster has stored it.
  * @template {Omit<Message, 'conversation'> & { conversation?: string }} T

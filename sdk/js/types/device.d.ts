@@ -9,7 +9,7 @@ export type Hearer = {
      */
     changed: (changes: Changes) => void;
     /**
-     * typing, presence, the status
+     * what is not stored, such as typing and the status
      */
     noticed: (notice: any) => void;
 };
@@ -19,7 +19,7 @@ export type Hearer = {
  * @typedef {import('./types.js').Store} Store
  * @typedef {object} Hearer
  * @property {(changes: Changes) => void} changed something was written: merges it into the state
- * @property {(notice: any) => void} noticed typing, presence, the status
+ * @property {(notice: any) => void} noticed what is not stored, such as typing and the status
  */
 export declare class Device {
     #private;
@@ -35,11 +35,20 @@ export declare class Device {
     constructor(options: import('./roost.js').Options, hearer: Hearer);
     /**
      * Has the tab that leads do something.
-     * @param {'call' | 'members' | 'older' | 'read' | 'wake'} what a method of `Sync`
+     * @param {'call' | 'members' | 'older' | 'read' | 'wake' | 'watch'} what a method of `Sync`
      * @param {unknown} [input]
      * @returns {Promise<any>}
      */
-    ask(what: 'call' | 'members' | 'older' | 'read' | 'wake', input?: unknown): Promise<any>;
+    ask(what: 'call' | 'members' | 'older' | 'read' | 'wake' | 'watch', input?: unknown): Promise<any>;
+    /**
+     * Makes a request now or never: it fails with `lost` without a connection, and is not repeated.
+     * @param {string} operation
+     * @param {object} fields
+     * @returns {Promise<any>}
+     */
+    once(operation: string, fields: object): Promise<any>;
+    /** Tells all tabs, this one too, something that is not stored. @param {object} notice */
+    notify(notice: object): void;
     /** @type {Store['page']} */
     page: Store['page'];
     /** Puts a message into the outbox. @param {Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>} message */

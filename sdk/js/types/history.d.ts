@@ -1,22 +1,15 @@
-import { Live } from './live.js';
+import { MessageList } from './list.js';
 export type Changes = import('./types.js').Changes;
 export type Message = import('./types.js').Message;
 export type Target = {
     conversation?: string;
     to?: string;
 };
-/**
- * Messages in their order, with those on their way at the end.
- * @extends {Live<Message[]>}
- */
-export declare class History extends Live<Message[]> {
+/** The newest messages of a conversation, from the store. */
+export declare class History extends MessageList {
     #private;
-    target: Target;
-    device: import("./device.js").Device;
-    /** @param {Target} target @param {import('./device.js').Device} device */
-    constructor(target: Target, device: import('./device.js').Device);
-    /** The conversation as `conversations` has it; none before the first message to somebody. */
-    get conversation(): import("./types.js").Conversation | undefined;
+    /** @param {Target} target @param {import('./device.js').Device} device @param {import('./display.js').Display} display */
+    constructor(target: Target, device: import('./device.js').Device, display: import('./display.js').Display);
     /** Whether there are older messages than those shown. */
     get more(): boolean;
     /**
@@ -27,6 +20,4 @@ export declare class History extends Live<Message[]> {
     older(limit?: number): Promise<void>;
     /** For the SDK. @param {Changes} changes */
     changed(changes: Changes): void;
-    /** For the SDK: the client is closed. */
-    close(): void;
 }

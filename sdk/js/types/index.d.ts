@@ -1,5 +1,6 @@
 export { pictureFile } from './attachments.js';
 export { RoostError } from './errors.js';
+export { Excerpt } from './excerpt.js';
 export { Files } from './files.js';
 export { History } from './history.js';
 export { Live } from './live.js';
@@ -15,6 +16,7 @@ export type Message = import('./types.js').Message;
 export type Profile = import('./types.js').Profile;
 export type Progress = import('./types.js').Progress;
 export type Relation = import('./types.js').Relation;
+export type Signal = import('./types.js').Signal;
 export type Status = import('./types.js').Status;
 export type Store = import('./types.js').Store;
 export type Terms = import('./types.js').Terms;
@@ -31,6 +33,7 @@ export type Options = import('./roost.js').Options;
  * @typedef {import('./types.js').Profile} Profile
  * @typedef {import('./types.js').Progress} Progress
  * @typedef {import('./types.js').Relation} Relation
+ * @typedef {import('./types.js').Signal} Signal
  * @typedef {import('./types.js').Status} Status
  * @typedef {import('./types.js').Store} Store
  * @typedef {import('./types.js').Terms} Terms

@@ -10,7 +10,7 @@ export declare const rank: (row: Conversation) => number;
 /** Up to which message the device may hold the only copy. @param {Conversation} row */
 export declare const keptTo: (row: Conversation) => number;
 /** Whether a message counts while it is unread. @param {Message} message @param {string} user */
-export declare const counts: ({ sender, silent, system }: Message, user: string) => boolean;
+export declare const counts: ({ sender, silent, system, notify }: Message, user: string) => boolean;
 /** Notes when unread messages expire. @param {Conversation} row @param {Message[]} messages @param {number} [now] */
 export declare function addEnds(row: Conversation, messages: Message[], now?: number): void;
 /** Others have read so far. @param {Conversation} row @param {Record<string, number>} reads */
@@ -37,6 +37,14 @@ export declare function runs(items: Item[], user: string): import("./types.js").
  * @returns {Changes}
  */
 export declare function takeOver(state: State, items: Item[], found: Conversation[], reacted: Message[], shown: Map<string, object>): Changes;
+/**
+ * A message as it is after somebody's reaction.
+ * @param {Message} message
+ * @param {NonNullable<Item['reaction']>} reaction
+ * @param {string} reader
+ * @returns {Message}
+ */
+export declare function react(message: Message, { user, text, on, count }: NonNullable<Item['reaction']>, reader: string): Message;
 /** @param {Conversation} row @param {number} seq */
 export declare function readUpTo(row: Conversation, seq: number): void;
 /** An item that stands for many does not say what these were: what is stored has holes from here on. @param {Item} item */

@@ -15,6 +15,8 @@ export declare class Live<T> {
      * @returns {() => void}
      */
     subscribe: (listener: (value: T) => void) => () => void;
+    /** For the SDK: whether it has a listener. */
+    get isObserved(): boolean;
     /** For the SDK: takes the next value. @param {T} value */
     set(value: T): void;
 }

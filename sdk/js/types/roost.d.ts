@@ -1,3 +1,4 @@
+import { Excerpt } from './excerpt.js';
 import { Files } from './files.js';
 import { History } from './history.js';
 import { Live } from './live.js';
@@ -22,6 +23,25 @@ export type Target = {
 export type Place = {
     conversation: string;
     seq: number;
+};
+export type SendOptions = Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & {
+    ttl_ms?: number;
+    files?: (FileRef | string)[];
+};
+export type NewConversation = {
+    kind?: 'group' | 'channel';
+    name?: string;
+    members: string[];
+    retention?: Retention;
+    /**
+     * may be an uploaded file
+     */
+    picture?: string | FileRef;
+    /**
+     * the application's own
+     */
+    data?: Record<string, string>;
+    terms?: Terms;
 };
 export type Options = {
     /**
@@ -98,6 +118,7 @@ export type Events = {
         conversation: string;
         user: string;
     };
+    signal: import('./types.js').Signal;
 };
 /** A user's connection to a Roost cluster, with all that this device keeps of it. */
 export declare class Roost {
@@ -117,22 +138,66 @@ export declare class Roost {
     /**
      * Sends a message into a `conversation`, or `to` a user. It is in `history` at once, and goes out
      * when there is a connection, also after a restart. `reply_to` is the `seq` of the message that it answers.
+     * `thread` is the `seq` of the message in whose thread it is a reply.
      * `files` are uploaded ones, or those of other messages, which are forwarded.
-     * @param {Target & Pick<Message, 'body' | 'body_base64' | 'content_type' | 'reply_to' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, files?: (FileRef | string)[] }} message
+     * @param {Target & Pick<Message, 'body' | 'body_base64'> & SendOptions} message
      * @returns {Promise<Message>} resolves when the cluster has stored it, rejects if it refuses
      */
-    send({ conversation, to, body, body_base64, content_type, ttl_ms, reply_to, mentions, data, silent, files, }: Target & Pick<Message, 'body' | 'body_base64' | 'content_type' | 'reply_to' | 'mentions' | 'data' | 'silent'> & {
-        ttl_ms?: number;
-        files?: (FileRef | string)[];
-    }): Promise<Message>;
+    send(message: Target & Pick<Message, 'body' | 'body_base64'> & SendOptions): Promise<Message>;
+    /**
+     * Sends a message whose text members see grow. If `pieces` throws or passes 64 KiB, the message is marked as
+     * interrupted. If the message is recalled, `pieces` is stopped.
+     * @param {Target | string} target
+     * @param {import('./stream.js').Pieces} pieces of its text
+     * @param {SendOptions} [options]
+     * @returns {Promise<Message>} resolves when the cluster has stored the whole text; rejects in all other cases
+     */
+    stream(target: Target | string, pieces: import('./stream.js').Pieces, options?: SendOptions): Promise<Message>;
     /** Takes a message out of the outbox that was refused, or could not be sent yet. @param {Message} message */
     discard({ place }: Message): Promise<void>;
-    /** The messages of a conversation, live; the same object each time. @param {Target} target @returns {History} */
-    history({ conversation, to }: Target): History;
-    /** Gives a message another body. @param {Place & { body: string }} message */
-    edit({ conversation, seq, body }: Place & {
-        body: string;
-    }): Promise<void>;
+    /**
+     * The newest messages of a conversation, live; the same object each time.
+     * @overload
+     * @param {Target | string} target
+     * @returns {History}
+     */
+    /**
+     * The messages `around` one or the replies in a `thread`, live; the same object until it is closed.
+     * @overload
+     * @param {Target | string} target
+     * @param {import('./excerpt.js').Part} part
+     * @returns {Excerpt}
+     */
+    /** @param {Target | string} given @param {import('./excerpt.js').Part} [part] @returns {History | Excerpt} */
+    history(target: Target | string): History;
+    /**
+     * The newest messages of a conversation, live; the same object each time.
+     * @overload
+     * @param {Target | string} target
+     * @returns {History}
+     */
+    /**
+     * The messages `around` one or the replies in a `thread`, live; the same object until it is closed.
+     * @overload
+     * @param {Target | string} target
+     * @param {import('./excerpt.js').Part} part
+     * @returns {Excerpt}
+     */
+    /** @param {Target | string} given @param {import('./excerpt.js').Part} [part] @returns {History | Excerpt} */
+    history(target: Target | string, part: import('./excerpt.js').Part): Excerpt;
+    /**
+     * One message as it is now; without a connection, the stored one if there is one.
+     * @param {string} conversation
+     * @param {number} seq
+     * @returns {Promise<Message | undefined>} `undefined` if it was recalled, has expired or is hidden from the user
+     */
+    message(conversation: string, seq: number): Promise<Message | undefined>;
+    /**
+     * Gives a message another `body`, other `data` as a whole, or both. In `{ ...message, body }` and
+     * `{ ...message, data }`, only the field that was replaced changes.
+     * @param {Place & Pick<Message, 'body' | 'data'>} message
+     */
+    edit(message: Place & Pick<Message, 'body' | 'data'>): Promise<void>;
     /** Takes a message back. @param {Place} message */
     recall({ conversation, seq }: Place): Promise<void>;
     /**
@@ -152,13 +217,32 @@ export declare class Roost {
     pin({ conversation, seq }: Place, on?: boolean): Promise<void>;
     /** The user has read up to this message. @param {Place} message */
     read({ conversation, seq }: Place): Promise<void>;
-    /** Makes a group or channel. @param {{ kind?: 'group' | 'channel', name?: string, members: string[], retention?: Retention }} wish @returns {Promise<string>} its id */
-    create({ kind, ...wish }: {
-        kind?: 'group' | 'channel';
-        name?: string;
-        members: string[];
-        retention?: Retention;
-    }): Promise<string>;
+    /**
+     * Reports a message or a user to the moderators.
+     * @param {(Place | { user: string }) & { reason?: string }} report
+     */
+    report(report: (Place | {
+        user: string;
+    }) & {
+        reason?: string;
+    }): Promise<void>;
+    /**
+     * Gives the members' connected devices a `signal` event, or only those of the member `to`. It is never stored, kept
+     * for later or repeated: without a connection this fails with `lost`.
+     * @param {string} conversation
+     * @param {string} type the application's own name for this kind of signal
+     * @param {Record<string, string>} [data]
+     * @param {{ to?: string }} [options]
+     */
+    signal(conversation: string, type: string, data?: Record<string, string>, { to }?: {
+        to?: string;
+    }): Promise<void>;
+    /** Makes a group or channel. @param {NewConversation} wish @returns {Promise<string>} its id */
+    createConversation({ kind, picture, ...wish }: NewConversation): Promise<string>;
+    /** The same as `createConversation`. @param {NewConversation} wish */
+    create(wish: NewConversation): Promise<string>;
+    /** Joins a group or channel whose `terms.join` is `anyone`. @param {string} conversation */
+    join(conversation: string): Promise<void>;
     /**
      * Changes what a group or channel shows, and its terms. What is not named stays, and an empty text takes away what was there.
      * @param {string} conversation
@@ -219,6 +303,8 @@ export declare class Roost {
     }): Promise<void>;
     /** What users show of themselves; those who show nothing are left out. @param {string[]} users @returns {Promise<Record<string, Profile>>} */
     profiles(users: string[]): Promise<Record<string, Profile>>;
+    /** What a user shows of itself, live; empty until a node has answered. @param {string} user @returns {Live<Profile>} */
+    profile(user: string): Live<Profile>;
     /**
      * Changes what another user is to this one. What is not named stays.
      * @param {string} user

@@ -29,10 +29,16 @@ export declare class MemoryStore implements Store {
         expires_at_ms?: number;
         edited_at_ms?: number;
         reply_to?: number;
+        thread?: number;
+        reply_count?: number;
+        last_reply?: number;
+        streaming?: boolean;
+        interrupted?: boolean;
         mentions?: string[];
         data?: Record<string, string>;
         silent?: boolean;
         system?: boolean;
+        notify?: boolean;
         reactions?: import("./types.js").Reaction[];
         files?: import("./types.js").Attachment[];
         error?: string;

@@ -31,7 +31,7 @@ export declare class Sync {
      * @param {typeof WebSocket} parts.Socket
      * @param {import('./types.js').Store['page']} parts.page
      * @param {(change: () => Changes | Promise<Changes>) => Promise<void>} parts.commit calls `change` when its turn has come
-     * @param {(notice: object) => void} parts.tell what is not stored: typing, presence, the status
+     * @param {(notice: object) => void} parts.tell what is not stored, such as typing and the status
      * @param {(error: RoostError) => Promise<void>} parts.refused the device is connected elsewhere, or its
      *   only token is not taken: stops this, unless trying again makes sense
      */
@@ -46,11 +46,14 @@ export declare class Sync {
         tell: (notice: object) => void;
         refused: (error: RoostError) => Promise<void>;
     });
-    /** @param {{ operation: string, fields: object }} request */
-    call({ operation, fields }: {
+    /** @param {{ operation: string, fields: object, once?: boolean }} request with `once`, it is neither kept nor repeated */
+    call({ operation, fields, once }: {
         operation: string;
         fields: object;
+        once?: boolean;
     }): Promise<any>;
+    /** Tells all tabs these users' profiles, and their changes while this connection lasts. @param {string[]} users */
+    watch(users: string[]): Promise<void>;
     /** Fetches the messages before those that are stored. @param {{ conversation: string, limit: number }} page */
     older({ conversation: id, limit }: {
         conversation: string;

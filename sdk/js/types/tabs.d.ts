@@ -24,6 +24,7 @@ export type Role = {
 export type Asked = {
     what: string;
     input: any;
+    isSubmitted?: boolean;
     resolve: (ok: any) => void;
     reject: (error: Error) => void;
 };
@@ -32,6 +33,8 @@ export type Result = {
     error?: {
         code: string;
         message: string;
+        retry?: boolean;
+        retry_after_ms?: number;
     };
 };
 /**
@@ -44,8 +47,8 @@ export type Result = {
  * @property {() => void} missed this tab slept while something was told
  */
 /**
- * @typedef {{ what: string, input: any, resolve: (ok: any) => void, reject: (error: Error) => void }} Asked
- * @typedef {{ ok?: any, error?: { code: string, message: string } }} Result
+ * @typedef {{ what: string, input: any, isSubmitted?: boolean, resolve: (ok: any) => void, reject: (error: Error) => void }} Asked
+ * @typedef {{ ok?: any, error?: { code: string, message: string, retry?: boolean, retry_after_ms?: number } }} Result
  */
 export declare class Tabs {
     #private;
@@ -63,7 +66,7 @@ export declare class Tabs {
     start(): void;
     /** Tells every other tab. @param {object} said */
     tell(said: object): void;
-    /** Has the leading tab do something, or the next one that leads. @param {string} what @param {any} input @returns {Promise<any>} */
+    /** Has the leading tab do something, or the next one that leads unless `input` has `once`. @param {string} what @param {any} input @returns {Promise<any>} */
     ask(what: string, input: any): Promise<any>;
     close(): void;
     /** Leaves the lead to whoever has it by now. */

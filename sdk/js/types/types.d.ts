@@ -21,13 +21,33 @@ export type Message = {
     client_id?: string;
     expires_at_ms?: number;
     /**
-     * when it got its present body
+     * when it got its present body; not set by new `data`, or by the end of streaming
      */
     edited_at_ms?: number;
     /**
      * the `seq` of the message that it answers
      */
     reply_to?: number;
+    /**
+     * the `seq` of the message that starts the thread in which it is a reply
+     */
+    thread?: number;
+    /**
+     * how many replies its thread has; absent for none
+     */
+    reply_count?: number;
+    /**
+     * the `seq` of the newest reply in its thread, even if that is gone
+     */
+    last_reply?: number;
+    /**
+     * `body` is the text so far, and still grows
+     */
+    streaming?: boolean;
+    /**
+     * its text stopped before it was complete
+     */
+    interrupted?: boolean;
     /**
      * users
      */
@@ -44,6 +64,10 @@ export type Message = {
      * the same, and the application speaks, not the sender
      */
     system?: boolean;
+    /**
+     * it counts as unread and notifies, although it is a `system` message
+     */
+    notify?: boolean;
     reactions?: Reaction[];
     files?: Attachment[];
     /**
@@ -162,7 +186,7 @@ export type Conversation = {
     kind: 'direct' | 'group' | 'channel';
     name: string | null;
     /**
-     * its name, or whom it is with
+     * its name; for a direct one, the other user's name or else ID
      */
     title: string;
     /**
@@ -201,7 +225,7 @@ export type Conversation = {
      */
     mentions_only?: true;
     /**
-     * where its picture is
+     * where its picture is; for a direct one, the other user's
      */
     picture?: string;
     /**
@@ -322,11 +346,31 @@ export type Terms = {
      * what newcomers see: all, or what is said after they joined
      */
     history?: 'all' | 'joined';
+    /**
+     * whether users must be added, or may `join` by themselves
+     */
+    join?: 'added' | 'anyone';
 };
 export type Profile = {
     name?: string;
     picture?: string;
     data?: Record<string, string>;
+};
+export type Signal = {
+    conversation: string;
+    /**
+     * who sent it
+     */
+    user: string;
+    /**
+     * from where; absent if a back end sent it for the user
+     */
+    device?: string;
+    /**
+     * the application's own name for this kind of signal
+     */
+    type: string;
+    data: Record<string, string>;
 };
 export type Relation = {
     /**
@@ -471,12 +515,18 @@ export type Stored = {
  * @property {string} [content_type]
  * @property {string} [client_id]
  * @property {number} [expires_at_ms]
- * @property {number} [edited_at_ms] when it got its present body
+ * @property {number} [edited_at_ms] when it got its present body; not set by new `data`, or by the end of streaming
  * @property {number} [reply_to] the `seq` of the message that it answers
+ * @property {number} [thread] the `seq` of the message that starts the thread in which it is a reply
+ * @property {number} [reply_count] how many replies its thread has; absent for none
+ * @property {number} [last_reply] the `seq` of the newest reply in its thread, even if that is gone
+ * @property {boolean} [streaming] `body` is the text so far, and still grows
+ * @property {boolean} [interrupted] its text stopped before it was complete
  * @property {string[]} [mentions] users
  * @property {Record<string, string>} [data] the application's own
  * @property {boolean} [silent] it doesn't count as unread, and nobody is notified of it
  * @property {boolean} [system] the same, and the application speaks, not the sender
+ * @property {boolean} [notify] it counts as unread and notifies, although it is a `system` message
  * @property {Reaction[]} [reactions]
  * @property {Attachment[]} [files]
  * @property {string} [error] the code of why the cluster refused it for good
@@ -537,7 +587,7 @@ export type Stored = {
  * @property {string} id
  * @property {'direct' | 'group' | 'channel'} kind
  * @property {string | null} name
- * @property {string} title its name, or whom it is with
+ * @property {string} title its name; for a direct one, the other user's name or else ID
  * @property {string} [with] in a direct conversation, the other user
  * @property {number} [member_count]
  * @property {'owner' | 'admin' | 'member'} role
@@ -549,7 +599,7 @@ export type Stored = {
  * @property {Message | null} last the newest message
  * @property {false} [notifications] there, and false, if this user turned them off
  * @property {true} [mentions_only] there, and true, if messages that mention this user still notify
- * @property {string} [picture] where its picture is
+ * @property {string} [picture] where its picture is; for a direct one, the other user's
  * @property {Record<string, string>} [data] the application's own
  * @property {number} [version] how often name, picture, data or terms were changed
  * @property {Terms} [terms] who may do what, where that was said
@@ -591,10 +641,20 @@ export type Stored = {
  * @property {'members' | 'admins'} [add] members
  * @property {'members' | 'admins'} [change] what it shows, and which messages are pinned
  * @property {'all' | 'joined'} [history] what newcomers see: all, or what is said after they joined
+ * @property {'added' | 'anyone'} [join] whether users must be added, or may `join` by themselves
  */
 /**
  * What a user shows of itself: `picture` is where that is, `data` the application's own.
  * @typedef {{ name?: string, picture?: string, data?: Record<string, string> }} Profile
+ */
+/**
+ * What a member tells the connected devices of the others. It is not stored.
+ * @typedef {object} Signal
+ * @property {string} conversation
+ * @property {string} user who sent it
+ * @property {string} [device] from where; absent if a back end sent it for the user
+ * @property {string} type the application's own name for this kind of signal
+ * @property {Record<string, string>} data
  */
 /**
  * What another user is to this one.

@@ -104,7 +104,7 @@ async fn data_is_replaced_by_the_sender_or_a_back_end_without_marking_an_edit() 
     assert_eq!(json!([changed["body"], changed["data"]]), json!(["sold", { "offer": "accepted" }]));
     assert!(changed["edited_at_ms"].is_u64());
     let queue = node.administer("GET", "/v1/users/bob/queue", None).await;
-    assert_eq!(each(&queue["items"], "kind"), json!(["conversation", "message", "edit", "edit"]));
+    assert_eq!(each(&queue["items"], "kind"), json!(["member", "message", "edit", "edit"]));
 
     let nothing = about(&id, seq, json!({ "client_id": "nothing" }));
     assert_eq!(refused(&node, "ann", "edit", nothing).await, "bad_request");

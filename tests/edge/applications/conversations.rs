@@ -42,9 +42,7 @@ async fn a_thread_pages_both_ways_and_counts_the_replies_that_are_left() {
     let fleeting = say(node, "ann", &id, json!({ "thread": root, "ttl_ms": 1_000 })).await;
     eventually("the reply has expired", async || counts().await == json!([3, fleeting])).await;
     delete_user(node, "eve").await;
-    let left = history(node, "bob", &id, json!({ "thread": root })).await;
-    let shown = left.iter().filter(|reply| reply["body"] == "hi").count();
-    assert_eq!(counts().await, json!([shown, fleeting]), "{left:?}");
+    assert_eq!((replies(json!({})).await, counts().await), (json!([2, 4]), json!([2, fleeting])));
 
     recall(node, "ann", &id, root).await;
     assert_eq!(
@@ -108,7 +106,7 @@ async fn a_watched_profile_is_pushed_from_any_node_until_the_watch_ends() {
     rename("ann", "Ann").await;
     let mut bob = node.client("bob", "phone").await;
     let first = bob.ask(2, "profiles", watch(&["ann", "eve"])).await;
-    assert_eq!(first["ok"]["profiles"]["ann"]["name"], "Ann", "{first}");
+    assert_eq!(first["ok"]["ann"]["name"], "Ann", "{first}");
 
     rename("zoe", "Zoe").await;
     rename("eve", "Eve").await;

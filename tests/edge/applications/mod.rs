@@ -80,10 +80,11 @@ async fn refused(node: &TestNode, user: &str, operation: &str, fields: Value) ->
     refusal(node, "POST", &path, Some(json!({ operation: fields }))).await
 }
 
+/// Deletes a user with their messages.
 async fn delete_user(node: &TestNode, user: &str) {
-    node.administer("DELETE", &format!("/v1/users/{user}"), None).await;
+    node.administer("DELETE", &format!("/v1/users/{user}?messages=recall"), None).await;
     let path = format!("/v1/users/{user}/deletion");
-    let is_done = async || node.administer("GET", &path, None).await["state"] == "deleted";
+    let is_done = async || node.administer("GET", &path, None).await["done"] == true;
     eventually("the user is deleted", is_done).await;
 }
 

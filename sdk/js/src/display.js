@@ -1,0 +1,82 @@
+// What a tab shows besides what is stored: users' live profiles, and the text of streaming messages.
+
+import { Live } from './live.js'
+import { Texts } from './texts.js'
+import { variant } from './variant.js'
+
+/**
+ * @typedef {import('./types.js').Conversation} Conversation
+ * @typedef {import('./types.js').Profile} Profile
+ */
+
+/** The profiles of direct conversations are watched this far down the list. */
+const TITLED = 2_000
+
+export class Display {
+  /** @type {Map<string, Live<Profile>>} */
+  #profiles = new Map()
+  /** Those of them that are to be watched. @type {Set<string>} */
+  #wanted = new Set()
+  /** Those that are about to be asked for. @type {string[]} */
+  #batch = []
+  #device
+  #changed
+
+  /** @param {import('./device.js').Device} device @param {(conversation?: string) => void} changed the list, and the messages of a conversation */
+  constructor(device, changed) {
+    this.#device = device
+    this.#changed = changed
+    this.texts = new Texts(device, changed)
+  }
+
+  /** A user's profile, which is watched from now on. @param {string} user */
+  profile(user) {
+    const live = this.#profiles.get(user) ?? new Live(/** @type {Profile} */ ({}))
+    if (!this.#wanted.has(user)) {
+      this.#profiles.set(user, live)
+      this.#wanted.add(user)
+      if (this.#batch.push(user) === 1) queueMicrotask(() => this.#watch(this.#batch.splice(0)))
+    }
+    return live
+  }
+
+  /** The list of conversations as it is shown. @param {Conversation[]} rows */
+  list(rows) {
+    for (const row of rows.slice(0, TITLED)) if (row.with) this.profile(row.with)
+    return rows.map((row) => this.conversation(row))
+  }
+
+  /** @param {Conversation} row @returns {Conversation} */
+  conversation(row) {
+    const { name, picture = row.picture } = this.#profiles.get(row.with ?? '')?.value ?? {}
+    return variant(row, { title: name || row.title, picture, last: row.last && this.texts.shown(row.last) })
+  }
+
+  /** @param {import('./watches.js').Notice & { status?: import('./types.js').Status, piece?: import('./texts.js').Piece }} notice */
+  noticed({ status, piece, profiles = [], unwatched = [] }) {
+    if (status?.state === 'online') {
+      // A new connection watches nobody.
+      this.#watch([...this.#wanted])
+      this.texts.catchUp()
+    }
+    if (status?.state === 'closed') this.texts.changed({ reset: true })
+    if (piece) this.texts.take(piece)
+    for (const user of unwatched) {
+      this.#wanted.delete(user)
+      if (!this.#profiles.get(user)?.isObserved) this.#profiles.delete(user)
+    }
+    let isNew = false
+    for (const [user, profile] of profiles) {
+      const live = this.#profiles.get(user)
+      if (!live || JSON.stringify(live.value) === JSON.stringify(profile)) continue
+      live.set(profile)
+      isNew = true
+    }
+    if (isNew) this.#changed()
+  }
+
+  /** Without a connection this does nothing: the next one is asked for all. @param {string[]} users */
+  #watch(users) {
+    if (users.length) this.#device.ask('watch', users).catch(() => {})
+  }
+}

@@ -1,0 +1,253 @@
+// Parts of a conversation that are read from a node and not stored: a thread, the messages around one, or only one.
+
+import { placed } from './attachments.js'
+import { isSkipped, keptTo, react } from './items.js'
+import { find, MessageList, merged } from './list.js'
+import { hasExpired } from './review.js'
+
+/**
+ * @typedef {import('./device.js').Device} Device
+ * @typedef {import('./types.js').Item} Item
+ * @typedef {import('./types.js').Message} Message
+ * @typedef {{ before?: number, after?: number, thread?: number, limit: number }} Range
+ * @typedef {object} Part
+ * @property {number} [around] begins with the messages on both sides of this `seq`
+ * @property {number} [thread] only the replies in the thread that starts at this `seq`
+ */
+
+/** Messages of the first page. */
+const PAGE = 50
+/** No item says that a reply has expired. So threads that go on beyond the list are counted this often, in milliseconds. */
+const RECOUNT_MS = 10_000
+
+/** A thread, or the messages around one. The queue's items keep it up to date. */
+export class Excerpt extends MessageList {
+  #part
+  #release
+  #id = ''
+  /** In order; replaced with each change. @type {Message[]} */
+  #stored = []
+  /** It has all messages from `#from` to `#to`; none until the first page is read. */
+  #from = Infinity
+  #to = Infinity
+  /** How often it began anew: what was read for an earlier beginning is of no use. */
+  #beginning = 0
+  /** The pages that are being read, with the items that came meanwhile. @type {Map<string, { done: Promise<void>, items: Item[] }>} */
+  #loading = new Map()
+  /** Messages whose replies are to be counted by a node. @type {Set<number>} */
+  #uncounted = new Set()
+  #isCounting = false
+  #timer = setInterval(() => this.isObserved && this.#recount(this.#continued()), RECOUNT_MS)
+
+  /**
+   * @param {import('./list.js').Target} target @param {Device} device @param {import('./display.js').Display} display
+   * @param {Part} part @param {() => void} release called when it is closed
+   */
+  constructor(target, device, display, part, release) {
+    super(target, device, display)
+    this.#part = part
+    this.#release = release
+    this.changed({})
+  }
+
+  /** Whether there are older messages than those shown. */
+  get more() {
+    return this.#id !== '' && this.#from > 1
+  }
+
+  /** @override */
+  get moreNewer() {
+    return this.#to < Infinity
+  }
+
+  /**
+   * Shows older messages too.
+   * @param {number} [limit] how many, at most 200
+   * @returns {Promise<void>}
+   */
+  older(limit = PAGE) {
+    if (!this.more) return Promise.resolve()
+    if (this.#from < Infinity) return this.#load('older', [{ before: this.#from, limit }])
+    const { around } = this.#part
+    if (around === undefined) return this.#load('older', [{ limit }])
+    const half = Math.ceil(limit / 2)
+    return this.#load('older', [
+      { before: around + 1, limit: half },
+      { after: around, limit: half },
+    ])
+  }
+
+  /** @override @param {number} [limit] @returns {Promise<void>} */
+  newer(limit = PAGE) {
+    if (this.#from === Infinity) return this.older(limit)
+    return this.moreNewer ? this.#load('newer', [{ after: this.#to, limit }]) : Promise.resolve()
+  }
+
+  /** For the SDK. @param {import('./types.js').Changes} changes */
+  changed({ reset, reloaded, items = [] }) {
+    const id = this.device.state.find(this.target)?.id ?? ''
+    const own = items.filter(({ conversation }) => conversation === id)
+    if (id !== this.#id || reset || reloaded?.includes(id) || own.some(isSkipped)) {
+      this.#id = id
+      this.#restart()
+      this.older()
+    } else {
+      for (const page of this.#loading.values()) page.items.push(...own)
+      this.#apply(own)
+    }
+    this.#show()
+  }
+
+  /** Stops updating it and frees its memory. The next `history` with these options makes a new one. @override */
+  close() {
+    super.close()
+    clearInterval(this.#timer)
+    this.#id = ''
+    this.#restart()
+    this.#release()
+    this.#release = () => {}
+  }
+
+  #restart() {
+    this.#stored = []
+    this.#from = this.#to = Infinity
+    this.#beginning += 1
+    this.#loading.clear()
+    this.#uncounted.clear()
+  }
+
+  /** Reads pages, unless that is under way. @param {'older' | 'newer'} direction @param {Range[]} ranges */
+  #load(direction, ranges) {
+    const underWay = this.#loading.get(direction)
+    if (underWay) return underWay.done
+    const [beginning, { thread }, items] = [this.#beginning, this.#part, /** @type {Item[]} */ ([])]
+    const read = Promise.all(ranges.map((range) => readPage(this.device, this.#id, { ...range, thread })))
+    const done = read
+      .finally(() => beginning === this.#beginning && this.#loading.delete(direction))
+      .then((pages) => {
+        if (beginning !== this.#beginning) return
+        for (const [at, { messages, more }] of pages.entries()) {
+          const goesOn = more && messages.length > 0
+          if (ranges[at].after === undefined) this.#from = goesOn ? messages[0].seq : 0
+          else this.#to = goesOn ? messages[messages.length - 1].seq : Infinity
+          this.#stored = merged(this.#stored, messages)
+        }
+        this.#apply(items)
+        this.#show()
+      })
+    // Who scrolls does not wait for it.
+    done.catch(() => {})
+    this.#loading.set(direction, { done, items })
+    return done
+  }
+
+  /** @param {Item[]} items of this conversation */
+  #apply(items) {
+    const { thread } = this.#part
+    for (const { kind, message, reaction } of items) {
+      const old = reaction && this.#at(reaction.seq)
+      if (old) this.#stored = merged(this.#stored, [react(old, reaction, this.device.state.user)])
+      if (!message) continue
+      const { seq } = message
+      if (kind === 'recall') {
+        this.#stored = merged(this.#stored, [], [message])
+        this.#recount(this.#continued().filter((root) => root.seq < seq && seq <= (root.last_reply ?? 0)))
+        continue
+      }
+      if (seq >= this.#from && seq <= this.#to && (!thread || message.thread === thread))
+        this.#stored = merged(this.#stored, [{ ...message, conversation: this.#id }])
+      const root = kind === 'message' && seq > this.#to && this.#at(message.thread ?? 0)
+      if (root) this.#recount([root])
+    }
+  }
+
+  /** @param {number} seq */
+  #at(seq) {
+    const message = this.#stored[find(this.#stored, seq)]
+    return message?.seq === seq ? message : undefined
+  }
+
+  /** The messages that have replies beyond the list, or may have. */
+  #continued() {
+    return this.#stored.filter(({ seq, last_reply = 0 }) => last_reply > this.#to || this.#uncounted.has(seq))
+  }
+
+  /** Asks a node how many replies these messages have, one at a time. @param {Message[]} roots */
+  async #recount(roots) {
+    for (const { seq } of roots) this.#uncounted.add(seq)
+    if (this.#isCounting) return
+    this.#isCounting = true
+    for (const seq of this.#uncounted) {
+      this.#uncounted.delete(seq)
+      const beginning = this.#beginning
+      const told = await readOne(this.device, this.#id, seq).catch(() => undefined)
+      const root = this.#at(seq)
+      if (!told || !root || beginning !== this.#beginning) continue
+      const { reply_count, last_reply } = told
+      if (reply_count === root.reply_count && last_reply === root.last_reply) continue
+      this.#stored = merged(this.#stored, [{ ...root, reply_count, last_reply }])
+      this.#show()
+    }
+    this.#isCounting = false
+  }
+
+  #show() {
+    // What is on the screen stays until the first page is read.
+    if (this.#id && this.#from === Infinity) return
+    const cleared_to = this.device.state.conversations.get(this.#id)?.cleared_to ?? 0
+    if (this.#stored[0]?.seq <= cleared_to) this.#stored = this.#stored.filter(({ seq }) => seq > cleared_to)
+    if (this.#from <= cleared_to + 1) this.#from = 0
+    this.show(this.#stored, { thread: this.#part.thread, to: this.#to })
+  }
+}
+
+/**
+ * A page of `history`, with the messages that only this device still has.
+ * @param {Device} device @param {string} conversation @param {Range} range
+ * @returns {Promise<{ messages: Message[], more: boolean }>}
+ */
+async function readPage(device, conversation, range) {
+  const { before = Infinity, after, thread, limit } = range
+  /** @type {{ messages: Message[], more: boolean }} */
+  const page = await device.ask('call', { operation: 'history', fields: { conversation, ...range } })
+  const told = page.messages.map((message) => placed({ ...message, conversation }))
+  const row = device.state.conversations.get(conversation)
+  const below = Math.min(before, row ? keptTo(row) + 1 : 1)
+  const stored =
+    below > 1
+      ? await device.page(conversation, below, thread || after !== undefined ? Infinity : limit + 1)
+      : []
+  const kept = stored.filter(
+    (message) => message.seq > (after ?? 0) && (!thread || message.thread === thread),
+  )
+  const all = merged(kept, told)
+  // A page that a node has cut short ends where its messages end.
+  const end = page.more ? (after === undefined ? told[0] : told[told.length - 1])?.seq : undefined
+  const known = all.filter(({ seq }) => !end || (after === undefined ? seq >= end : seq <= end))
+  return {
+    messages: after === undefined ? known.slice(-limit) : known.slice(0, limit),
+    more: page.more || known.length > limit,
+  }
+}
+
+/**
+ * One message as a node has it; `undefined` if the user cannot see it.
+ * @param {Device} device @param {string} conversation @param {number} seq
+ */
+export async function readOne(device, conversation, seq) {
+  const { messages } = await readPage(device, conversation, { before: seq + 1, limit: 1 })
+  return lasting(device, messages[0], seq)
+}
+
+/** The same from the store. @param {Device} device @param {string} conversation @param {number} seq */
+export async function storedOne(device, conversation, seq) {
+  await device.ready
+  const row = device.state.conversations.get(conversation)
+  // Older ones may have missed an edit.
+  if (!row || (seq < row.from && seq > keptTo(row))) return
+  return lasting(device, (await device.page(conversation, seq + 1, 1))[0], seq)
+}
+
+/** @param {Device} device @param {Message | undefined} message @param {number} seq */
+const lasting = (device, message, seq) =>
+  message?.seq === seq && !hasExpired(message, Date.now() + device.tokens.ahead_ms) ? message : undefined

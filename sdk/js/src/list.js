@@ -1,0 +1,144 @@
+// What every live list of messages does: it drops expired ones, counts replies, and adds streamed text and the outbox.
+
+import { Live } from './live.js'
+import { same, variant } from './variant.js'
+
+/**
+ * @typedef {import('./types.js').Message} Message
+ * @typedef {{ conversation?: string, to?: string }} Target
+ * @typedef {object} Extent which of a conversation's messages a list has, from its first one on
+ * @property {number} [thread] only the replies in this thread
+ * @property {number} [to] all up to here; all by default
+ */
+
+/**
+ * Messages in their order, with those on their way at the end.
+ * @extends {Live<Message[]>}
+ */
+export class MessageList extends Live {
+  /** What `show` was given last. @type {[Message[], Extent]} */
+  #given = [[], {}]
+  /** What is shown of it. @type {Message[]} */
+  #lasting = []
+  /** @type {Message[]} */
+  #outgoing = []
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #expiry
+
+  /** @param {Target} target @param {import('./device.js').Device} device @param {import('./display.js').Display} display */
+  constructor(target, device, display) {
+    super([])
+    this.target = target
+    this.device = device
+    this.display = display
+  }
+
+  /** The conversation as `conversations` has it; none before the first message to somebody. */
+  get conversation() {
+    const row = this.device.state.find(this.target)
+    return row && this.display.conversation(row)
+  }
+
+  /** Whether there are newer messages than those shown: only with `around`. */
+  get moreNewer() {
+    return false
+  }
+
+  /**
+   * Shows newer messages too.
+   * @param {number} [_limit] how many, at most 200
+   * @returns {Promise<void>}
+   */
+  async newer(_limit) {}
+
+  /** For the SDK. @param {Message[]} stored in order; replaced with each change @param {Extent} [extent] */
+  show(stored, extent = {}) {
+    const [before, { to }] = this.#given
+    this.#given = [stored, extent]
+    this.#update(stored !== before || extent.to !== to || Boolean(this.#expiry))
+  }
+
+  /** For the SDK: a message's text has grown, or one has expired. */
+  refresh() {
+    this.#update(true)
+  }
+
+  /** @param {boolean} isStale whether the stored messages may look different now */
+  #update(isStale) {
+    const [stored, { thread, to = Infinity }] = this.#given
+    const { state } = this.device
+    const lane = state.lane(this.target)
+    const outgoing = [...state.outbox.values()].filter(
+      (entry) => state.lane(entry) === lane && to === Infinity && (!thread || entry.thread === thread),
+    )
+    // One that the cluster has already may be in a page that was read since.
+    const sent = new Set(outgoing.length ? stored.slice(-200).map(({ client_id }) => client_id) : [])
+    const waiting = outgoing.filter(({ seq, client_id }) => !seq || !sent.has(client_id))
+
+    const lasting = isStale ? this.#present(stored, to) : this.#lasting
+    if (same(waiting, this.#outgoing) && (!isStale || same(lasting, this.#lasting))) return
+    this.#outgoing = waiting
+    this.#lasting = lasting
+    this.set(waiting.length ? lasting.concat(waiting) : lasting)
+  }
+
+  /** The messages as they are now; looks again when the next one expires. @param {Message[]} stored @param {number} to */
+  #present(stored, to) {
+    const now = Date.now() + this.device.tokens.ahead_ms
+    let next = Infinity
+    /** By the thread's first message. @type {Map<number, { count: number, last: number }>} */
+    const threads = new Map()
+    const shown = []
+    // Backwards, since replies follow the message that starts their thread.
+    for (let at = stored.length - 1; at >= 0; at--) {
+      let message = stored[at]
+      const { seq, thread, last_reply = 0, expires_at_ms: end = Infinity } = message
+      if (end <= now) continue
+      next = Math.min(next, end)
+      if (thread) {
+        const { count = 0, last = seq } = threads.get(thread) ?? {}
+        threads.set(thread, { count: count + 1, last })
+      } else if (last_reply <= to && (last_reply || threads.has(seq))) {
+        const { count, last = 0 } = threads.get(seq) ?? {}
+        message = variant(message, { reply_count: count, last_reply: Math.max(last, last_reply) })
+      }
+      shown.push(this.display.texts.shown(message))
+    }
+    clearTimeout(this.#expiry)
+    this.#expiry = next - now < 2 ** 31 ? setTimeout(() => this.refresh(), next - now) : undefined
+    return shown.reverse()
+  }
+
+  /** For the SDK: the client is closed. */
+  close() {
+    clearTimeout(this.#expiry)
+  }
+}
+
+/** Where a sequence is or would be. @param {Message[]} messages @param {number} seq */
+export function find(messages, seq) {
+  let [from, to] = [0, messages.length]
+  while (from < to) {
+    const middle = (from + to) >> 1
+    if (messages[middle].seq < seq) from = middle + 1
+    else to = middle
+  }
+  return from
+}
+
+/**
+ * A copy of a list in which the `fresh` messages are, and those `taken` are not.
+ * @param {Message[]} messages @param {Message[]} fresh @param {{ seq: number }[]} [taken]
+ */
+export function merged(messages, fresh, taken = []) {
+  const copy = messages.slice()
+  for (const message of fresh) {
+    const at = find(copy, message.seq)
+    copy.splice(at, copy[at]?.seq === message.seq ? 1 : 0, message)
+  }
+  for (const { seq } of taken) {
+    const at = find(copy, seq)
+    if (copy[at]?.seq === seq) copy.splice(at, 1)
+  }
+  return copy
+}

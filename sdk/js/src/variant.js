@@ -1,0 +1,23 @@
+// Objects as they are shown: what is stored, with a few fields that are not.
+
+/** @type {WeakMap<object, any>} */
+const variants = new WeakMap()
+
+/**
+ * `base` with these fields. It is the same object until one of them changes, so that `!==` tells what to draw again.
+ * @template {object} T
+ * @param {T} base
+ * @param {Partial<T>} fields
+ * @returns {T}
+ */
+export function variant(base, fields) {
+  const has = (/** @type {any} */ one) =>
+    one && Object.entries(fields).every(([name, value]) => one[name] === value)
+  if (has(base)) return base
+  if (!has(variants.get(base))) variants.set(base, { ...base, ...fields })
+  return variants.get(base)
+}
+
+/** Whether two lists have the very same entries. @param {unknown[]} one @param {unknown[]} other */
+export const same = (one, other) =>
+  one.length === other.length && one.every((entry, at) => entry === other[at])

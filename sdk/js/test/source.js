@@ -1,0 +1,30 @@
+// The text of a streamed message, as a test gives it piece by piece.
+
+import { Readable } from 'node:stream'
+
+export class Source {
+  #pieces = new Readable({ objectMode: true, read() {} })
+  /** Whether its reader has given up. */
+  isStopped = false
+
+  /** @param {string[]} pieces */
+  push(...pieces) {
+    for (const piece of pieces) this.#pieces.push(piece)
+  }
+
+  end() {
+    this.#pieces.push(null)
+  }
+
+  /** @returns {AsyncIterator<string>} */
+  [Symbol.asyncIterator]() {
+    const pieces = this.#pieces[Symbol.asyncIterator]()
+    return {
+      next: () => pieces.next(),
+      return: async () => {
+        this.isStopped = true
+        return { done: true, value: undefined }
+      },
+    }
+  }
+}

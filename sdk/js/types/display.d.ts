@@ -1,0 +1,21 @@
+import { Live } from './live.js';
+import { Texts } from './texts.js';
+export type Conversation = import('./types.js').Conversation;
+export type Profile = import('./types.js').Profile;
+export declare class Display {
+    #private;
+    texts: Texts;
+    /** @param {import('./device.js').Device} device @param {(conversation?: string) => void} changed the list, and the messages of a conversation */
+    constructor(device: import('./device.js').Device, changed: (conversation?: string) => void);
+    /** A user's profile, which is watched from now on. @param {string} user */
+    profile(user: string): Live<import("./types.js").Profile>;
+    /** The list of conversations as it is shown. @param {Conversation[]} rows */
+    list(rows: Conversation[]): import("./types.js").Conversation[];
+    /** @param {Conversation} row @returns {Conversation} */
+    conversation(row: Conversation): Conversation;
+    /** @param {import('./watches.js').Notice & { status?: import('./types.js').Status, piece?: import('./texts.js').Piece }} notice */
+    noticed({ status, piece, profiles, unwatched }: import('./watches.js').Notice & {
+        status?: import('./types.js').Status;
+        piece?: import('./texts.js').Piece;
+    }): void;
+}

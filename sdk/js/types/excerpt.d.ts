@@ -1,0 +1,52 @@
+import { MessageList } from './list.js';
+export type Device = import('./device.js').Device;
+export type Item = import('./types.js').Item;
+export type Message = import('./types.js').Message;
+export type Range = {
+    before?: number;
+    after?: number;
+    thread?: number;
+    limit: number;
+};
+export type Part = {
+    /**
+     * begins with the messages on both sides of this `seq`
+     */
+    around?: number;
+    /**
+     * only the replies in the thread that starts at this `seq`
+     */
+    thread?: number;
+};
+/** A thread, or the messages around one. The queue's items keep it up to date. */
+export declare class Excerpt extends MessageList {
+    #private;
+    /**
+     * @param {import('./list.js').Target} target @param {Device} device @param {import('./display.js').Display} display
+     * @param {Part} part @param {() => void} release called when it is closed
+     */
+    constructor(target: import('./list.js').Target, device: Device, display: import('./display.js').Display, part: Part, release: () => void);
+    /** Whether there are older messages than those shown. */
+    get more(): boolean;
+    /** @override */
+    get moreNewer(): boolean;
+    /**
+     * Shows older messages too.
+     * @param {number} [limit] how many, at most 200
+     * @returns {Promise<void>}
+     */
+    older(limit?: number): Promise<void>;
+    /** @override @param {number} [limit] @returns {Promise<void>} */
+    newer(limit?: number): Promise<void>;
+    /** For the SDK. @param {import('./types.js').Changes} changes */
+    changed({ reset, reloaded, items }: import('./types.js').Changes): void;
+    /** Stops updating it and frees its memory. The next `history` with these options makes a new one. @override */
+    close(): void;
+}
+/**
+ * One message as a node has it; `undefined` if the user cannot see it.
+ * @param {Device} device @param {string} conversation @param {number} seq
+ */
+export declare function readOne(device: Device, conversation: string, seq: number): Promise<import("./types.js").Message | undefined>;
+/** The same from the store. @param {Device} device @param {string} conversation @param {number} seq */
+export declare function storedOne(device: Device, conversation: string, seq: number): Promise<import("./types.js").Message | undefined>;

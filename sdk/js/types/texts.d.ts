@@ -1,0 +1,42 @@
+export type Message = import('./types.js').Message;
+export type Piece = {
+    conversation: string;
+    seq: number;
+    offset: number;
+    body: string;
+};
+export type Text = {
+    conversation: string;
+    seq: number;
+    body: string;
+    /**
+     * of `body`
+     */
+    bytes: number;
+    /**
+     * pieces that came after a gap
+     */
+    early: Piece[];
+    isAsking?: boolean;
+    /**
+     * for the next `partial`
+     */
+    timer?: ReturnType<typeof setTimeout>;
+};
+/** @param {string} text */
+export declare const encode: (text: string) => Uint8Array<ArrayBuffer>;
+/** @param {Uint8Array} bytes */
+export declare const decode: (bytes: Uint8Array) => string;
+export declare class Texts {
+    #private;
+    /** @param {import('./device.js').Device} device @param {(conversation: string) => void} grew */
+    constructor(device: import('./device.js').Device, grew: (conversation: string) => void);
+    /** A message with its text so far, which is followed from now on. @param {Message} message @returns {Message} */
+    shown(message: Message): Message;
+    /** @param {Piece} piece */
+    take(piece: Piece): void;
+    /** Forgets the messages that have ended. @param {import('./types.js').Changes} changes */
+    changed({ reset, gone, items }: import('./types.js').Changes): void;
+    /** A new connection has missed pieces. */
+    catchUp(): void;
+}

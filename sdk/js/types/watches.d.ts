@@ -1,0 +1,22 @@
+export type Profile = import('./types.js').Profile;
+export type Notice = {
+    profiles?: [string, Profile][];
+    unwatched?: string[];
+};
+/**
+ * Asks for profiles in batches that a node accepts.
+ * @param {string[]} users
+ * @param {(batch: string[]) => Promise<unknown>} ask
+ */
+export declare function inBatches(users: string[], ask: (batch: string[]) => Promise<unknown>): Promise<void>;
+export declare class Watches {
+    #private;
+    connection: import("./connection.js").Connection;
+    tell: (notice: Notice) => void;
+    /** Whose profiles were pushed since the last request: the response may be older. @type {Set<string>} */
+    pushed: Set<string>;
+    /** @param {import('./connection.js').Connection} connection @param {(notice: Notice) => void} tell all tabs */
+    constructor(connection: import('./connection.js').Connection, tell: (notice: Notice) => void);
+    /** Watches these users too, and tells their profiles. @param {string[]} users */
+    add(users: string[]): Promise<void>;
+}
