@@ -125,10 +125,10 @@ export class Cluster {
     return nodes.find(({ role }) => role === 'leader')?.node ?? 0
   }
 
-  /** @param {string} user @param {string} [ttl] */
-  token(user, ttl = '1h') {
+  /** @param {string} user @param {string} [ttl] @param {string[]} flags such as `--backend` */
+  token(user, ttl = '1h', ...flags) {
     return (
-      execFileSync(BINARY, ['token', user, '--ttl', ttl, '--keys', this.keys])
+      execFileSync(BINARY, ['token', user, '--ttl', ttl, '--keys', this.keys, ...flags])
         .toString()
         .trim()
         .split('\n')

@@ -27,11 +27,13 @@ const ROOT = join(SDK, '../..')
 /** What a user writes first, with types that an editor would complain about. */
 const PROGRAM = `
 import { Roost } from 'roost-im'
+import { Backend } from 'roost-im/backend'
 const [nodes, token] = process.argv.slice(2)
 const roost = new Roost({ nodes: nodes.split(','), token })
 /** @type {import('roost-im').Message} */
 const sent = await roost.send({ to: 'bob', body: 'hello' })
 console.log(sent.seq)
+new Backend({ nodes, token }).close()
 await roost.close()
 `
 
@@ -162,7 +164,9 @@ test('it weighs less than 22 KB, minified and compressed', async (test) => {
 test('both packages of this repository are the same one', () => {
   const [root, sdk] = [ROOT, SDK].map((path) => JSON.parse(readFileSync(join(path, 'package.json'), 'utf8')))
   const moved = JSON.parse(
-    JSON.stringify(sdk.exports).replaceAll('"./', '"./sdk/js/').replace('"./sdk/js/":', '"./":'),
+    JSON.stringify(sdk.exports)
+      .replaceAll('"./', '"./sdk/js/')
+      .replace('"./sdk/js/backend":', '"./backend":'),
   )
   for (const name of ['name', 'version', 'license', 'type', 'engines'])
     assert.deepEqual(root[name], sdk[name])

@@ -1,0 +1,273 @@
+// A backend's HTTP requests. Each is repeated, at the next node, until one answers or its time is over.
+// That is safe because every request that creates something has a `client_id`.
+
+import { pause } from './backoff.js'
+import { base } from './connection.js'
+import { closed, lost, RoostError } from './errors.js'
+import { HttpError, unlessAborted } from './http.js'
+import { Tokens } from './token.js'
+
+/**
+ * @typedef {import('./http.js').Init} Init
+ * @typedef {import('./http.js').Exchange} Exchange
+ * @typedef {Record<string, string | number | boolean | null | undefined>} Query
+ * @typedef {object} Call
+ * @property {object} [body]
+ * @property {Query} [query]
+ * @property {Record<string, string>} [headers]
+ * @property {number} [wait_ms] how long a node may wait on purpose before it answers
+ * @property {AbortSignal} [signal]
+ */
+
+/** How long a node may be silent before the next one is asked, in a call and in a transfer, in milliseconds. */
+const [ANSWER_MS, STALL_MS] = [5_000, 10_000]
+/** Pauses stop growing after this many, at about three seconds. */
+const DOUBLINGS = 5
+/** The longest response that is read, except a file or an export. */
+const MAX_RESPONSE_BYTES = 16 << 20
+/** The codes after which a request may have been carried out all the same. */
+const OUTCOME_UNKNOWN = ['lost', 'deadline_exceeded', 'internal']
+
+/** A path of the API, from IDs that may contain anything. @param {(string | number)[]} parts */
+export function path(...parts) {
+  for (const part of parts) {
+    // `fetch` resolves dot segments, so the request would reach another route.
+    if (!['string', 'number'].includes(typeof part) || /^\.{0,2}$/.test(String(part)))
+      throw new RoostError('bad_request', `${JSON.stringify(part)} cannot be an ID in a URL`)
+  }
+  return `/v1/${parts.map(encodeURIComponent).join('/')}`
+}
+
+/** @param {string} path @param {Query} [query] */
+export function withQuery(path, query = {}) {
+  const given = Object.entries(query).flatMap(([name, value]) =>
+    value == null ? [] : [[name, String(value)]],
+  )
+  return given.length ? `${path}${path.includes('?') ? '&' : '?'}${new URLSearchParams(given)}` : path
+}
+
+/** The error for a successful response that no node would give. */
+export const badResponse = () => new RoostError('bad_response', 'the response is not from the Roost API')
+
+/** @param {string} text @returns {any} */
+export function parse(text) {
+  try {
+    return text ? JSON.parse(text) : {}
+  } catch {
+    throw badResponse()
+  }
+}
+
+/** A response's body. Frees the connection. @param {Exchange} exchange @param {number} [limit] in bytes */
+export async function readText({ response, within, end }, limit = MAX_RESPONSE_BYTES) {
+  const [reader, decoder] = [response.body?.getReader(), new TextDecoder()]
+  let [text, bytes] = ['', 0]
+  try {
+    while (reader) {
+      const { done, value } = await within(reader.read())
+      if (done) break
+      bytes += value.length
+      if (bytes > limit) throw new RoostError('too_large', `the response has more than ${limit} bytes`)
+      text += decoder.decode(value, { stream: true })
+    }
+    return text + decoder.decode()
+  } finally {
+    end()
+  }
+}
+
+/**
+ * Has the methods of the client's `Http` that uploads use, but gives up after a time.
+ * @typedef {Pick<import('./http.js').Http, 'once' | 'persist'>} ForUploads
+ * @implements {ForUploads}
+ */
+export class Transport {
+  #tokens
+  #renewable
+  #timeout_ms
+  #fetch
+  #closed = false
+  /** Requests and pauses that are under way. @type {Set<AbortController>} */
+  #running = new Set()
+
+  /** @param {import('./backend-types.js').BackendOptions} options */
+  constructor({ nodes, token, timeout_ms = 30_000, fetch }) {
+    /** The nodes' URLs. */
+    this.nodes = [...new Set([nodes].flat().map(base))]
+    if (!this.nodes.length) throw new TypeError('`nodes` needs at least one address')
+    if (!token) throw new TypeError('`token` is required: see `roost token NAME --backend`')
+    /** The URL of the node that is in use. */
+    this.node = this.nodes[0]
+    this.#renewable = typeof token !== 'string'
+    this.#tokens = new Tokens(typeof token === 'string' ? token.trim() : async () => (await token()).trim())
+    this.#timeout_ms = timeout_ms
+    this.#fetch = fetch
+  }
+
+  /** Fails all requests, now and later. */
+  close() {
+    this.#closed = true
+    for (const controller of this.#running) controller.abort(closed())
+  }
+
+  /**
+   * The JSON response of the first node that has one.
+   * @param {string} method @param {string} path @param {Call} [call] @returns {Promise<any>}
+   */
+  async call(method, path, { body, query, headers, wait_ms = 0, signal } = {}) {
+    const init = {
+      method,
+      headers: {
+        accept: 'application/json',
+        ...(body && { 'content-type': 'application/json' }),
+        ...headers,
+      },
+      body: body && JSON.stringify(body),
+    }
+    const end_ms = performance.now() + this.#timeout_ms + wait_ms
+    let unknown = false
+    const attempt = async () => {
+      const patience_ms = Math.min(ANSWER_MS + wait_ms, Math.max(10, end_ms - performance.now()))
+      try {
+        return parse(await readText(await this.open(withQuery(path, query), init, signal, { patience_ms })))
+      } catch (error) {
+        if (!(error instanceof RoostError)) throw error
+        // An earlier attempt deleted it.
+        if (unknown && method === 'DELETE' && error.code === 'not_found') return {}
+        unknown ||= OUTCOME_UNKNOWN.includes(error.code)
+        throw error
+      }
+    }
+    return this.persist(attempt, signal, undefined, end_ms)
+  }
+
+  /** One node's JSON response, without retries. @param {string} node @param {string} path */
+  async readAt(node, path) {
+    return parse(await readText(await this.open(path, {}, undefined, { node, patience_ms: ANSWER_MS })))
+  }
+
+  /** One request, with all of its response. @param {string} path @param {Init} init @param {AbortSignal} [signal] */
+  async once(path, init, signal) {
+    const exchange = await this.open(path, init, signal)
+    return { headers: exchange.response.headers, body: await readText(exchange) }
+  }
+
+  /**
+   * One request, until its response begins.
+   * @param {string} path
+   * @param {Init} init
+   * @param {AbortSignal} [signal]
+   * @param {{ node?: string, patience_ms?: number }} [options]
+   * @returns {Promise<Exchange>}
+   */
+  async open(
+    path,
+    init,
+    signal,
+    { node = this.node, patience_ms = Math.min(STALL_MS, this.#timeout_ms) } = {},
+  ) {
+    const { controller, end } = this.#begin(signal)
+    /** @type {Exchange['within']} */
+    const within = async (step) => {
+      const timer = setTimeout(() => controller.abort(new Error('no response')), patience_ms)
+      try {
+        return await unlessAborted(step, controller.signal)
+      } catch (error) {
+        this.#check(signal)
+        this.#leave(node)
+        const { message, cause } = /** @type {Error} */ (error)
+        throw lost(`${node}: ${(cause instanceof Error && cause.message) || message}`)
+      } finally {
+        clearTimeout(timer)
+      }
+    }
+    try {
+      const token = await unlessAborted(this.#tokens.get(), controller.signal)
+      const headers = { ...init.headers, authorization: `Bearer ${token}` }
+      const fetch = this.#fetch ?? globalThis.fetch
+      const request = fetch(node + path, { ...init, headers, redirect: 'manual', signal: controller.signal })
+      const exchange = { response: await within(request), within, end }
+      if (exchange.response.ok) return exchange
+      const error = new HttpError(exchange.response, await readText(exchange))
+      if (error.retry) this.#leave(node)
+      throw error
+    } catch (error) {
+      end()
+      throw error
+    }
+  }
+
+  /**
+   * Repeats an attempt while it fails in a way that may pass, until `end_ms`.
+   * @template T
+   * @param {() => Promise<T>} attempt
+   * @param {AbortSignal} [signal]
+   * @param {(error: RoostError) => void} [failed] called before each pause
+   * @param {number} [end_ms] by `performance.now()`
+   * @returns {Promise<T>}
+   */
+  async persist(attempt, signal, failed, end_ms = performance.now() + this.#timeout_ms) {
+    let [failures, pauses, renewed] = [0, 0, false]
+    for (;;) {
+      try {
+        return await attempt()
+      } catch (error) {
+        this.#check(signal)
+        if (!(error instanceof RoostError)) throw error
+        if (error.code === 'unauthorized') {
+          this.#tokens.drop()
+          if (renewed || !this.#renewable) throw error
+          renewed = true
+          continue
+        }
+        if (!error.retry) throw error
+        // A long outage may outlast the new token too.
+        renewed = false
+        const isLost = error.code === 'lost'
+        const hasUntried = isLost && ++failures % this.nodes.length > 0
+        const wait_ms = hasUntried ? 0 : pause(Math.min(pauses++, DOUBLINGS), error.retry_after_ms)
+        if (performance.now() + wait_ms >= end_ms)
+          throw isLost
+            ? new RoostError('unreachable', `no node answered in time: ${error.message}`, { retry: true })
+            : error
+        failed?.(error)
+        await this.#sleep(wait_ms, signal)
+      }
+    }
+  }
+
+  /** @param {AbortSignal} [signal] */
+  #check(signal) {
+    signal?.throwIfAborted()
+    if (this.#closed) throw closed()
+  }
+
+  /** Something that ends with the signal, or with `close`. @param {AbortSignal} [signal] */
+  #begin(signal) {
+    this.#check(signal)
+    const controller = new AbortController()
+    const abort = () => controller.abort(signal?.reason)
+    signal?.addEventListener('abort', abort)
+    this.#running.add(controller)
+    const end = () => {
+      signal?.removeEventListener('abort', abort)
+      this.#running.delete(controller)
+      controller.abort()
+    }
+    return { controller, end }
+  }
+
+  /** @param {number} ms @param {AbortSignal} [signal] */
+  async #sleep(ms, signal) {
+    const { controller, end } = this.#begin(signal)
+    const timer = setTimeout(end, ms)
+    await new Promise((resolve) => controller.signal.addEventListener('abort', resolve))
+    clearTimeout(timer)
+    end()
+  }
+
+  /** Turns to the next node, unless another request has done so. @param {string} failed */
+  #leave(failed) {
+    if (this.node === failed) this.node = this.nodes[(this.nodes.indexOf(failed) + 1) % this.nodes.length]
+  }
+}

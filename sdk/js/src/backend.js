@@ -1,0 +1,610 @@
+// `roost-im/backend`: the HTTP API, for an application's own servers.
+
+import { pictureText, placed, readable, sendable } from './attachments.js'
+import { pieces, save, upload } from './backend-files.js'
+import { parse, path, readText, Transport } from './backend-http.js'
+import { lost, RoostError } from './errors.js'
+import { randomId } from './random.js'
+
+export { pictureFile } from './attachments.js'
+export { verifyWebhook } from './backend-webhook.js'
+export { RoostError }
+
+/**
+ * @typedef {import('./backend-types.js').BackendOptions} BackendOptions
+ * @typedef {import('./backend-types.js').Conversation} Conversation
+ * @typedef {import('./backend-types.js').ConversationEntry} ConversationEntry
+ * @typedef {import('./backend-types.js').ConversationInfo} ConversationInfo
+ * @typedef {import('./backend-types.js').Deletion} Deletion
+ * @typedef {import('./backend-types.js').Details} Details
+ * @typedef {import('./backend-types.js').Device} Device
+ * @typedef {import('./backend-types.js').Event} Event
+ * @typedef {import('./backend-types.js').EventsPage} EventsPage
+ * @typedef {import('./backend-types.js').FileUrl} FileUrl
+ * @typedef {import('./backend-types.js').FilterRequest} FilterRequest
+ * @typedef {import('./backend-types.js').MessageOptions} MessageOptions
+ * @typedef {import('./backend-types.js').PageOptions} PageOptions
+ * @typedef {import('./backend-types.js').Policies} Policies
+ * @typedef {import('./backend-types.js').Presence} Presence
+ * @typedef {import('./backend-types.js').QueuePage} QueuePage
+ * @typedef {import('./backend-types.js').ReadOptions} ReadOptions
+ * @typedef {import('./backend-types.js').Report} Report
+ * @typedef {import('./backend-types.js').Sent} Sent
+ * @typedef {import('./backend-types.js').UploadOptions} UploadOptions
+ * @typedef {import('./backend-types.js').User} User
+ * @typedef {import('./backend-types.js').Webhook} Webhook
+ * @typedef {import('./backend-types.js').WebhookRequest} WebhookRequest
+ * @typedef {import('./types.js').Attachment} Attachment
+ * @typedef {import('./types.js').FileRef} FileRef
+ * @typedef {import('./types.js').Member} Member
+ * @typedef {import('./types.js').Message} Message
+ * @typedef {import('./types.js').Retention} Retention
+ */
+/** @template Item @typedef {import('./backend-types.js').Page<Item>} Page */
+
+/** Direct conversations whose IDs are kept, so that a send is one request. */
+const DIRECT = 10_000
+/** The entries of a list, the users or the files of one request. */
+const BATCH = 100
+
+/** Calls the HTTP API with a backend's token, at whichever node answers. */
+export class Backend {
+  #http
+  /** @type {Map<string, string>} */
+  #direct = new Map()
+
+  /** @param {BackendOptions} options */
+  constructor(options) {
+    this.#http = new Transport(options)
+  }
+
+  /** Fails the calls that are under way, and all later ones, with `closed`. */
+  close() {
+    this.#http.close()
+  }
+
+  /**
+   * Any other call of the API, such as `('GET', '/v1/cluster')`. It may be sent more than once.
+   * @param {string} method @param {string} path @param {object} [body]
+   * @param {Record<string, string | number | boolean | null | undefined>} [query]
+   * @returns {Promise<any>}
+   */
+  async request(method, path, body, query) {
+    if (!path.startsWith('/')) throw new TypeError('`path` begins with a slash')
+    return this.#http.call(method.toUpperCase(), path, { body, query })
+  }
+
+  /**
+   * A token for a user, valid for an hour or `ttl_s`; bound to a device if one is named.
+   * @param {string} user @param {{ device?: string, ttl_s?: number }} [options]
+   * @returns {Promise<{ token: string, expires_at_ms: number }>}
+   */
+  async createToken(user, { device, ttl_s } = {}) {
+    return this.request('POST', path('tokens'), { user, device, ttl_s })
+  }
+
+  /**
+   * Creates a conversation, or finds the one with this `key`, and resolves with its ID.
+   * @param {Iterable<string>} members @param {import('./backend-types.js').NewConversation & Details} [options]
+   * @returns {Promise<string>}
+   */
+  async createConversation(members, options = {}) {
+    const { kind = 'group', owner, key, ttl_ms, client_id } = options
+    const created = await this.request('POST', path('conversations'), {
+      ...details(options),
+      kind,
+      members: listOf(members),
+      owner,
+      key,
+      retention: ttl_ms === undefined ? undefined : { ttl_ms },
+      client_id: client_id || randomId(),
+    })
+    return created.conversation
+  }
+
+  /** The conversation with this key, or `null`. @param {string} key @returns {Promise<ConversationEntry | null>} */
+  async findConversation(key) {
+    // Without a key, the response would be a page of all conversations.
+    if (typeof key !== 'string') throw new TypeError('`key` is a string')
+    const { conversations } = await this.#get(path('conversations'), { key })
+    return conversations[0] ?? null
+  }
+
+  /**
+   * All conversations, or those whose ID, key or name begins so, in that order. Pages are read as they are needed.
+   * @param {{ prefix?: string, key_prefix?: string, name_prefix?: string }} [filter] at most one
+   * @returns {AsyncGenerator<ConversationEntry, void, undefined>}
+   */
+  allConversations({ prefix, key_prefix, name_prefix } = {}) {
+    return this.#all('conversations', { prefix, key_prefix, name_prefix })
+  }
+
+  /** A conversation with its members. @param {string} conversation @returns {Promise<ConversationInfo>} */
+  async conversation(conversation) {
+    return this.#get(path('conversations', conversation))
+  }
+
+  /**
+   * A user's conversations, as the user sees them.
+   * @param {string} user @param {{ newest_first?: boolean } & PageOptions} [options]
+   * @returns {Promise<Page<Conversation>>}
+   */
+  async conversations(user, { after, limit, newest_first } = {}) {
+    const order = newest_first ? 'activity' : undefined
+    const page = await this.#get(path('users', user, 'conversations'), { after, limit, order })
+    const withLast = (/** @type {Conversation} */ row) => ({
+      ...row,
+      last: row.last ? messageIn(row.id, row.last) : null,
+    })
+    return pageOf(page.conversations.map(withLast), page)
+  }
+
+  /**
+   * Who belongs to a conversation, and how far each has read it.
+   * @param {string} conversation @param {PageOptions} [options] @returns {Promise<Page<Member>>}
+   */
+  async members(conversation, { after, limit } = {}) {
+    const page = await this.#get(path('conversations', conversation, 'members'), { after, limit })
+    return pageOf(page.members, page)
+  }
+
+  /** Deletes a conversation for all of its members. @param {string} conversation */
+  async deleteConversation(conversation) {
+    await this.request('DELETE', path('conversations', conversation))
+  }
+
+  /**
+   * Changes the fields that are given; an empty string clears one. With `version`, only if it still has that one.
+   * @param {string} conversation @param {Details & { version?: number }} changes
+   * @returns {Promise<{ version: number, done: boolean }>}
+   */
+  async changeConversation(conversation, changes) {
+    const body = { ...details(changes), version: changes.version }
+    const { version, done } = await this.request('PATCH', path('conversations', conversation), body)
+    return { version, done }
+  }
+
+  /** Adds a member, unless the user is one. @param {string} conversation @param {string} user */
+  async addMember(conversation, user) {
+    await this.request('PUT', path('conversations', conversation, 'members', user))
+  }
+
+  /** Removes a member, if the user is one. @param {string} conversation @param {string} user */
+  async removeMember(conversation, user) {
+    await this.request('DELETE', path('conversations', conversation, 'members', user))
+  }
+
+  /**
+   * Changes how long a conversation keeps its messages, including those that it has.
+   * @param {string} conversation @param {Retention | number} retention a number is milliseconds
+   */
+  async setRetention(conversation, retention) {
+    await this.request('PUT', path('conversations', conversation, 'retention'), retentionBody(retention))
+  }
+
+  /**
+   * Counts the messages that `setRetention` would delete now.
+   * @param {string} conversation @param {Retention | number} retention @returns {Promise<number>}
+   */
+  async dryRunRetention(conversation, retention) {
+    const place = path('conversations', conversation, 'retention', 'dry-run')
+    return (await this.request('POST', place, retentionBody(retention))).messages
+  }
+
+  /**
+   * Changes a member's role. A new owner replaces the old one.
+   * @param {string} conversation @param {string} user @param {import('./backend-types.js').Role} role
+   */
+  async setRole(conversation, user, role) {
+    await this.request('PUT', path('conversations', conversation, 'members', user, 'role'), { role })
+  }
+
+  /**
+   * Keeps a member from writing, until a time or until `on: false`.
+   * @param {string} conversation @param {string} user @param {{ until_ms?: number, on?: boolean }} [options]
+   */
+  async mute(conversation, user, { until_ms, on = true } = {}) {
+    const place = path('conversations', conversation, 'members', user, 'mute')
+    await (on ? this.request('PUT', place, { until_ms }) : this.request('DELETE', place))
+  }
+
+  /**
+   * Removes a user, who cannot be added again until `on: false`.
+   * @param {string} conversation @param {string} user @param {{ on?: boolean }} [options]
+   */
+  async ban(conversation, user, options = {}) {
+    await this.request(switchMethod(options), path('conversations', conversation, 'banned', user))
+  }
+
+  /**
+   * Sends on behalf of a user: `to` another user, or in a `conversation`. Resolves when a majority of the nodes has
+   * stored it. After `unreachable`, repeat it with the same `client_id`: it is stored once.
+   * @param {string | Uint8Array | null | undefined} body optional with `files`
+   * @param {MessageOptions & { sender: string, to?: string, conversation?: string, silent?: boolean, system?: boolean }} options
+   * @returns {Promise<Sent>}
+   */
+  async send(body, options) {
+    const { sender, to, conversation, silent, system } = options
+    const message = { ...messageFields(body, options), sender, silent, system }
+    if (conversation !== undefined && to === undefined) return this.#send(conversation, message)
+    if (conversation !== undefined || to === undefined)
+      throw new TypeError('`send` takes either `to` or `conversation`')
+    if (!sender) throw new TypeError('`send` needs a `sender`')
+    const pair = JSON.stringify([sender, to])
+    const known = this.#direct.get(pair)
+    try {
+      if (known) return await this.#send(known, message)
+    } catch (error) {
+      // It may have been deleted.
+      if (!(error instanceof RoostError && error.code === 'not_found')) throw error
+    }
+    const created = await this.createConversation([to], { kind: 'direct', owner: sender })
+    if (this.#direct.size >= DIRECT) this.#direct.clear()
+    this.#direct.set(pair, created)
+    return this.#send(created, message)
+  }
+
+  /**
+   * Sends a message from the application. Its `sender` need not be a member, and is `system` by default. Only with
+   * `notify` does it count as unread and cause a notification.
+   * @param {string} conversation @param {string | Uint8Array | null} [body]
+   * @param {MessageOptions & { sender?: string, notify?: boolean }} [options]
+   * @returns {Promise<Sent>}
+   */
+  async sendSystem(conversation, body, options = {}) {
+    const { sender, notify } = options
+    return this.#send(conversation, { ...messageFields(body, options), sender, notify, system: true })
+  }
+
+  /**
+   * Changes a message's body, its data or both, whoever sent it. `data` is replaced as a whole.
+   * @param {string} conversation @param {number} seq
+   * @param {{ body?: string | Uint8Array, data?: Record<string, string> }} changes
+   */
+  async editMessage(conversation, seq, { body, data }) {
+    if (body === undefined && data === undefined) throw new TypeError('an edit needs `body` or `data`')
+    const change = { ...(body !== undefined && bodyFields(body)), data, client_id: randomId() }
+    await this.request('PATCH', path('conversations', conversation, 'messages', seq), change)
+  }
+
+  /**
+   * The newest messages, the newest `before` one, or the oldest `after` one, in ascending order. With `thread`, only
+   * the replies to that message.
+   * @param {string} conversation @param {{ before?: number, after?: number, thread?: number, limit?: number }} [options]
+   * @returns {Promise<{ items: Message[], more: boolean }>}
+   */
+  async history(conversation, { before, after, thread, limit } = {}) {
+    const place = path('conversations', conversation, 'messages')
+    /** @type {{ messages: Message[], more: boolean }} */
+    const { messages, more } = await this.#get(place, { before, after, thread, limit })
+    return { items: messages.map((message) => messageIn(conversation, message)), more }
+  }
+
+  /** Recalls a message, whoever sent it. @param {string} conversation @param {number} seq */
+  async recall(conversation, seq) {
+    await this.request('DELETE', path('conversations', conversation, 'messages', seq))
+  }
+
+  /**
+   * Performs an operation of the client protocol for a user: `act('ann', 'set_profile', { name: 'Ann' })`.
+   * @param {string} user @param {string} operation @param {Record<string, unknown>} [fields]
+   * @returns {Promise<any>} the operation's `ok`
+   */
+  async act(user, operation, fields = {}) {
+    const request = { [operation]: { ...fields, client_id: fields.client_id ?? randomId() } }
+    return this.request('POST', path('users', user, 'requests'), request)
+  }
+
+  /**
+   * What a user's devices get, above `after`. It moves no cursor.
+   * @param {string} user @param {{ after?: number, limit?: number, mark?: string }} [options] @returns {Promise<QueuePage>}
+   */
+  async queue(user, { after, limit, mark } = {}) {
+    const page = await this.#get(path('users', user, 'queue'), { after, limit, mark })
+    return { ...page, items: page.items.map(withPlacedMessage) }
+  }
+
+  /**
+   * The feed of all that happens. A call without `after` gives its present end, as `next`. With `wait_s`, up to 60, the
+   * response comes as soon as there is an event.
+   * @param {string} [after]
+   * @param {{ wait_s?: number, limit?: number, kinds?: Iterable<string>, conversation?: string, signal?: AbortSignal }} [options]
+   * @returns {Promise<EventsPage>}
+   */
+  async events(after, { wait_s = 0, limit, kinds = [], conversation, signal } = {}) {
+    const wait = wait_s ? `${wait_s}s` : undefined
+    const query = { after, wait, limit, kinds: listOf(kinds).join() || undefined, conversation }
+    const page = await this.#http.call('GET', path('events'), { query, wait_ms: wait_s * 1_000, signal })
+    return { ...page, events: page.events.map(withPlacedMessage) }
+  }
+
+  /** All webhooks. This and the calls that change them need an admin token. @returns {Promise<Webhook[]>} */
+  async webhooks() {
+    const first = await this.#get(path('webhooks'))
+    if (first.called_by === first.node) return first.webhooks
+    // Only the node that calls them knows how that goes.
+    for (const node of this.#http.nodes) {
+      const other = await this.#http.readAt(node, path('webhooks')).catch(() => undefined)
+      if (other && other.called_by === other.node) return other.webhooks
+    }
+    return first.webhooks
+  }
+
+  /**
+   * Creates or changes a webhook, for the feed or for what a `user` gets. Resolves with the secret of a new one, which
+   * is returned only once; `renewWebhookSecret` gives another.
+   * @param {string} webhook @param {string} url
+   * @param {{ user?: string, kinds?: Iterable<string>, paused?: boolean, max_bot_chain?: number }} [options]
+   * @returns {Promise<string | null>}
+   */
+  async setWebhook(webhook, url, { user, kinds = [], paused, max_bot_chain } = {}) {
+    const settings = { url, user, kinds: listOf(kinds), paused, max_bot_chain }
+    return (await this.request('PUT', path('webhooks', webhook), settings)).secret
+  }
+
+  /** A new secret. The previous one also signs, until the next rotation. @param {string} webhook @returns {Promise<string>} */
+  async renewWebhookSecret(webhook) {
+    return (await this.request('POST', path('webhooks', webhook, 'secret'))).secret
+  }
+
+  /**
+   * Delivers again all that is kept, or what came after a cursor of the feed.
+   * @param {string} webhook @param {{ after?: string }} [options]
+   */
+  async replayWebhook(webhook, { after } = {}) {
+    await this.request('POST', path('webhooks', webhook, 'replay'), { after })
+  }
+
+  /** @param {string} webhook */
+  async removeWebhook(webhook) {
+    await this.request('DELETE', path('webhooks', webhook))
+  }
+
+  /** What users may do. This and `setPolicies` need an admin token. @returns {Promise<Policies>} */
+  async policies() {
+    return this.#get(path('policies'))
+  }
+
+  /** Replaces all policies: one that is left out gets its default. @param {Partial<Policies>} policies */
+  async setPolicies(policies) {
+    await this.request('PUT', path('policies'), policies)
+  }
+
+  /**
+   * All users, or those whose ID or name begins so, in that order. Pages are read as they are needed.
+   * @param {{ prefix?: string, name_prefix?: string }} [filter] at most one
+   * @returns {AsyncGenerator<User, void, undefined>}
+   */
+  allUsers({ prefix, name_prefix } = {}) {
+    return this.#all('users', { prefix, name_prefix })
+  }
+
+  /**
+   * Whether users are online, and when they were last seen, by ID.
+   * @param {Iterable<string>} users @returns {Promise<Record<string, Presence>>}
+   */
+  async presence(users) {
+    const all = [...new Set(listOf(users))]
+    /** @type {[string, Presence][]} */
+    const found = []
+    // Commas separate the IDs in the query.
+    for (const user of all.filter((user) => user.includes(',')))
+      found.push([user, await this.#get(path('users', user, 'presence'))])
+    for (const batch of batches(all.filter((user) => !user.includes(',')))) {
+      const response = await this.#get(path('presence'), { users: batch.join() })
+      found.push(...Object.entries(response.users))
+    }
+    return Object.fromEntries(found)
+  }
+
+  /** A user's devices. @param {string} user @returns {Promise<Device[]>} */
+  async devices(user) {
+    return (await this.#get(path('users', user, 'devices'))).devices
+  }
+
+  /**
+   * Removes a device and closes its connection. With `revoke`, its tokens stop working.
+   * @param {string} user @param {string} device @param {{ revoke?: boolean }} [options]
+   */
+  async removeDevice(user, device, { revoke } = {}) {
+    await this.request('DELETE', path('users', user, 'devices', device), undefined, { revoke })
+  }
+
+  /** Closes a user's connections, removes its push tokens, and revokes its tokens so far. @param {string} user */
+  async signOut(user) {
+    await this.request('POST', path('users', user, 'sign-out'))
+  }
+
+  /**
+   * Closes a user's connections and refuses new ones, until `on: false`.
+   * @param {string} user @param {{ on?: boolean }} [options]
+   */
+  async suspend(user, options = {}) {
+    await this.request(switchMethod(options), path('users', user, 'suspension'))
+  }
+
+  /** Since when a user is suspended, or `null`. @param {string} user @returns {Promise<number | null>} */
+  async suspendedSinceMs(user) {
+    return (await this.#get(path('users', user, 'suspension'))).since_ms
+  }
+
+  /**
+   * Deletes a user. Its messages stay without its name, or are recalled with `keep_messages: false`.
+   * @param {string} user @param {{ keep_messages?: boolean }} [options] @returns {Promise<Deletion>}
+   */
+  async deleteUser(user, { keep_messages = true } = {}) {
+    const query = { messages: keep_messages ? 'keep' : 'remove' }
+    const deletion = await this.request('DELETE', path('users', user), undefined, query)
+    // The response is empty if an earlier attempt deleted the user.
+    return 'done' in deletion ? deletion : this.deletion(user)
+  }
+
+  /** The progress of a user's deletion. @param {string} user @returns {Promise<Deletion>} */
+  async deletion(user) {
+    return this.#get(path('users', user, 'deletion'))
+  }
+
+  /** Allows a deleted user's ID to be used again. None of its data comes back. @param {string} user */
+  async restoreUser(user) {
+    await this.request('PUT', path('users', user))
+  }
+
+  /**
+   * All that a user has or wrote.
+   * @param {string} user @returns {Promise<{ kind: string, [field: string]: any }[]>}
+   */
+  async exportUser(user) {
+    const place = path('users', user, 'export')
+    return this.#http.persist(async () => {
+      const text = await readText(await this.#http.open(place, {}), Infinity)
+      const lines = text.split('\n').slice(0, -1).map(parse)
+      if (lines.pop()?.kind !== 'end') throw lost('the export is incomplete')
+      return lines
+    })
+  }
+
+  /** All open reports, oldest first. @returns {AsyncGenerator<Report, void, undefined>} */
+  async *reports() {
+    for await (const report of this.#all('reports')) yield withPlacedMessage(report)
+  }
+
+  /** An open report. @param {number} id @returns {Promise<Report>} */
+  async report(id) {
+    return withPlacedMessage(await this.#get(path('reports', id)))
+  }
+
+  /** Deletes a report, with its copy of the message. @param {number} id */
+  async closeReport(id) {
+    await this.request('DELETE', path('reports', id))
+  }
+
+  /**
+   * Stores a file for a `user`. It is deleted unless it is used within a day.
+   * @param {string | import('./types.js').FileData} source a path, or the content
+   * @param {UploadOptions} options
+   * @returns {Promise<Attachment>}
+   */
+  async upload(source, options) {
+    return upload(this.#http, source, options)
+  }
+
+  /** Deletes a file that was never sent. @param {FileRef} file */
+  async deleteUpload(file) {
+    await this.#http.call('DELETE', path('uploads', file.id), { headers: { 'tus-resumable': '1.0.0' } })
+  }
+
+  /**
+   * Writes a file to `path`, which changes only once all bytes are there, and resolves with its size. Never make the
+   * path from the file's `name`, which its sender chose.
+   * @param {FileRef} file @param {string} path
+   * @param {ReadOptions & { onProgress?: import('./backend-types.js').OnProgress }} [options]
+   */
+  async download(file, path, options = {}) {
+    return save(pieces(this.#http, file, options), path)
+  }
+
+  /**
+   * A file's bytes in pieces, from the offset `start`, for `for await`.
+   * @param {FileRef} file @param {ReadOptions & { start?: number }} [options]
+   */
+  stream(file, options = {}) {
+    return pieces(this.#http, file, options)
+  }
+
+  /**
+   * A URL that needs no token for each file, in order; `null` for one that is not visible.
+   * @param {Iterable<FileRef>} files @param {ReadOptions} [options] @returns {Promise<(FileUrl | null)[]>}
+   */
+  async fileUrls(files, { thumbnail, user, signal } = {}) {
+    const found = []
+    for (const batch of batches([...files].map((file) => ({ ...readable(file, thumbnail), user })))) {
+      /** @type {{ urls: (string | null)[], valid_ms: number }} */
+      const { urls, valid_ms } = await this.#http.call('POST', path('file-urls'), {
+        body: { files: batch },
+        signal,
+      })
+      found.push(...urls.map((url) => (url ? { url: this.#http.node + url, path: url, valid_ms } : null)))
+    }
+    return found
+  }
+
+  /** @param {string} path @param {import('./backend-http.js').Query} [query] */
+  #get(path, query) {
+    return this.#http.call('GET', path, { query })
+  }
+
+  /** The entries of all pages of a list. A page may be empty although more follow. @param {string} name @param {object} [filter] */
+  async *#all(name, filter) {
+    let page
+    do {
+      page = await this.#get(path(name), { ...filter, after: page?.next, limit: BATCH })
+      yield* page[name]
+    } while (page.more)
+  }
+
+  /** @param {string} conversation @param {object} message @returns {Promise<Sent>} */
+  #send(conversation, message) {
+    return this.request('POST', path('conversations', conversation, 'messages'), message)
+  }
+}
+
+/** A string is iterable too, but its letters are not what was meant. @param {Iterable<string>} values */
+function listOf(values) {
+  if (typeof values === 'string') throw new TypeError(`expected a list, such as ${JSON.stringify([values])}`)
+  return [...values]
+}
+
+/** @template T @param {T[]} all */
+function* batches(all) {
+  for (let start = 0; start < all.length; start += BATCH) yield all.slice(start, start + BATCH)
+}
+
+/** The method that turns a ban or a suspension on or off. @param {{ on?: boolean }} options */
+function switchMethod(options) {
+  // The client's `ban` takes a plain `false`, which would turn it on here.
+  if (typeof options !== 'object') throw new TypeError('expected options, such as { on: false }')
+  return (options.on ?? true) ? 'PUT' : 'DELETE'
+}
+
+/** @template Item @param {Item[]} items @param {{ more: boolean, next: string | null }} page */
+const pageOf = (items, { more, next }) => ({ items, more, next: next ?? undefined })
+
+/** @param {Details} details */
+const details = ({ name, picture, data, terms }) => ({ name, picture: pictureText(picture), data, terms })
+
+/** @param {Retention | number} retention */
+const retentionBody = (retention) => ({
+  retention: typeof retention === 'number' ? { ttl_ms: retention } : retention,
+})
+
+/** @param {string | Uint8Array} body */
+function bodyFields(body) {
+  if (typeof body === 'string') return { body }
+  if (body instanceof Uint8Array) return { body_base64: Buffer.from(body).toString('base64') }
+  throw new TypeError('a body is a string or a Uint8Array')
+}
+
+/** @param {string | Uint8Array | null | undefined} body @param {MessageOptions} options */
+function messageFields(body, { client_id, content_type, ttl_ms, reply_to, thread, mentions, data, files }) {
+  if (body == null && !files?.length) throw new TypeError('a message needs a body or `files`')
+  return {
+    ...bodyFields(body ?? ''),
+    client_id: client_id || randomId(),
+    content_type,
+    ttl_ms,
+    reply_to,
+    thread,
+    mentions,
+    data,
+    files: files?.map((file) => sendable(/** @type {Attachment} */ (file))),
+  }
+}
+
+/** A message that names its conversation, as its files do. @param {string} conversation @param {Message} message */
+const messageIn = (conversation, message) => placed({ ...message, conversation })
+
+/** The same for the message of an item, an event or a report. @template {{ conversation?: string, message?: Message }} T @param {T} holder */
+const withPlacedMessage = (holder) =>
+  holder.conversation && holder.message
+    ? { ...holder, message: messageIn(holder.conversation, holder.message) }
+    : holder

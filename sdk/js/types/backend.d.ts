@@ -1,0 +1,339 @@
+import { RoostError } from './errors.js';
+export { pictureFile } from './attachments.js';
+export { verifyWebhook } from './backend-webhook.js';
+export { RoostError };
+export type BackendOptions = import('./backend-types.js').BackendOptions;
+export type Conversation = import('./backend-types.js').Conversation;
+export type ConversationEntry = import('./backend-types.js').ConversationEntry;
+export type ConversationInfo = import('./backend-types.js').ConversationInfo;
+export type Deletion = import('./backend-types.js').Deletion;
+export type Details = import('./backend-types.js').Details;
+export type Device = import('./backend-types.js').Device;
+export type Event = import('./backend-types.js').Event;
+export type EventsPage = import('./backend-types.js').EventsPage;
+export type FileUrl = import('./backend-types.js').FileUrl;
+export type FilterRequest = import('./backend-types.js').FilterRequest;
+export type MessageOptions = import('./backend-types.js').MessageOptions;
+export type PageOptions = import('./backend-types.js').PageOptions;
+export type Policies = import('./backend-types.js').Policies;
+export type Presence = import('./backend-types.js').Presence;
+export type QueuePage = import('./backend-types.js').QueuePage;
+export type ReadOptions = import('./backend-types.js').ReadOptions;
+export type Report = import('./backend-types.js').Report;
+export type Sent = import('./backend-types.js').Sent;
+export type UploadOptions = import('./backend-types.js').UploadOptions;
+export type User = import('./backend-types.js').User;
+export type Webhook = import('./backend-types.js').Webhook;
+export type WebhookRequest = import('./backend-types.js').WebhookRequest;
+export type Attachment = import('./types.js').Attachment;
+export type FileRef = import('./types.js').FileRef;
+export type Member = import('./types.js').Member;
+export type Message = import('./types.js').Message;
+export type Retention = import('./types.js').Retention;
+export type Page<Item> = import('./backend-types.js').Page<Item>;
+/** Calls the HTTP API with a backend's token, at whichever node answers. */
+export declare class Backend {
+    #private;
+    /** @param {BackendOptions} options */
+    constructor(options: BackendOptions);
+    /** Fails the calls that are under way, and all later ones, with `closed`. */
+    close(): void;
+    /**
+     * Any other call of the API, such as `('GET', '/v1/cluster')`. It may be sent more than once.
+     * @param {string} method @param {string} path @param {object} [body]
+     * @param {Record<string, string | number | boolean | null | undefined>} [query]
+     * @returns {Promise<any>}
+     */
+    request(method: string, path: string, body?: object, query?: Record<string, string | number | boolean | null | undefined>): Promise<any>;
+    /**
+     * A token for a user, valid for an hour or `ttl_s`; bound to a device if one is named.
+     * @param {string} user @param {{ device?: string, ttl_s?: number }} [options]
+     * @returns {Promise<{ token: string, expires_at_ms: number }>}
+     */
+    createToken(user: string, { device, ttl_s }?: {
+        device?: string;
+        ttl_s?: number;
+    }): Promise<{
+        token: string;
+        expires_at_ms: number;
+    }>;
+    /**
+     * Creates a conversation, or finds the one with this `key`, and resolves with its ID.
+     * @param {Iterable<string>} members @param {import('./backend-types.js').NewConversation & Details} [options]
+     * @returns {Promise<string>}
+     */
+    createConversation(members: Iterable<string>, options?: import('./backend-types.js').NewConversation & Details): Promise<string>;
+    /** The conversation with this key, or `null`. @param {string} key @returns {Promise<ConversationEntry | null>} */
+    findConversation(key: string): Promise<ConversationEntry | null>;
+    /**
+     * All conversations, or those whose ID, key or name begins so, in that order. Pages are read as they are needed.
+     * @param {{ prefix?: string, key_prefix?: string, name_prefix?: string }} [filter] at most one
+     * @returns {AsyncGenerator<ConversationEntry, void, undefined>}
+     */
+    allConversations({ prefix, key_prefix, name_prefix }?: {
+        prefix?: string;
+        key_prefix?: string;
+        name_prefix?: string;
+    }): AsyncGenerator<ConversationEntry, void, undefined>;
+    /** A conversation with its members. @param {string} conversation @returns {Promise<ConversationInfo>} */
+    conversation(conversation: string): Promise<ConversationInfo>;
+    /**
+     * A user's conversations, as the user sees them.
+     * @param {string} user @param {{ newest_first?: boolean } & PageOptions} [options]
+     * @returns {Promise<Page<Conversation>>}
+     */
+    conversations(user: string, { after, limit, newest_first }?: {
+        newest_first?: boolean;
+    } & PageOptions): Promise<Page<Conversation>>;
+    /**
+     * Who belongs to a conversation, and how far each has read it.
+     * @param {string} conversation @param {PageOptions} [options] @returns {Promise<Page<Member>>}
+     */
+    members(conversation: string, { after, limit }?: PageOptions): Promise<Page<Member>>;
+    /** Deletes a conversation for all of its members. @param {string} conversation */
+    deleteConversation(conversation: string): Promise<void>;
+    /**
+     * Changes the fields that are given; an empty string clears one. With `version`, only if it still has that one.
+     * @param {string} conversation @param {Details & { version?: number }} changes
+     * @returns {Promise<{ version: number, done: boolean }>}
+     */
+    changeConversation(conversation: string, changes: Details & {
+        version?: number;
+    }): Promise<{
+        version: number;
+        done: boolean;
+    }>;
+    /** Adds a member, unless the user is one. @param {string} conversation @param {string} user */
+    addMember(conversation: string, user: string): Promise<void>;
+    /** Removes a member, if the user is one. @param {string} conversation @param {string} user */
+    removeMember(conversation: string, user: string): Promise<void>;
+    /**
+     * Changes how long a conversation keeps its messages, including those that it has.
+     * @param {string} conversation @param {Retention | number} retention a number is milliseconds
+     */
+    setRetention(conversation: string, retention: Retention | number): Promise<void>;
+    /**
+     * Counts the messages that `setRetention` would delete now.
+     * @param {string} conversation @param {Retention | number} retention @returns {Promise<number>}
+     */
+    dryRunRetention(conversation: string, retention: Retention | number): Promise<number>;
+    /**
+     * Changes a member's role. A new owner replaces the old one.
+     * @param {string} conversation @param {string} user @param {import('./backend-types.js').Role} role
+     */
+    setRole(conversation: string, user: string, role: import('./backend-types.js').Role): Promise<void>;
+    /**
+     * Keeps a member from writing, until a time or until `on: false`.
+     * @param {string} conversation @param {string} user @param {{ until_ms?: number, on?: boolean }} [options]
+     */
+    mute(conversation: string, user: string, { until_ms, on }?: {
+        until_ms?: number;
+        on?: boolean;
+    }): Promise<void>;
+    /**
+     * Removes a user, who cannot be added again until `on: false`.
+     * @param {string} conversation @param {string} user @param {{ on?: boolean }} [options]
+     */
+    ban(conversation: string, user: string, options?: {
+        on?: boolean;
+    }): Promise<void>;
+    /**
+     * Sends on behalf of a user: `to` another user, or in a `conversation`. Resolves when a majority of the nodes has
+     * stored it. After `unreachable`, repeat it with the same `client_id`: it is stored once.
+     * @param {string | Uint8Array | null | undefined} body optional with `files`
+     * @param {MessageOptions & { sender: string, to?: string, conversation?: string, silent?: boolean, system?: boolean }} options
+     * @returns {Promise<Sent>}
+     */
+    send(body: string | Uint8Array | null | undefined, options: MessageOptions & {
+        sender: string;
+        to?: string;
+        conversation?: string;
+        silent?: boolean;
+        system?: boolean;
+    }): Promise<Sent>;
+    /**
+     * Sends a message from the application. Its `sender` need not be a member, and is `system` by default. Only with
+     * `notify` does it count as unread and cause a notification.
+     * @param {string} conversation @param {string | Uint8Array | null} [body]
+     * @param {MessageOptions & { sender?: string, notify?: boolean }} [options]
+     * @returns {Promise<Sent>}
+     */
+    sendSystem(conversation: string, body?: string | Uint8Array | null, options?: MessageOptions & {
+        sender?: string;
+        notify?: boolean;
+    }): Promise<Sent>;
+    /**
+     * Changes a message's body, its data or both, whoever sent it. `data` is replaced as a whole.
+     * @param {string} conversation @param {number} seq
+     * @param {{ body?: string | Uint8Array, data?: Record<string, string> }} changes
+     */
+    editMessage(conversation: string, seq: number, { body, data }: {
+        body?: string | Uint8Array;
+        data?: Record<string, string>;
+    }): Promise<void>;
+    /**
+     * The newest messages, the newest `before` one, or the oldest `after` one, in ascending order. With `thread`, only
+     * the replies to that message.
+     * @param {string} conversation @param {{ before?: number, after?: number, thread?: number, limit?: number }} [options]
+     * @returns {Promise<{ items: Message[], more: boolean }>}
+     */
+    history(conversation: string, { before, after, thread, limit }?: {
+        before?: number;
+        after?: number;
+        thread?: number;
+        limit?: number;
+    }): Promise<{
+        items: Message[];
+        more: boolean;
+    }>;
+    /** Recalls a message, whoever sent it. @param {string} conversation @param {number} seq */
+    recall(conversation: string, seq: number): Promise<void>;
+    /**
+     * Performs an operation of the client protocol for a user: `act('ann', 'set_profile', { name: 'Ann' })`.
+     * @param {string} user @param {string} operation @param {Record<string, unknown>} [fields]
+     * @returns {Promise<any>} the operation's `ok`
+     */
+    act(user: string, operation: string, fields?: Record<string, unknown>): Promise<any>;
+    /**
+     * What a user's devices get, above `after`. It moves no cursor.
+     * @param {string} user @param {{ after?: number, limit?: number, mark?: string }} [options] @returns {Promise<QueuePage>}
+     */
+    queue(user: string, { after, limit, mark }?: {
+        after?: number;
+        limit?: number;
+        mark?: string;
+    }): Promise<QueuePage>;
+    /**
+     * The feed of all that happens. A call without `after` gives its present end, as `next`. With `wait_s`, up to 60, the
+     * response comes as soon as there is an event.
+     * @param {string} [after]
+     * @param {{ wait_s?: number, limit?: number, kinds?: Iterable<string>, conversation?: string, signal?: AbortSignal }} [options]
+     * @returns {Promise<EventsPage>}
+     */
+    events(after?: string, { wait_s, limit, kinds, conversation, signal }?: {
+        wait_s?: number;
+        limit?: number;
+        kinds?: Iterable<string>;
+        conversation?: string;
+        signal?: AbortSignal;
+    }): Promise<EventsPage>;
+    /** All webhooks. This and the calls that change them need an admin token. @returns {Promise<Webhook[]>} */
+    webhooks(): Promise<Webhook[]>;
+    /**
+     * Creates or changes a webhook, for the feed or for what a `user` gets. Resolves with the secret of a new one, which
+     * is returned only once; `renewWebhookSecret` gives another.
+     * @param {string} webhook @param {string} url
+     * @param {{ user?: string, kinds?: Iterable<string>, paused?: boolean, max_bot_chain?: number }} [options]
+     * @returns {Promise<string | null>}
+     */
+    setWebhook(webhook: string, url: string, { user, kinds, paused, max_bot_chain }?: {
+        user?: string;
+        kinds?: Iterable<string>;
+        paused?: boolean;
+        max_bot_chain?: number;
+    }): Promise<string | null>;
+    /** A new secret. The previous one also signs, until the next rotation. @param {string} webhook @returns {Promise<string>} */
+    renewWebhookSecret(webhook: string): Promise<string>;
+    /**
+     * Delivers again all that is kept, or what came after a cursor of the feed.
+     * @param {string} webhook @param {{ after?: string }} [options]
+     */
+    replayWebhook(webhook: string, { after }?: {
+        after?: string;
+    }): Promise<void>;
+    /** @param {string} webhook */
+    removeWebhook(webhook: string): Promise<void>;
+    /** What users may do. This and `setPolicies` need an admin token. @returns {Promise<Policies>} */
+    policies(): Promise<Policies>;
+    /** Replaces all policies: one that is left out gets its default. @param {Partial<Policies>} policies */
+    setPolicies(policies: Partial<Policies>): Promise<void>;
+    /**
+     * All users, or those whose ID or name begins so, in that order. Pages are read as they are needed.
+     * @param {{ prefix?: string, name_prefix?: string }} [filter] at most one
+     * @returns {AsyncGenerator<User, void, undefined>}
+     */
+    allUsers({ prefix, name_prefix }?: {
+        prefix?: string;
+        name_prefix?: string;
+    }): AsyncGenerator<User, void, undefined>;
+    /**
+     * Whether users are online, and when they were last seen, by ID.
+     * @param {Iterable<string>} users @returns {Promise<Record<string, Presence>>}
+     */
+    presence(users: Iterable<string>): Promise<Record<string, Presence>>;
+    /** A user's devices. @param {string} user @returns {Promise<Device[]>} */
+    devices(user: string): Promise<Device[]>;
+    /**
+     * Removes a device and closes its connection. With `revoke`, its tokens stop working.
+     * @param {string} user @param {string} device @param {{ revoke?: boolean }} [options]
+     */
+    removeDevice(user: string, device: string, { revoke }?: {
+        revoke?: boolean;
+    }): Promise<void>;
+    /** Closes a user's connections, removes its push tokens, and revokes its tokens so far. @param {string} user */
+    signOut(user: string): Promise<void>;
+    /**
+     * Closes a user's connections and refuses new ones, until `on: false`.
+     * @param {string} user @param {{ on?: boolean }} [options]
+     */
+    suspend(user: string, options?: {
+        on?: boolean;
+    }): Promise<void>;
+    /** Since when a user is suspended, or `null`. @param {string} user @returns {Promise<number | null>} */
+    suspendedSinceMs(user: string): Promise<number | null>;
+    /**
+     * Deletes a user. Its messages stay without its name, or are recalled with `keep_messages: false`.
+     * @param {string} user @param {{ keep_messages?: boolean }} [options] @returns {Promise<Deletion>}
+     */
+    deleteUser(user: string, { keep_messages }?: {
+        keep_messages?: boolean;
+    }): Promise<Deletion>;
+    /** The progress of a user's deletion. @param {string} user @returns {Promise<Deletion>} */
+    deletion(user: string): Promise<Deletion>;
+    /** Allows a deleted user's ID to be used again. None of its data comes back. @param {string} user */
+    restoreUser(user: string): Promise<void>;
+    /**
+     * All that a user has or wrote.
+     * @param {string} user @returns {Promise<{ kind: string, [field: string]: any }[]>}
+     */
+    exportUser(user: string): Promise<{
+        kind: string;
+        [field: string]: any;
+    }[]>;
+    /** All open reports, oldest first. @returns {AsyncGenerator<Report, void, undefined>} */
+    reports(): AsyncGenerator<Report, void, undefined>;
+    /** An open report. @param {number} id @returns {Promise<Report>} */
+    report(id: number): Promise<Report>;
+    /** Deletes a report, with its copy of the message. @param {number} id */
+    closeReport(id: number): Promise<void>;
+    /**
+     * Stores a file for a `user`. It is deleted unless it is used within a day.
+     * @param {string | import('./types.js').FileData} source a path, or the content
+     * @param {UploadOptions} options
+     * @returns {Promise<Attachment>}
+     */
+    upload(source: string | import('./types.js').FileData, options: UploadOptions): Promise<Attachment>;
+    /** Deletes a file that was never sent. @param {FileRef} file */
+    deleteUpload(file: FileRef): Promise<void>;
+    /**
+     * Writes a file to `path`, which changes only once all bytes are there, and resolves with its size. Never make the
+     * path from the file's `name`, which its sender chose.
+     * @param {FileRef} file @param {string} path
+     * @param {ReadOptions & { onProgress?: import('./backend-types.js').OnProgress }} [options]
+     */
+    download(file: FileRef, path: string, options?: ReadOptions & {
+        onProgress?: import('./backend-types.js').OnProgress;
+    }): Promise<number>;
+    /**
+     * A file's bytes in pieces, from the offset `start`, for `for await`.
+     * @param {FileRef} file @param {ReadOptions & { start?: number }} [options]
+     */
+    stream(file: FileRef, options?: ReadOptions & {
+        start?: number;
+    }): AsyncGenerator<Uint8Array<ArrayBufferLike>, void, undefined>;
+    /**
+     * A URL that needs no token for each file, in order; `null` for one that is not visible.
+     * @param {Iterable<FileRef>} files @param {ReadOptions} [options] @returns {Promise<(FileUrl | null)[]>}
+     */
+    fileUrls(files: Iterable<FileRef>, { thumbnail, user, signal }?: ReadOptions): Promise<(FileUrl | null)[]>;
+}
