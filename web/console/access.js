@@ -1,10 +1,49 @@
-// A user's access: buttons to sign out everywhere, to suspend, and to end a suspension.
+// A user's access: buttons to sign out everywhere, to suspend, to end a suspension, and to delete the user.
 
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
+import { choices } from './fields.js'
 import { ask, write } from './parts.js'
 import { time } from './words.js'
 import { say } from './words-access.js'
+
+/** The method and the last part of the path of each change. */
+const CHANGES = /** @type {const} */ ({
+  sign_out: ['POST', 'sign-out'],
+  suspend: ['PUT', 'suspension'],
+  unsuspend: ['DELETE', 'suspension'],
+})
+
+/**
+ * Asks for confirmation, and resolves with whether it was done.
+ * @param {import('./api.js').Api} api @param {string} user @param {keyof typeof CHANGES} what
+ */
+export function changeAccess(api, user, what) {
+  const [method, route] = CHANGES[what]
+  return ask({
+    title: say(`${what}_title`, { user }),
+    says: say(`${what}_says`),
+    action: say(what),
+    danger: what !== 'unsuspend',
+    run: () => api.change(method, path`/v1/users/${user}/${route}`),
+  })
+}
+
+/** The same for a deletion. @param {import('./api.js').Api} api @param {string} user */
+export function deleteUser(api, user) {
+  // Neither is chosen at first, so that a second Enter deletes nothing.
+  const messages = choices(say('messages'), 'radio', [
+    ['keep', say('keep_messages')],
+    ['remove', say('remove_messages')],
+  ])
+  return ask({
+    title: say('delete_title', { user }),
+    says: say('delete_says'),
+    field: messages.node,
+    action: say('delete'),
+    run: () => api.change('DELETE', path`/v1/users/${user}?messages=${messages.chosen()[0]}`),
+  })
+}
 
 /** @param {import('./api.js').Api} api @param {string} user */
 export function accessOf(api, user) {
@@ -12,33 +51,38 @@ export function accessOf(api, user) {
   const note = el('p', { class: 'note warn', hidden: true })
   const signOut = el('button', { class: 'button', type: 'button' }, `${say('sign_out')}…`)
   const turn = el('button', { class: 'button danger', type: 'button', hidden: true })
+  const remove = el('button', { class: 'button danger', type: 'button' }, `${say('delete')}…`)
+  const buttons = [signOut, turn, remove]
+  let deleted = false
 
-  /** @param {'sign_out' | 'suspend' | 'unsuspend'} what @param {'POST' | 'PUT' | 'DELETE'} method @param {string} route */
-  async function change(what, method, route) {
-    await ask({
-      title: say(`${what}_title`, { user }),
-      says: say(`${what}_says`),
-      action: say(what),
-      danger: what !== 'unsuspend',
-      run: () => api.change(method, `${base}/${route}`),
-    })
+  /** @param {keyof typeof CHANGES} what */
+  async function change(what) {
+    await changeAccess(api, user, what)
     await look()
   }
 
   async function look() {
     // The user's view reports it if no node answers.
     const state = await api.get(`${base}/suspension`).catch(() => undefined)
-    if (!state) return
+    if (!state || deleted) return
     const what = state.suspended ? 'unsuspend' : 'suspend'
     note.hidden = !state.suspended
     if (state.suspended) write(note, say('suspended', { time: time(state.since_ms) }))
     write(turn, `${say(what)}…`)
     turn.hidden = false
-    turn.onclick = () => change(what, state.suspended ? 'DELETE' : 'PUT', 'suspension')
+    turn.onclick = () => change(what)
   }
 
-  signOut.onclick = () => change('sign_out', 'POST', 'sign-out')
-  return { buttons: [signOut, turn], note, look }
+  signOut.onclick = () => change('sign_out')
+  remove.onclick = async () => {
+    deleted = await deleteUser(api, user)
+    if (!deleted) return
+    for (const button of buttons) button.hidden = true
+    write(note, say('deleted', { user }))
+    note.hidden = false
+    document.querySelector('h1')?.focus()
+  }
+  return { buttons, note, look }
 }
 
 /** The choice to revoke a device's tokens as it is removed. */

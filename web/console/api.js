@@ -71,7 +71,9 @@ export class Api {
    * Changes something. All that the console changes may be asked for twice.
    * @param {'POST' | 'PUT' | 'PATCH' | 'DELETE'} method @param {string} path @param {unknown} [body] @returns {Promise<any>}
    */
-  change(method, path, body) {
+  async change(method, path, body) {
+    // A browser resolves these segments, so the request would change something else.
+    if (/\/\.\.?(\/|\?|$)/.test(path)) throw new ApiError('dot_id', path)
     return this.#anywhere(method, path, body)
   }
 

@@ -1,8 +1,10 @@
 // The console: signs in, and shows the view that the address names.
 //
 //   #/                        the cluster
-//   #/users/ID                a user
+//   #/users, #/users/ID       the list of users, and one user
 //   #/conversations/ID        a conversation
+//   #/reports                 what users have reported
+//   #/filter                  the message filter
 //   #/webhooks                who is called with what happens
 //   #/policies                what users may do
 //   #/tokens, #/tokens/USER   a token for a user
@@ -14,11 +16,14 @@ import { SignInError, signIn, signOut } from '../shared/session.js'
 import { Api, path } from './api.js'
 import { clusterView, verdict } from './cluster-view.js'
 import { conversationView } from './conversation-view.js'
+import { filterView } from './filter-view.js'
 import { findings } from './findings.js'
 import { copyable, write } from './parts.js'
 import { policiesView } from './policies-view.js'
+import { reportsView } from './reports-view.js'
 import { tokensView } from './tokens-view.js'
 import { userView } from './user-view.js'
+import { usersView } from './users-view.js'
 import { Watch } from './watch.js'
 import { webhooksView } from './webhooks-view.js'
 import { say } from './words.js'
@@ -28,14 +33,16 @@ import { say } from './words.js'
 
 /** @type {Record<string, (context: Context, id: string) => View>} */
 const VIEWS = {
-  users: userView,
+  users: (context, id) => (id ? userView(context, id) : usersView(context)),
   conversations: conversationView,
+  reports: reportsView,
+  filter: filterView,
   webhooks: webhooksView,
   policies: policiesView,
   tokens: tokensView,
 }
 /** Those that need no id. */
-const ALONE = ['webhooks', 'policies', 'tokens']
+const ALONE = ['users', 'reports', 'filter', 'webhooks', 'policies', 'tokens']
 
 /** Kept with the page's place in the history: why it has no session. */
 const ENDED = 'ended'
@@ -85,6 +92,9 @@ function run(context) {
 function frame({ api, watch }) {
   const links = [
     { href: '#/', name: say('cluster'), is: /^(#\/?)?$/ },
+    { href: '#/users', name: say('users'), is: /^#\/users/ },
+    { href: '#/reports', name: say('reports'), is: /^#\/reports/ },
+    { href: '#/filter', name: say('filter'), is: /^#\/filter/ },
     { href: '#/webhooks', name: say('webhooks'), is: /^#\/webhooks/ },
     { href: '#/policies', name: say('policies'), is: /^#\/policies/ },
     { href: '#/tokens', name: say('tokens'), is: /^#\/tokens/ },

@@ -86,7 +86,9 @@ export const unknown = (id, hint) =>
 
 /** @param {any} error @param {() => void} [again] */
 export function trouble(error, again) {
-  const note = el('div', { class: 'note bad trouble', role: 'alert' }, el('p', {}, explain(error)))
+  // These codes have several causes, such as an upgrade that is not complete.
+  const detail = error?.status && ['not_available', 'forbidden'].includes(error.code) && ` (${error.message})`
+  const note = el('div', { class: 'note bad trouble', role: 'alert' }, el('p', {}, explain(error), detail))
   if (again)
     note.append(el('button', { class: 'button small', type: 'button', onclick: again }, say('again')))
   return note
@@ -125,6 +127,8 @@ export function ask({ title, says, field, action, danger = true, run }) {
       } catch (error) {
         failure.replaceChildren(trouble(error))
         go.disabled = false
+        // It lost the focus while it was disabled.
+        if (document.activeElement === document.body) go.focus()
       }
     }
   })

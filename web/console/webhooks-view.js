@@ -1,8 +1,9 @@
-// The webhooks: who is called with what happens, how that goes, and buttons to pause, replay and remove each.
+// The webhooks: who is called with what happens, how that goes, and buttons to create, pause, replay and remove them.
 
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
 import { ask, copyable, facts, fill, trouble, write } from './parts.js'
+import { createWebhook } from './webhook-form.js'
 import { count, time } from './words.js'
 import { say } from './words-webhooks.js'
 
@@ -20,11 +21,17 @@ export function webhooksView({ api, watch }) {
     el('p', {}, say('none_says')),
     copyable('roost webhook set shop https://shop.example/roost'),
   )
+  const secrets = el('div', { class: 'record' })
+  const create = el('button', { class: 'button primary', type: 'button' }, say('create'))
+  create.onclick = async () => {
+    if (await createWebhook(api, secrets)) watch.look()
+  }
   const node = el(
     'div',
     { class: 'record' },
-    el('header', { class: 'title' }, el('h1', { tabIndex: -1 }, say('title'))),
+    el('header', { class: 'title' }, el('h1', { tabIndex: -1 }, say('title')), create),
     el('p', { class: 'summary' }, say('says')),
+    secrets,
     none,
     list,
   )

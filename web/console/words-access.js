@@ -1,4 +1,4 @@
-// The words of signing out and suspending.
+// The words of signing out, suspending and deleting.
 
 import { words } from '../shared/language.js'
 
@@ -17,6 +17,14 @@ export const { say } = words(
     unsuspend_says: 'The user can connect again.',
     suspended: 'Suspended since {time}',
     revoke: 'Lost device: also revoke its tokens',
+    delete: 'Delete user',
+    delete_title: 'Delete {user}?',
+    delete_says:
+      'The user’s tokens stop working. Its profile, devices, contacts, memberships and queue are deleted, and so are the open reports by and about it. This can’t be undone.',
+    messages: 'The user’s messages',
+    keep_messages: 'Keep them, without the user’s name',
+    remove_messages: 'Recall them for everyone',
+    deleted: '{user} is deleted. The cluster removes its data in the background.',
   },
   {
     sign_out: '退出所有设备',
@@ -30,5 +38,13 @@ export const { say } = words(
     unsuspend_says: '该用户可以重新连接。',
     suspended: '自 {time} 起已停用',
     revoke: '设备已丢失：同时吊销它的令牌',
+    delete: '删除用户',
+    delete_title: '删除 {user}？',
+    delete_says:
+      '该用户的令牌将失效，资料、设备、联系人、成员身份、队列以及相关的待处理举报都会被删除。此操作无法撤销。',
+    messages: '该用户的消息',
+    keep_messages: '保留，但不再显示其名字',
+    remove_messages: '为所有人撤回',
+    deleted: '{user} 已删除。集群正在后台清除其数据。',
   },
 )

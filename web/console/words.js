@@ -6,6 +6,8 @@ const EN = {
   console: 'Console',
   cluster: 'Cluster',
   webhooks: 'Webhooks',
+  reports: 'Reports',
+  filter: 'Filter',
   policies: 'Policies',
   tokens: 'Tokens',
   reference: 'API',
@@ -19,6 +21,10 @@ const EN = {
   copy: 'Copy',
   copied: 'Copied',
   again: 'Try again',
+  show_more: 'Show more',
+  secret_says: 'Requests are signed with this secret. Copy it now: it is not shown again.',
+  secret_saved: 'I have saved it',
+  secret_lost: 'The secret went to an earlier request. Create a new one on a node’s host:',
 
   // Signing in
   sign_in: 'Sign in to the console',
@@ -215,6 +221,9 @@ const EN = {
   e_not_available: 'The cluster is unavailable: too few nodes can reach each other.',
   e_deadline_exceeded: 'The request timed out. It may have succeeded, so check before you retry.',
   e_forbidden: 'This token does not have permission to do that.',
+  e_webhook_exists: 'A webhook with this ID already exists.',
+  e_dot_id:
+    'A browser cannot address the IDs “.” and “..”. Use the HTTP API, such as with curl --path-as-is.',
   e_other: 'The node refused: {message}',
 }
 
@@ -223,6 +232,8 @@ const ZH = {
   console: '控制台',
   cluster: '集群',
   webhooks: 'Webhook',
+  reports: '举报',
+  filter: '过滤器',
   policies: '策略',
   tokens: '令牌',
   reference: 'API',
@@ -236,6 +247,10 @@ const ZH = {
   copy: '复制',
   copied: '已复制',
   again: '重试',
+  show_more: '显示更多',
+  secret_says: '请求会用此密钥签名。请立即复制：它不会再次显示。',
+  secret_saved: '我已保存',
+  secret_lost: '密钥已返回给先前的请求。请在节点的机器上生成新的：',
 
   sign_in: '登录控制台',
   sign_in_how: '本页面通过一次性链接打开。在节点的机器上生成：',
@@ -418,6 +433,8 @@ const ZH = {
   e_not_available: '节点现在无法完成：彼此连通的节点太少。',
   e_deadline_exceeded: '未及时得到应答。可能已经完成：重试前请先查看。',
   e_forbidden: '此令牌无权执行该操作。',
+  e_webhook_exists: '已存在此 ID 的 Webhook。',
+  e_dot_id: '浏览器无法访问 ID“.”和“..”。请使用 HTTP API，例如 curl --path-as-is。',
   e_other: '节点拒绝：{message}',
 }
 

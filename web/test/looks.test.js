@@ -84,6 +84,9 @@ for (const locale of LANGUAGES) {
       cluster: ['', '.finding'],
       user: ['users/bob', '.entry .badge'],
       conversation: [`conversations/${id}`, '.entry .who'],
+      users: ['users', '.account'],
+      reports: ['reports', '.report .letter'],
+      filter: ['filter', 'form .choices'],
       webhooks: ['webhooks', '.hook .badge.bad'],
       policies: ['policies', 'form.card'],
       tokens: ['tokens/bob', 'form.card'],
@@ -127,6 +130,12 @@ async function arrange(id) {
   for (const user of ['mallory', WORD.slice(0, 64)])
     await nodes.ask('PUT', `${base}/banned/${user}`, undefined, token)
   await nodes.ask('POST', '/v1/users/alice/requests', { pin: { conversation: id, seq: 1 } }, token)
+  await nodes.ask(
+    'POST',
+    '/v1/users/bob/requests',
+    { report: { conversation: id, seq: 1, reason: WORD } },
+    token,
+  )
 }
 
 /** What somebody sees who has no link. @param {string} path @param {string} locale */

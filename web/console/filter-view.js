@@ -1,0 +1,124 @@
+// The message filter: its settings and state, and a button to remove it.
+
+import { el } from '../shared/dom.js'
+import { ApiError } from './api.js'
+import { choices, input, labelled, showSecret } from './fields.js'
+import { ask, copyable, trouble } from './parts.js'
+import { say as common } from './words.js'
+import { say } from './words-filter.js'
+
+/**
+ * @typedef {{ url: string, timeout_ms: number, otherwise: string, back_ends: boolean, kinds: string[] }} Settings
+ * @typedef {Settings & { last_error: string | null, resting: boolean }} Filter
+ */
+
+const PATH = '/v1/filter'
+const KINDS = /** @type {const} */ (['profile', 'conversation', 'relation', 'reaction'])
+/** @type {Settings} */
+const DEFAULTS = { url: '', timeout_ms: 1_000, otherwise: 'pass', back_ends: false, kinds: [] }
+
+/** @param {import('./main.js').Context} context */
+export function filterView({ api }) {
+  const url = input({ name: 'url', required: true, inputMode: 'url' })
+  const timeout = input({ name: 'timeout_ms', type: 'number', min: 1, required: true })
+  const otherwise = choices(say('otherwise'), 'radio', [
+    ['pass', say('pass')],
+    ['refuse', say('refuse')],
+  ])
+  const kinds = choices(
+    say('kinds'),
+    'checkbox',
+    KINDS.map((kind) => [kind, say(kind)]),
+  )
+  const backends = el('input', { type: 'checkbox' })
+  const remove = el('button', { class: 'button danger', type: 'button' }, say('remove'))
+  const form = el(
+    'form',
+    { class: 'card form', hidden: true },
+    labelled(say('url'), url),
+    labelled(say('timeout'), timeout),
+    otherwise.node,
+    kinds.node,
+    el('label', {}, backends, ' ', say('back_ends')),
+    el('div', { class: 'actions' }, el('button', { class: 'button primary' }, say('save')), remove),
+  )
+  const heading = el('h1', { tabIndex: -1 }, say('title'))
+  const [state, secret, result] = [el('div', { class: 'record' }), el('div'), el('div', { role: 'status' })]
+  let [exists, saving] = [false, false]
+
+  /** @param {Filter | undefined} filter */
+  function show(filter) {
+    const settings = filter ?? DEFAULTS
+    exists = filter !== undefined
+    url.value = settings.url
+    timeout.value = String(settings.timeout_ms)
+    otherwise.choose([settings.otherwise])
+    kinds.choose(settings.kinds)
+    backends.checked = settings.back_ends
+    remove.hidden = !exists
+    form.hidden = false
+    state.replaceChildren(el('p', { class: 'note' }, say(exists ? 'active' : 'none')))
+    if (filter?.last_error)
+      state.append(el('p', { class: 'note bad' }, say('last_error', { error: filter.last_error })))
+    if (filter?.resting) state.append(el('p', { class: 'note warn' }, say('resting')))
+  }
+
+  async function load() {
+    try {
+      show(await api.get(PATH))
+    } catch (error) {
+      if (error instanceof ApiError && error.code === 'not_found') show(undefined)
+      else state.replaceChildren(trouble(error, load))
+    }
+  }
+
+  async function save() {
+    const set = await api.change('PUT', PATH, {
+      url: url.value.trim(),
+      timeout_ms: Number(timeout.value),
+      otherwise: otherwise.chosen()[0],
+      back_ends: backends.checked,
+      kinds: kinds.chosen(),
+    })
+    if (set.secret) showSecret(secret, say('secret'), set.secret)
+    else if (!exists)
+      secret.replaceChildren(el('p', {}, common('secret_lost')), copyable('roost filter secret'))
+    await load()
+    result.replaceChildren(el('p', { class: 'note' }, say('saved')))
+  }
+
+  form.oninput = () => result.replaceChildren()
+  form.onsubmit = async (event) => {
+    event.preventDefault()
+    // Disabling the button would take the focus from it.
+    if (saving) return
+    saving = true
+    await save().catch((error) => result.replaceChildren(trouble(error)))
+    saving = false
+  }
+  remove.onclick = async () => {
+    const done = await ask({
+      title: say('remove_title'),
+      says: say('remove_says'),
+      action: say('remove_do'),
+      run: () => api.change('DELETE', PATH),
+    })
+    if (!done) return
+    for (const part of [secret, result]) part.replaceChildren()
+    show(undefined)
+    heading.focus()
+  }
+
+  load()
+  const node = el(
+    'div',
+    { class: 'record narrow' },
+    el('header', { class: 'title' }, heading),
+    el('p', { class: 'summary' }, say('says')),
+    state,
+    secret,
+    form,
+    result,
+  )
+  return { node, title: say('title'), stop: () => {} }
+}

@@ -1,0 +1,226 @@
+// The console's reports, users, webhook form and filter, in Chromium against one node.
+
+import assert from 'node:assert/strict'
+import { createServer } from 'node:http'
+import { buffer } from 'node:stream/consumers'
+import { after, test } from 'node:test'
+import { Backend, verifyWebhook } from '../../sdk/js/src/backend.js'
+import { begin, complaints, overhang, until, visit } from './support.js'
+
+const { nodes, browser } = await begin(1)
+const backend = new Backend({ nodes: nodes.addresses, token: await nodes.run('token', 'ops', '--admin') })
+const page = await visit(browser, await nodes.link('console'), { viewport: { width: 360, height: 740 } })
+const dialog = page.getByRole('dialog')
+
+/** The requests of webhooks and of the filter. @type {{ url?: string, body: Buffer, headers: import('node:http').IncomingHttpHeaders }[]} */
+const requests = []
+const receiver = createServer(async (request, response) => {
+  requests.push({ url: request.url, body: await buffer(request), headers: request.headers })
+  response.end('{"refuse": "not today"}')
+})
+await new Promise((resolve) => receiver.listen(0, '127.0.0.1', () => resolve(undefined)))
+after(() => receiver.close())
+const origin = `http://127.0.0.1:${/** @type {import('node:net').AddressInfo} */ (receiver.address()).port}`
+
+const MARKUP = '<img src=x onerror=alert(1)>'
+
+/** Everything is done by keyboard. @param {string} name */
+const press = (name) => page.getByRole('button', { name, exact: true }).press('Enter')
+/** @param {string} name */
+const open = (name) => page.getByRole('link', { name, exact: true }).press('Enter')
+/** @param {string} name */
+const entry = (name) => page.getByRole('listitem', { name, exact: true })
+/** @param {string} name */
+const field = (name) => page.getByRole('textbox', { name, exact: true })
+/** @param {string} name */
+async function confirm(name) {
+  await dialog.getByRole('button', { name, exact: true }).press('Enter')
+  await dialog.waitFor({ state: 'detached' })
+}
+/** @param {import('playwright-core').Locator} locator */
+const hasFocus = (locator) => locator.and(page.locator(':focus')).waitFor()
+/** The browser logs each refusal. */
+const faults = () => complaints(page).filter((text) => !/status of (400|404|503)/.test(text))
+
+test('a moderator pages through reports, recalls a message, suspends its sender and closes the report', async () => {
+  await open('Reports')
+  await page.getByText('No open reports.').waitFor()
+  const { conversation, seq } = await backend.send(MARKUP, { sender: 'eve', to: 'ann' })
+  await backend.act('ann', 'report', { conversation, seq, reason: '<b>spam</b>' })
+  await backend.editMessage(conversation, seq, { body: 'harmless' })
+  await Promise.all(
+    Array.from({ length: 21 }, (_, index) => backend.act(`fan-${index}`, 'report', { user: 'ann' })),
+  )
+  const ids = []
+  for await (const { id } of backend.reports()) ids.push(id)
+  const [first, second] = ids.map((id) => `Report ${id}`)
+
+  await press('Refresh')
+  await entry(first).getByText(MARKUP).waitFor()
+  await entry(first).getByText('<b>spam</b>').waitFor()
+  assert.equal(
+    await entry(second)
+      .getByRole('button', { name: /^Recall/ })
+      .count(),
+    0,
+  )
+  assert.equal(await page.locator('.report').count(), 20)
+  await press('Show more')
+  await hasFocus(entry(`Report ${ids[20]}`))
+  assert.equal(await page.locator('.report').count(), 22)
+  assert.equal(await page.getByRole('button', { name: 'Show more' }).count(), 0)
+  assert.equal(await overhang(page), 0)
+
+  await press(`Recall… ${first}`)
+  await confirm('Recall')
+  await entry(first).getByText('Message recalled').waitFor()
+  assert.deepEqual((await backend.history(conversation)).items, [])
+  await press(`Recall… ${first}`)
+  await press('Recall')
+  await dialog.getByRole('alert').getByText('message not found').waitFor()
+  await page.keyboard.press('Escape')
+
+  await press(`Suspend user… ${first}`)
+  await confirm('Suspend')
+  assert.ok(await backend.suspendedSinceMs('eve'))
+  await press(`Close report… ${first}`)
+  await confirm('Close report')
+  await hasFocus(entry(second))
+  assert.equal(await entry(first).count(), 0)
+  await assert.rejects(backend.report(ids[0]), { code: 'not_found' })
+  assert.deepEqual(faults(), [])
+})
+
+test('an operator finds users by ID and by name, suspends and deletes them', async () => {
+  const odd = 'team/a&b?#'
+  const conversation = await backend.createConversation(['owner', odd, 'team-b'])
+  for (const sender of [odd, 'team-b']) await backend.send(`from ${sender}`, { sender, conversation })
+  await backend.act(odd, 'set_profile', { name: `Zed ${MARKUP}` })
+  /** @param {string} by @param {string} prefix @param {string[]} ids */
+  async function find(by, prefix, ids) {
+    await page.getByRole('combobox', { name: 'Find by' }).selectOption(by)
+    await field('Begins with').fill(prefix)
+    await page.keyboard.press('Enter')
+    await (ids.length ? entry(ids[0]) : page.getByText('No users found.')).waitFor()
+    assert.deepEqual(await page.locator('.account a').allTextContents(), ids)
+  }
+  await open('Users')
+  await entry('eve').getByText('Suspended', { exact: true }).waitFor()
+  await find('ID', 'team', ['team-b', odd])
+  await find('Name', 'team', [])
+  await find('Name', 'zE', [odd])
+  await entry(odd).getByText(MARKUP).waitFor()
+  assert.equal(await overhang(page), 0)
+
+  await press(`Suspend… ${odd}`)
+  await confirm('Suspend')
+  assert.ok(await backend.suspendedSinceMs(odd))
+  await press(`End suspension… ${odd}`)
+  await confirm('End suspension')
+  assert.equal(await backend.suspendedSinceMs(odd), null)
+
+  await press(`Delete user… ${odd}`)
+  // Nothing happens until the fate of the messages is chosen.
+  await press('Delete user')
+  await page.getByRole('radio', { name: /^Recall them/ }).press('Space')
+  await assert.rejects(backend.deletion(odd), { code: 'not_found' })
+  await confirm('Delete user')
+  await page.getByText(`${odd} is deleted.`).waitFor()
+  assert.equal((await backend.deletion(odd)).messages, 'remove')
+
+  await find('ID', 'team', ['team-b'])
+  await open('team-b')
+  await press('Delete user…')
+  await page.getByRole('radio', { name: /^Keep them/ }).press('Space')
+  await confirm('Delete user')
+  await page.getByText('team-b is deleted.').waitFor()
+  assert.equal((await backend.deletion('team-b')).messages, 'keep')
+  assert.deepEqual(faults(), [])
+})
+
+test("a list goes on after an empty page, and shows the node's reason for a refusal", async () => {
+  const error = { code: 'not_available', message: 'the names are being indexed' }
+  await page.route('**/v1/users?*', (route) => route.fulfill({ status: 503, json: { error } }))
+  await open('Users')
+  await page.getByRole('alert').getByText(error.message).waitFor()
+  await page.unrouteAll()
+  const empty = { ...(await backend.request('GET', '/v1/users?limit=2')), users: [] }
+  await page.route('**/v1/users?*', (route) => route.fulfill({ json: empty }), { times: 1 })
+  await press('Try again')
+  await entry('owner').waitFor()
+  assert.equal(await entry('ann').count(), 0)
+})
+
+test('an ID that a browser would resolve as a path changes nobody else', async () => {
+  await backend.createConversation(['.', 'suspension'])
+  await page.reload()
+  await press('Suspend… .')
+  await press('Suspend')
+  await dialog.getByRole('alert').getByText('A browser cannot address').waitFor()
+  await confirm('Cancel')
+})
+
+test('an operator creates a webhook, and sees its secret once', async () => {
+  await open('Webhooks')
+  await press('New webhook…')
+  await field('ID').fill('shop')
+  await field('URL').fill('ftp://127.0.0.1/')
+  await page.keyboard.press('Enter')
+  await dialog.getByRole('alert').getByText('must begin with http').waitFor()
+  await field('URL').fill(`${origin}/shop`)
+  await page.getByRole('checkbox', { name: 'report' }).press('Space')
+  assert.equal(await overhang(page), 0)
+  await confirm('Create')
+  await hasFocus(page.getByRole('heading', { name: 'Secret of shop' }))
+  const secret = await page.locator('.secret code').innerText()
+  await page.getByText('Receives report from all conversations').waitFor()
+  assert.equal(await overhang(page), 0)
+
+  await backend.act('owner', 'report', { user: 'ann', reason: 'rude' })
+  const { body, headers } = await until('a request', () => requests.find(({ url }) => url === '/shop'))
+  assert.equal(verifyWebhook(secret, body, headers).events[0].report?.reason, 'rude')
+  await press('I have saved it')
+  assert.ok(!(await page.content()).includes(secret))
+
+  await press('New webhook…')
+  await field('ID').fill('shop')
+  await field('URL').fill(`${origin}/other`)
+  await page.keyboard.press('Enter')
+  await dialog.getByRole('alert').getByText('already exists').waitFor()
+  await confirm('Cancel')
+  assert.equal((await backend.webhooks())[0].url, `${origin}/shop`)
+  assert.deepEqual(faults(), [])
+})
+
+test('an operator sets, changes and removes the filter', async () => {
+  const send = () => nodes.run('send', '--as', 'ann', '--to', 'owner', 'hello')
+  const timeout = page.getByRole('spinbutton', { name: /^Timeout/ })
+  await open('Filter')
+  await page.getByText('No filter is set.').waitFor()
+  await field('URL').fill(`${origin}/filter`)
+  await timeout.fill('99999')
+  await press('Save')
+  await page.getByRole('alert').getByText('timeout_ms').waitFor()
+  await timeout.fill('5000')
+  await page.getByRole('checkbox', { name: 'Profiles' }).press('Space')
+  await press('Save')
+  await page.getByText('The filter is active.').waitFor()
+  const secret = await page.locator('.secret code').innerText()
+  await assert.rejects(send(), /not today/)
+  const { body, headers } = await until('a request', () => requests.find(({ url }) => url === '/filter'))
+  assert.equal(Object(verifyWebhook(secret, body, headers)).body, 'hello')
+
+  await page.reload()
+  await page.getByRole('radio', { name: 'Refuse the message' }).press('Space')
+  await press('Save')
+  await page.getByText('Saved.').waitFor()
+  assert.equal(await page.locator('.secret').count(), 0)
+  const { url, timeout_ms, otherwise, kinds } = await backend.request('GET', '/v1/filter')
+  assert.deepEqual([url, timeout_ms, otherwise, kinds], [`${origin}/filter`, 5000, 'refuse', ['profile']])
+
+  await press('Remove…')
+  await confirm('Remove')
+  await page.getByText('No filter is set.').waitFor()
+  await send()
+  assert.deepEqual(faults(), [])
+})
