@@ -82,7 +82,7 @@ async fn refused(node: &TestNode, user: &str, operation: &str, fields: Value) ->
 
 /// Deletes a user with their messages.
 async fn delete_user(node: &TestNode, user: &str) {
-    node.administer("DELETE", &format!("/v1/users/{user}?messages=recall"), None).await;
+    node.administer("DELETE", &format!("/v1/users/{user}?messages=remove"), None).await;
     let path = format!("/v1/users/{user}/deletion");
     let is_done = async || node.administer("GET", &path, None).await["done"] == true;
     eventually("the user is deleted", is_done).await;
