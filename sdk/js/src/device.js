@@ -59,6 +59,11 @@ export class Device {
     return this.#tabs.ask(what, input)
   }
 
+  /** Makes a request until a node answers it. @param {string} operation @param {object} fields @returns {Promise<any>} */
+  request(operation, fields) {
+    return this.ask('call', { operation, fields })
+  }
+
   /**
    * Makes a request now or never: it fails with `lost` without a connection, and is not repeated.
    * @param {string} operation

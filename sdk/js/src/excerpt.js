@@ -209,7 +209,7 @@ export class Excerpt extends MessageList {
 async function readPage(device, conversation, range) {
   const { before = Infinity, after, thread, limit } = range
   /** @type {{ messages: Message[], more: boolean }} */
-  const page = await device.ask('call', { operation: 'history', fields: { conversation, ...range } })
+  const page = await device.request('history', { conversation, ...range })
   const told = page.messages.map((message) => placed({ ...message, conversation }))
   const row = device.state.conversations.get(conversation)
   const below = Math.min(before, row ? keptTo(row) + 1 : 1)

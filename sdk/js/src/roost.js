@@ -504,7 +504,7 @@ export class Roost {
    * @returns {Promise<any>}
    */
   request(operation, fields = {}) {
-    return this.#device.ask('call', { operation, fields })
+    return this.#device.request(operation, fields)
   }
 
   /** Ends this client. What waits in the outbox is sent by another tab, or next time. */

@@ -81,8 +81,15 @@ class Comparison {
       const target = schema.$ref.split('/').pop()
       this.compare(this.named[target], types, target)
     } else if (schema.anyOf) this.compare(schema.anyOf[0], types, name)
-    else if (schema.oneOf) for (const one of schema.oneOf) this.compare(one, types, name)
-    else if (schema.type !== 'null') this.#plain(schema, types, name)
+    else if (schema.oneOf) {
+      // Requests may use only some of the forms.
+      const kinds = types.flatMap(alternatives).map(kindOf)
+      const isUnused = (/** @type {Schema} */ { type }) => !this.responses && type && !kinds.includes(type)
+      const forms = schema.oneOf.every(isUnused)
+        ? schema.oneOf
+        : schema.oneOf.filter((/** @type {Schema} */ one) => !isUnused(one))
+      for (const one of forms) this.compare(one, types, name)
+    } else if (schema.type !== 'null') this.#plain(schema, types, name)
   }
 
   /** @param {Schema} schema @param {ts.Type[]} all @param {string} name */
@@ -122,13 +129,13 @@ class Comparison {
   }
 }
 
-/** The types of the fields in each `request('operation', fields)` of the SDK, by operation. */
+/** The types of the fields in each `request('operation', fields)` and `once` of the SDK, by operation. */
 function requests() {
   /** @type {Map<string, ts.Type[]>} */
   const found = new Map()
   /** @param {ts.Node} node */
   const visit = (node) => {
-    if (ts.isCallExpression(node) && node.expression.getText().endsWith('.request')) {
+    if (ts.isCallExpression(node) && /(\.request|device\.once)$/.test(node.expression.getText())) {
       const [name, fields] = node.arguments
       if (fields && ts.isStringLiteral(name))
         found.set(name.text, [...(found.get(name.text) ?? []), checker.getTypeAtLocation(fields)])

@@ -40,6 +40,8 @@ export declare class Device {
      * @returns {Promise<any>}
      */
     ask(what: 'call' | 'members' | 'older' | 'read' | 'wake' | 'watch', input?: unknown): Promise<any>;
+    /** Makes a request until a node answers it. @param {string} operation @param {object} fields @returns {Promise<any>} */
+    request(operation: string, fields: object): Promise<any>;
     /**
      * Makes a request now or never: it fails with `lost` without a connection, and is not repeated.
      * @param {string} operation
