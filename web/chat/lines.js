@@ -19,15 +19,21 @@ const start = ({ nodes, user, token, WebSocket, fetch }) =>
 const steps = (roost) => ({
   /** @param {(list: Conversation[]) => void} show */
   list: (show) => roost.conversations.subscribe(show),
-  /** @param {Target} target @param {(messages: Message[]) => void} show */
-  messages: (target, show) => roost.history(target).subscribe(show),
-  /** @param {Target & { body: string, content_type?: string, reply_to?: number, files?: Attachment[] }} message */
+  /** @param {Target} target */
+  messages: (target) => roost.history(target),
+  /** @param {Target} target @param {number} seq */
+  around: (target, seq) => roost.history(target, { around: seq }),
+  /** @param {Target} target @param {number} seq */
+  thread: (target, seq) => roost.history(target, { thread: seq }),
+  /** @param {string} conversation @param {number} seq */
+  message: (conversation, seq) => roost.message(conversation, seq),
+  /** @param {Target & { body: string, content_type?: string, reply_to?: number, thread?: number, files?: Attachment[] }} message */
   send: (message) => roost.send(message),
   /** @param {File} file @param {import('/sdk/index.js').UploadOptions} options */
   upload: (file, { signal, onProgress }) => roost.files.upload(file, { signal, onProgress }),
   /** @param {Attachment} file */
   remove: (file) => roost.files.delete(file),
-  /** @param {Attachment} file @param {(url: string | null) => void} show @param {boolean} [thumbnail] */
+  /** @param {import('/sdk/index.js').FileRef} file @param {(url: string | null) => void} show @param {boolean} [thumbnail] */
   url: (file, show, thumbnail) => roost.files.watchUrl(file, show, { thumbnail }),
   /** @param {string} conversation */
   typing: (conversation) => roost.typing(conversation),
@@ -39,12 +45,14 @@ const steps = (roost) => ({
   recall: (message) => roost.recall(message),
   /** @param {Message} message @param {string} text @param {boolean} on */
   react: ({ conversation, seq }, text, on) => roost.react(conversation, seq, text, on),
+  /** @param {Message} message @param {string} reason */
+  report: (message, reason) => roost.report({ ...message, reason }),
   /** @param {string} name @param {string[]} members */
-  group: (name, members) => roost.create({ name, members }),
+  group: (name, members) => roost.createConversation({ name, members }),
   /** @param {string} conversation @param {{ pinned?: boolean, hidden?: boolean }} wish */
   arrange: (conversation, wish) => roost.arrange(conversation, wish),
-  /** @param {string[]} users */
-  profiles: (users) => roost.profiles(users),
+  /** @param {string} user @param {(profile: import('/sdk/index.js').Profile) => void} show */
+  profile: (user, show) => roost.profile(user).subscribe(show),
   /** @param {string[]} users */
   watch: (users) => roost.watch(users),
 })

@@ -35,6 +35,8 @@ export class Log {
   #observer = new ResizeObserver((entries) => this.#measured(entries))
   /** The row that Tab leads to. */
   #current = ''
+  /** Whether the last item is the newest there is. */
+  #isComplete = true
 
   /**
    * @param {HTMLElement} element
@@ -44,6 +46,7 @@ export class Log {
    * @param {(item: Item, index: number, node: HTMLElement) => void} options.draw fills a row
    * @param {(node: HTMLElement) => void} options.drop a row is no longer drawn
    * @param {() => void} options.top the oldest row is near
+   * @param {() => void} options.bottom the last row is near
    * @param {(end: boolean) => void} options.moved whether the newest row is in sight
    */
   constructor(element, options) {
@@ -63,16 +66,19 @@ export class Log {
 
   /** Whether the newest message is in sight. */
   get atEnd() {
-    return this.#distance < NEAR
+    return this.#isComplete && this.#distance < NEAR
   }
 
   get #distance() {
     return Math.max(0, -this.element.scrollTop)
   }
 
-  /** @param {Item[]} items */
-  show(items) {
-    this.#keep(() => this.#replace(items))
+  /** @param {Item[]} items @param {boolean} [isComplete] false if newer ones are still to be loaded: those are not followed */
+  show(items, isComplete = true) {
+    this.#keep(() => {
+      this.#replace(items)
+      this.#isComplete = isComplete
+    })
   }
 
   /** Another conversation: begins at its newest message. */
@@ -102,7 +108,8 @@ export class Log {
   #keep(change) {
     const distance = this.#distance
     const place = this.#find(distance)
-    const anchor = distance < NEAR ? undefined : this.#items[this.#items.length - 1 - place]
+    const anchor =
+      this.#isComplete && distance < NEAR ? undefined : this.#items[this.#items.length - 1 - place]
     const before = this.#sums[place]
     change()
     const moved = anchor ? this.#sums[this.#place(anchor, place)] - before : 0
@@ -193,8 +200,9 @@ export class Log {
     if (within && !this.#canvas.contains(document.activeElement))
       this.#drawn.get(this.#current)?.node.focus({ preventScroll: true })
     if (length - 1 - highest < 60) this.options.top()
+    if (lowest < 60) this.options.bottom()
     // To ask the element again would have it laid out once more.
-    this.options.moved(distance < NEAR)
+    this.options.moved(this.#isComplete && distance < NEAR)
   }
 
   /** @param {number} place counted from the newest */

@@ -1,5 +1,6 @@
 // The chat page: signs in, puts each person on a side, and what is behind the page beside them.
 
+import { isolate } from '../shared/direction.js'
 import { el, icon } from '../shared/dom.js'
 import { languageButton, onLanguage } from '../shared/language.js'
 import { SignInError, signIn, signOut } from '../shared/session.js'
@@ -47,7 +48,8 @@ function start({ people: signedIn, nodes, expires_at_ms, dev }) {
     }
     return new Person(who, order, { others, tally, announce: overhear })
   })
-  lookUp(people[0].lines.profiles, () => {
+  const profiles = people.map(({ lines }) => lines.profile)
+  lookUp(profiles, () => {
     for (const person of people) person.refresh()
   })
   for (const person of people) {
@@ -94,9 +96,14 @@ function switcher(people) {
   }
   const buttons = people.map((person) => {
     const unread = unreadBadge(0)
-    person.counted = (count) => showUnread(unread, count)
+    const name = el('span')
+    person.counted = (count) => {
+      name.textContent = isolate(person.name)
+      showUnread(unread, count)
+    }
+    person.counted(person.unread)
     const hue = hueOf(person.user)
-    return el('button', { type: 'button', 'data-hue': hue, onclick: () => show(person) }, person.name, unread)
+    return el('button', { type: 'button', 'data-hue': hue, onclick: () => show(person) }, name, unread)
   })
   place('who').append(...buttons)
   show(people[0])

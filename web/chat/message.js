@@ -3,9 +3,9 @@
 import { isolate } from '../shared/direction.js'
 import { drawing, el, icon } from '../shared/dom.js'
 import { tag } from '../shared/language.js'
+import { avatar } from './avatars.js'
 import { summaryOf } from './file-words.js'
 import { hueOf, nameOf } from './people.js'
-import { find, mayCome } from './quote.js'
 import { choice, keepFocus, reactionsOf, reactionsTold } from './reactions.js'
 import { say } from './words.js'
 
@@ -26,6 +26,7 @@ const PAUSE = 5 * 60_000
  * What a row shows besides the message: the same facts give the same row.
  * @typedef {object} Facts
  * @property {string} name of who wrote it
+ * @property {string} picture the URL of that user's, if it is shown
  * @property {boolean} mine
  * @property {boolean} mayChange
  * @property {boolean} stored by the cluster, so that it can be answered
@@ -39,6 +40,7 @@ const PAUSE = 5 * 60_000
  * @property {Tick} tick
  * @property {boolean} edited
  * @property {boolean} named others write here too, so it says who wrote
+ * @property {boolean} threads it leads to its thread, which is not the one shown
  */
 
 /**
@@ -48,34 +50,43 @@ const PAUSE = 5 * 60_000
  * @param {string} view.user who looks
  * @param {Conversation} [view.row]
  * @param {boolean} view.more there are older messages
+ * @param {boolean} view.moreNewer and newer ones
+ * @param {boolean} view.isThread only one thread's messages are shown
+ * @param {(seq: number) => Message | null | undefined} view.find a message: `null` if it is gone, `undefined` until it is read
+ * @param {(user: string) => string} view.pictureOf
  * @returns {Facts}
  */
-export function factsOf(messages, index, { user, row, more }) {
+export function factsOf(messages, index, { user, row, more, moreNewer, isThread, find, pictureOf }) {
   const message = messages[index]
   const [before, after] = [messages[index - 1], messages[index + 1]]
-  const mine = message.sender === user
+  const mine = message.sender === user && !message.system
   // Sequences have no holes but where something was taken back.
   const gap = (/** @type {Message | undefined} */ one, /** @type {Message | undefined} */ next) =>
-    !one?.seq || one.place ? 0 : Math.max(0, (next?.seq || (row?.tail ?? 0) + 1) - one.seq - 1)
+    !one?.seq || one.place || isThread || (!next && moreNewer)
+      ? 0
+      : Math.max(0, (next?.seq || (row?.tail ?? 0) + 1) - one.seq - 1)
   const day = before && sameDay(before, message) ? '' : dayOf(message)
   // Who joined a group later never had its first messages.
-  const first = !before && !more && row?.kind === 'direct'
+  const first = !before && !more && !isThread && row?.kind === 'direct'
   const gone = first ? Math.max(0, message.seq - 1) : gap(before, message)
   const pageBegins = byPage(message) && !(before && byPage(before))
   const apart = (/** @type {Message | undefined} */ one, /** @type {Message | undefined} */ other) =>
     !one ||
     !other ||
     one.sender !== other.sender ||
+    Boolean(one.system || other.system) ||
     other.at_ms - one.at_ms > PAUSE ||
     gap(one, other) > 0 ||
     !sameDay(one, other) ||
     byPage(one) !== byPage(other)
+  const named = row?.kind !== 'direct' || Boolean(message.system)
   return {
     name: nameOf(message.sender),
+    picture: named && !mine ? pictureOf(message.sender) : '',
     mine,
     mayChange: mayChange(message, user),
     stored: isStored(message),
-    quote: quoteOf(messages, message.reply_to, more),
+    quote: message.reply_to ? quoteOf(find(message.reply_to)) : undefined,
     first: apart(before, message),
     last: apart(message, after),
     day,
@@ -84,17 +95,15 @@ export function factsOf(messages, index, { user, row, more }) {
     pageBegins,
     tick: mine ? tickOf(message, row) : '',
     edited: message.edited_at_ms !== undefined,
-    named: row?.kind !== 'direct',
+    named,
+    threads: !isThread,
   }
 }
 
-/** What a message answers. @param {Message[]} messages @param {number | undefined} seq @param {boolean} more */
-function quoteOf(messages, seq, more) {
-  if (!seq) return
-  const message = find(messages, seq)
+/** What a message answers. @param {Message | null | undefined} message */
+function quoteOf(message) {
   if (message) return { name: nameOf(message.sender), text: textOf(message).slice(0, QUOTED), there: true }
-  const there = mayCome(messages, seq, more)
-  return { name: '', text: say(there ? 'earlier' : 'absent'), there }
+  return { name: '', text: say(message === null ? 'absent' : 'earlier'), there: message !== null }
 }
 
 /** @param {Message} message */
@@ -102,7 +111,11 @@ const isStored = ({ seq, place }) => seq > 0 && !place
 
 /** Whether somebody may edit a message, and take it back. @param {Message} message @param {string} user */
 export const mayChange = (message, user) =>
-  message.sender === user && isStored(message) && message.body !== undefined
+  message.sender === user &&
+  isStored(message) &&
+  message.body !== undefined &&
+  !message.system &&
+  !message.streaming
 
 /** @param {Message} message */
 const byPage = (message) => message.content_type === BY_PAGE
@@ -153,6 +166,9 @@ const bodyOf = ({ body, body_base64 = '' }) =>
 /** Why the cluster did not take a message. @param {string} code */
 const whyNot = (code) => (code === 'blocked' || code === 'forbidden' ? say(code) : say('refused', { code }))
 
+/** Icons that only messages have. */
+const [THREAD, FLAG] = ['M4 5h12M7.5 10H16M7.5 15H16M4 8v7', 'M5 17V3.5h10l-2.5 3.5L15 10.5H5']
+
 const TICKS = {
   waiting: 'M8 1.5a4 4 0 1 0 0 8 4 4 0 0 0 0-8zM8 3.5V5.7l1.5 1',
   stored: 'm4 5.7 2.5 2.8L12 2.5',
@@ -175,6 +191,12 @@ const drawQuote = ({ name, text, there }, lead) =>
     el('span', { dir: 'auto' }, text),
   )
 
+/** What leads from a message to its thread; empty if it has none. @param {Message} message */
+function threadOf({ thread, reply_count: n }) {
+  if (thread) return say('inThread')
+  return n ? say(n === 1 ? 'oneReply' : 'replies', { n }) : ''
+}
+
 /**
  * @param {HTMLElement} node the row
  * @param {Message} message
@@ -185,20 +207,29 @@ const drawQuote = ({ name, text, there }, lead) =>
  * @param {() => void} acts.recall
  * @param {() => void} acts.discard
  * @param {() => void} acts.original
+ * @param {() => void} acts.thread
+ * @param {() => void} acts.report
  * @param {import('./reactions.js').React} acts.react
  * @param {HTMLElement} [files] what shows its files
  */
 export function drawMessage(node, message, facts, acts, files) {
   const { name, mine, tick, quote } = facts
   node.className = `row ${mine ? 'mine' : 'theirs'}${facts.first ? ' first' : ''}${facts.last ? ' last' : ''}`
+  node.classList.toggle('system', Boolean(message.system))
+  node.ariaBusy = message.streaming ? 'true' : null
+  const thread = facts.threads && threadOf(message)
   node.dataset.hue = hueOf(message.sender)
   const refused = message.error && whyNot(message.error)
   const told = [
     bodyOf(message) && summaryOf(message.files),
     timeOf(message),
+    message.system && say('system'),
+    message.streaming && say('streaming'),
+    message.interrupted && say('interrupted'),
     facts.edited && say('edited'),
     refused || (tick && say(tick)),
     quote?.name && say('answers', { name: quote.name }),
+    thread,
     ...reactionsTold(message),
   ]
   // Who goes from row to row hears this; who reads on hears the row's own texts.
@@ -209,18 +240,19 @@ export function drawMessage(node, message, facts, acts, files) {
   const divider = (/** @type {string} */ text, kind = '') => el('p', { class: `divider ${kind}` }, text)
   const gone = (/** @type {number} */ n) =>
     n > 0 && divider(n === 1 ? say('gone') : say('goneMany', { n }), 'gone')
-  const button = (
-    /** @type {'answer' | 'edit' | 'recall' | 'discard'} */ act,
-    /** @type {'answer' | 'edit' | 'undo' | 'close'} */ drawn,
-  ) =>
-    el(
+  /** @param {'answer' | 'edit' | 'recall' | 'discard' | 'thread' | 'report'} act @param {SVGElement} drawn */
+  const button = (act, drawn) => {
+    const label = say(act === 'thread' ? 'openThread' : act)
+    return el(
       'button',
-      { class: 'act', type: 'button', ariaLabel: say(act), title: say(act), onclick: acts[act] },
-      icon(drawn, 18),
+      { class: 'act', type: 'button', ariaLabel: label, title: label, onclick: acts[act] },
+      drawn,
     )
+  }
   const meta = el(
     'span',
     { class: 'meta' },
+    message.interrupted && el('b', {}, `${say('interrupted')} `),
     facts.edited && `${say('edited')} `,
     timeOf(message),
     tick && drawing(TICKS[tick], 15, '0 0 15 11'),
@@ -230,12 +262,17 @@ export function drawMessage(node, message, facts, acts, files) {
   // Most rows scroll by: the buttons are made for the one that somebody points at or goes to.
   const equip = () => {
     if (bar.firstChild || !facts.stored) return
-    bar.append(...choice(message, acts.react), button('answer', 'answer'))
-    if (facts.mayChange) bar.append(button('edit', 'edit'), button('recall', 'undo'))
+    bar.append(...choice(message, acts.react), button('answer', icon('answer', 18)))
+    if (facts.threads) bar.append(button('thread', drawing(THREAD, 18)))
+    if (!mine && !message.system) bar.append(button('report', drawing(FLAG, 18)))
+    if (facts.mayChange) bar.append(button('edit', icon('edit', 18)), button('recall', icon('undo', 18)))
   }
   node.onpointerenter = node.onfocus = equip
   if (node.matches(':hover, :focus-within')) equip()
   const focused = /** @type {HTMLElement | null | undefined} */ (files?.querySelector(':focus'))
+  // A streaming message is drawn again with each piece, also between two presses of Tab.
+  const buttons = () => [...node.querySelectorAll('button')]
+  const pressed = message.streaming ? buttons().findIndex((one) => one.matches(':focus')) : -1
   node.replaceChildren(
     ...[
       facts.day && divider(facts.day, 'day'),
@@ -245,21 +282,28 @@ export function drawMessage(node, message, facts, acts, files) {
         'div',
         { class: 'line' },
         bar,
-        message.error && button('discard', 'close'),
+        message.error && button('discard', icon('close', 18)),
         el(
           'div',
           { class: 'bubble' },
-          el('span', { class: facts.first && facts.named && !mine ? 'sender' : 'hidden-text' }, `${name} `),
+          el(
+            'span',
+            { class: facts.first && facts.named && !mine ? 'sender' : 'hidden-text' },
+            facts.first && avatar(facts.picture),
+            `${name} `,
+          ),
           quote && drawQuote(quote, acts.original),
           files,
-          el('span', { class: 'text' }, bodyOf(message)),
+          el('span', { class: message.streaming ? 'text growing' : 'text' }, bodyOf(message)),
           meta,
         ),
       ),
       reactionsOf(message, acts.react),
+      thread && el('button', { class: 'to-thread', type: 'button', onclick: acts.thread }, thread),
       refused && el('p', { class: 'error' }, refused),
       gone(facts.goneAfter),
     ].filter((child) => child instanceof Node),
   )
-  focused?.focus({ preventScroll: true })
+  if (pressed >= 0) node.focus({ preventScroll: true })
+  ;(focused ?? buttons()[pressed])?.focus({ preventScroll: true })
 }

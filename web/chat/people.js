@@ -13,12 +13,10 @@ const DEMO = /^demo-[^-]+-(.+)$/
 
 /** @type {Person[]} */
 let people = []
-/** What others call themselves; nothing for who has no name, or is being asked. @type {Map<string, string | undefined>} */
-const names = new Map()
-/** Who is to be asked for a name. @type {string[]} */
-const strangers = []
-/** @type {(users: string[]) => void} */
-let ask = () => {}
+/** Everybody who was named on the page. @type {Map<string, Profile>} */
+const profiles = new Map()
+/** @type {(user: string) => void} */
+let follow = () => {}
 
 /** @param {Person[]} list whom the session signed in */
 export const introduce = (list) => {
@@ -26,27 +24,47 @@ export const introduce = (list) => {
 }
 
 /**
- * Has people called by the names that they give themselves, from when they are first named here.
- * @param {(users: string[]) => Promise<Record<string, Profile>>} profiles @param {() => void} changed there are new names
+ * Has people shown as they show themselves, from when they are first named here.
+ * @param {import('./lines.js').Steps['profile'][]} clients each tells of changes, since either may be offline
+ * @param {() => void} changed there are new names or pictures
  */
-export function lookUp(profiles, changed) {
-  ask = async (users) => {
-    const found = await profiles(users).catch(() => ({}))
-    for (const [user, { name }] of Object.entries(found)) names.set(user, name)
-    if (Object.keys(found).length) changed()
+export function lookUp(clients, changed) {
+  let isStale = false
+  follow = (user) => {
+    const show = (/** @type {Profile} */ profile) => {
+      if (JSON.stringify(profile) === JSON.stringify(profiles.get(user))) return
+      profiles.set(user, profile)
+      if (isStale) return
+      isStale = true
+      queueMicrotask(() => {
+        isStale = false
+        changed()
+      })
+    }
+    for (const subscribe of clients) {
+      let isFirst = true
+      // A client that has not heard of the user yet begins with an empty profile.
+      subscribe(user, (profile) => (!isFirst || Object.keys(profile).length > 0) && show(profile))
+      isFirst = false
+    }
   }
+  for (const user of profiles.keys()) follow(user)
+}
+
+/** @param {string} user @returns {Profile} */
+export function profileOf(user) {
+  if (!profiles.has(user)) {
+    profiles.set(user, {})
+    follow(user)
+  }
+  return profiles.get(user) ?? {}
 }
 
 /** The name that somebody goes by; the id where there is none. @param {string} user */
 export function nameOf(user) {
-  const known = people.find((person) => person.user === user)?.name
-  if (known) return known
-  if (!names.has(user)) {
-    names.set(user, undefined)
-    if (strangers.push(user) === 1) queueMicrotask(() => ask(strangers.splice(0)))
-  }
+  const known = profileOf(user).name || people.find((person) => person.user === user)?.name
   const [, name] = DEMO.exec(user) ?? []
-  return names.get(user) || (name ? name[0].toUpperCase() + name.slice(1) : user)
+  return known || (name ? name[0].toUpperCase() + name.slice(1) : user)
 }
 
 /** The class that gives this person's colour. The id decides: anybody may go by any name. @param {string} user */

@@ -5,6 +5,7 @@ import { isolate } from '../shared/direction.js'
 import { bird, el, icon } from '../shared/dom.js'
 import { onLanguage } from '../shared/language.js'
 import { Rows } from '../shared/rows.js'
+import { Avatars, avatar, showAvatar } from './avatars.js'
 import { Cable } from './cable.js'
 import { connect } from './lines.js'
 import { BY_PAGE, textOf, timeOf } from './message.js'
@@ -23,13 +24,17 @@ import { say } from './words.js'
 export class Person {
   /** Somebody wrote here: the page leaves the talking to people. */
   touched = () => {}
-  /** The number of unread messages changed. @type {(unread: number) => void} */
+  /** The number of unread messages changed, or the name. @type {(unread: number) => void} */
   counted = () => {}
 
   /** In all conversations. */
   unread = 0
   /** @type {Set<string>} */
   #watched = new Set()
+  /** Messages that are announced when their text is complete. @type {Set<string>} */
+  #streaming = new Set()
+  heading = el('h2')
+  picture = el('span', { class: 'portrait', hidden: true })
   status = el('p', { class: 'status' })
   switch = el('input', { class: 'switch', type: 'checkbox', role: 'switch', checked: true })
   phone = el('button', { class: 'icon-button', type: 'button' }, icon('phone'))
@@ -52,9 +57,8 @@ export class Person {
    * @param {{ others: string[], tally: import('./tally.js').Tally, announce: (from: Person, text: string) => void }} page
    *   `others` are on this page too
    */
-  constructor({ user, name, token }, nodes, page) {
+  constructor({ user, token }, nodes, page) {
     this.user = user
-    this.name = name
     this.token = token
     this.page = page
     this.cable = new Cable()
@@ -67,6 +71,7 @@ export class Person {
     })
     this.roost = roost
     this.lines = lines
+    this.avatars = new Avatars(lines, () => this.refresh())
     this.talk = new Talk(this)
     this.view = el(
       'div',
@@ -76,12 +81,13 @@ export class Person {
     )
     this.element = el(
       'section',
-      { class: 'person', 'data-hue': hueOf(user), 'aria-label': name },
+      { class: 'person', 'data-hue': hueOf(user) },
       el(
         'header',
         { class: 'perch' },
         el('span', { class: 'bird' }, bird(48)),
-        el('div', {}, el('h2', {}, name), this.status),
+        this.picture,
+        el('div', {}, this.heading, this.status),
         this.phone,
         this.switch,
       ),
@@ -90,6 +96,10 @@ export class Person {
     // A page with one person is the one on the phone.
     this.phone.hidden = !page.others.length
     this.#listen()
+  }
+
+  get name() {
+    return nameOf(this.user)
   }
 
   #listen() {
@@ -106,9 +116,16 @@ export class Person {
       this.talk.update()
     })
     roost.online.subscribe(() => this.talk.update())
+    const announce = (/** @type {Message} */ message) =>
+      this.page.announce(this, say('said', { name: nameOf(message.sender), body: textOf(message) }))
     roost.on('message', (message) => {
       this.page.tally.saw(this.user, [message])
-      this.page.announce(this, say('said', { name: nameOf(message.sender), body: textOf(message) }))
+      if (message.streaming) this.#streaming.add(`${message.conversation} ${message.seq}`)
+      else announce(message)
+    })
+    roost.on('edit', (message) => {
+      if (!message.streaming && this.#streaming.delete(`${message.conversation} ${message.seq}`))
+        announce(message)
     })
     roost.on('reaction', ({ user, text, on }) => {
       if (on && user !== this.user) this.page.announce(this, say('reacted', { name: nameOf(user), text }))
@@ -119,16 +136,7 @@ export class Person {
       else this.cable.pull()
       this.#tell()
     }
-    onLanguage(() => {
-      const { name } = this
-      this.switch.ariaLabel = say('connection', { name })
-      this.phone.ariaLabel = this.phone.title = say('phone', { name })
-      this.group.ariaLabel = this.group.title = say('newGroup')
-      this.chats.textContent = this.list.ariaLabel = say('chats')
-      this.rows.refresh()
-      this.counted(this.unread)
-      this.#tell()
-    })
+    onLanguage(() => this.refresh())
     this.phone.onclick = () => openPhone(this)
     this.group.onclick = () => this.#newGroup()
     this.talk.back.onclick = () => this.#view('list')
@@ -160,7 +168,16 @@ export class Person {
 
   /** Draws all again, such as with other names. */
   refresh() {
+    const { name } = this
+    this.element.ariaLabel = this.heading.textContent = isolate(name)
+    showAvatar(this.picture, this.avatars.ofUser(this.user))
+    this.switch.ariaLabel = say('connection', { name })
+    this.phone.ariaLabel = this.phone.title = say('phone', { name })
+    this.group.ariaLabel = this.group.title = say('newGroup')
+    this.chats.textContent = this.list.ariaLabel = say('chats')
     this.rows.refresh()
+    this.counted(this.unread)
+    this.#tell()
     this.talk.update()
   }
 
@@ -180,8 +197,8 @@ export class Person {
   }
 
   /**
-   * @param {Target & { reply_to?: number, files?: import('/sdk/index.js').Attachment[] }} target where to, which message it
-   *   answers, and its files
+   * @param {Target & { reply_to?: number, thread?: number, files?: import('/sdk/index.js').Attachment[] }} target where to, which message it
+   *   answers, its thread and its files
    * @param {string} body
    * @param {boolean} [byPage] the page wrote it, not a person
    */
@@ -207,10 +224,11 @@ export class Person {
     node.className = 'chat'
     node.ariaSelected = String(open)
     node.dataset.hue = row.with ? hueOf(row.with) : 'group'
-    const isBare = last?.sender === this.user || row.with
+    const isBare = last?.sender === this.user || last?.system || row.with
     const said =
       last && (isBare ? textOf(last) : say('said', { name: nameOf(last.sender), body: textOf(last) }))
     node.replaceChildren(
+      avatar(this.avatars.ofConversation(row)),
       el('span', { class: 'title', dir: 'auto' }, titleOf(row, this.user)),
       el(
         'span',

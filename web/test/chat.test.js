@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { afterEach, test } from 'node:test'
+import { Roost } from '../../sdk/js/src/node.js'
+import { Source } from '../../sdk/js/test/source.js'
 import { begin, complaints, overhang, until, visit } from './support.js'
 
 /** @typedef {import('playwright-core').Page} Page */
@@ -200,6 +202,110 @@ test('people have names, and conversations are pinned, hidden and refused', asyn
   await does('u-17', { set_relation: { user, blocked: true } })
   await ada.write('Now I am')
   await ada.element.getByText('you are blocked').waitFor()
+})
+
+/** A client of the user `bot`, in a group that Ada has open. @param {import('node:test').TestContext} test */
+async function withBot(test) {
+  const [ada] = await open()
+  const { people } = await page.evaluate(() => JSON.parse(sessionStorage.getItem('roost-chat') ?? ''))
+  const token = (await nodes.run('token', `bot-${randomUUID()}`)).split('\n').pop() ?? ''
+  const bot = new Roost({ nodes: nodes.addresses, token })
+  test.after(() => bot.close())
+  const conversation = await bot.createConversation({ name: 'Desk', members: [people[0].user] })
+  const show = () => ada.element.getByRole('option', { name: /^Desk/ }).click()
+  return { ada, bot, conversation, show, user: people[0].user }
+}
+
+/** A picture of one pixel. */
+const PIXEL = Buffer.from('R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7', 'base64')
+
+test('names and pictures change live, replies grow, and messages are reported', async (test) => {
+  const { ada, bot, conversation, show, user } = await withBot(test)
+  await show()
+  const source = new Source()
+  const done = bot.stream(conversation, source)
+  source.push('<i>Let me')
+  await ada.sees(/^bot-.*: <i>Let me .*still being written/)
+  const picture = await bot.files.upload(PIXEL, { name: 'me.gif', content_type: 'image/gif' })
+  await bot.setProfile({ name: '<b>Helper</b>', picture })
+  source.push(' look')
+  await ada.sees(/^<b>Helper<\/b>: <i>Let me look/)
+  await ada.element.getByRole('option', { name: /Helper.*Let me look.*1 unread/ }).waitFor()
+  const image = ada.message(/Let me look/).locator('img')
+  await until('the picture', () =>
+    image.evaluate((node) => /** @type {HTMLImageElement} */ (node).naturalWidth),
+  )
+  // Longer than a message takes to count as read.
+  await page.waitForTimeout(700)
+  const readTo = async () => (await bot.members(conversation)).find((member) => member.user === user)?.read
+  assert.equal(await readTo(), 0)
+  source.end()
+  await done
+  await ada.sees(/Let me look [\d:]+$/)
+  await until('it is read', async () => (await readTo()) === 1)
+
+  async function* failing() {
+    yield 'Half of'
+    throw new Error('no more')
+  }
+  await assert.rejects(bot.stream(conversation, failing()))
+  await ada
+    .message(/Half of/)
+    .getByText('interrupted')
+    .waitFor()
+
+  const token = await nodes.run('token', 'ops', '--admin')
+  const shipped = { system: true, body: 'Order shipped', client_id: randomUUID() }
+  await nodes.ask('POST', `/v1/conversations/${conversation}/messages`, shipped, token)
+  await ada.sees(/Order shipped .*system message/)
+  await nodes.ask('POST', `/v1/users/${user}/requests`, { set_profile: { name: 'Ada L.' } }, token)
+  await page.getByRole('heading', { name: 'Ada L.', level: 2 }).waitFor()
+  await page.getByRole('option', { name: /^Ada L\./ }).waitFor()
+
+  const message = page.getByRole('article', { name: /Half of/ })
+  await message.focus()
+  await reach('Tab', message.getByRole('button', { name: 'Report' }))
+  await page.keyboard.press('Enter')
+  await page.keyboard.type('unfinished')
+  await page.keyboard.press('Enter')
+  await page.getByText('The message was reported').waitFor()
+  const { reports } = await nodes.ask('GET', '/v1/reports', undefined, token)
+  assert.deepEqual([reports.length, reports[0].reason, reports[0].message.body], [1, 'unfinished', 'Half of'])
+})
+
+test('a quote leads to a message far back, and a thread has its own replies and draft', async (test) => {
+  const { ada, bot, conversation, show } = await withBot(test)
+  await bot.send({ conversation, body: 'old 1.' })
+  const token = await nodes.run('token', 'shop', '--backend')
+  const filler = () => ({ sender: bot.user, body: 'later', client_id: randomUUID() })
+  const fill = () => nodes.ask('POST', `/v1/conversations/${conversation}/messages`, filler(), token)
+  for (let round = 0; round < 6; round++) await Promise.all(Array.from({ length: 60 }, fill))
+  await bot.send({ conversation, body: 'As I said', reply_to: 1 })
+  await ada.element.getByRole('option', { name: /As I said/ }).waitFor()
+  await show()
+  await ada
+    .message(/As I said/)
+    .getByRole('button', { name: /old 1\./ })
+    .click()
+  const root = ada.message(/^bot-.*: old 1\./)
+  await until('the original has the focus', () => isFocused(root))
+  await ada.element.getByRole('button', { name: /^Go to newest/ }).waitFor()
+
+  await bot.send({ conversation, body: 'first reply', thread: 1 })
+  await ada.field.fill('for the chat')
+  await root.getByRole('button', { name: '1 reply' }).press('Enter')
+  await ada.element.getByRole('heading', { name: 'Thread' }).waitFor()
+  await page.keyboard.type('second reply')
+  await page.keyboard.press('Enter')
+  await ada.sees(/^Ada: second reply .*(stored|read)$/)
+  await ada.sees(/first reply/)
+  assert.equal(await ada.element.getByRole('article').count(), 3)
+  await page.keyboard.press('Escape')
+  await root.getByRole('button', { name: '2 replies' }).waitFor()
+  assert.ok(await isFocused(root))
+  assert.equal(await ada.field.inputValue(), 'for the chat')
+  await ada.element.getByRole('button', { name: /^Go to newest/ }).click()
+  await ada.sees(/^Ada: second reply .*In a thread/)
 })
 
 test('nothing is lost while nodes are killed, the leader and the one that gave the page too', async () => {

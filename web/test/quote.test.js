@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { find, mayCome } from '../chat/quote.js'
+import { find, readable } from '../chat/quote.js'
 
 /** @param {number} seq @param {number} [place] in the outbox */
 const message = (seq, place) => ({
@@ -22,10 +22,10 @@ test('an answered message is found among the stored ones, also where others were
   assert.equal(find([], 1), undefined)
 })
 
-test('one that is not here is gone, or older than what was read', () => {
-  const messages = [message(3), message(5)]
-  assert.equal(mayCome(messages, 2, true), true)
-  assert.equal(mayCome(messages, 2, false), false)
-  assert.equal(mayCome(messages, 4, true), false)
-  assert.equal(mayCome([], 4, true), true)
+test('nothing counts as read from a message on that somebody else still streams', () => {
+  const messages = [message(3), { ...message(4), streaming: true }, message(5), message(0, 1)]
+  assert.equal(readable(messages, 'bo', 0)?.seq, 3)
+  assert.equal(readable(messages, 'bo', 3), undefined)
+  assert.equal(readable(messages, 'bo', 4)?.seq, 5)
+  assert.equal(readable(messages, 'ada', 0)?.seq, 5)
 })

@@ -1,0 +1,37 @@
+// The dialog that reports a message to the moderators.
+
+import { openDialog } from '../shared/dialog.js'
+import { el } from '../shared/dom.js'
+import { say } from './words.js'
+
+/** So many characters always fit in the 1,024 bytes of a reason. */
+const LONGEST = 340
+
+/** @param {(reason: string) => Promise<void>} report */
+export function openReport(report) {
+  const reason = el('input', { class: 'field', maxLength: LONGEST, autocomplete: 'off', dir: 'auto' })
+  const outcome = el('p', { role: 'status' })
+  const submit = el('button', { class: 'button primary' }, say('report'))
+  const form = el(
+    'form',
+    {},
+    el('label', { class: 'labelled' }, say('reportReason'), reason),
+    el('div', { class: 'actions' }, submit),
+  )
+  const dialog = openDialog(say('reportTitle'), el('div', { class: 'stack' }, form, outcome), {
+    close: say('close'),
+  })
+  form.onsubmit = async (event) => {
+    event.preventDefault()
+    submit.disabled = true
+    try {
+      await report(reason.value.trim())
+      outcome.textContent = say('reported')
+      form.remove()
+      dialog.querySelector('button')?.focus()
+    } catch (error) {
+      outcome.textContent = say('reportFailed', { why: /** @type {Error} */ (error).message })
+      submit.disabled = false
+    }
+  }
+}
