@@ -13,7 +13,7 @@ use super::records::State;
 use crate::Fault;
 use crate::command::Command;
 use crate::limits::{MAX_TRIMS, RELEASE_STEP, RELEASED_PER_COMMAND};
-use crate::model::{ConversationId, ConversationRecord, LetGo, Retention};
+use crate::model::{ConversationId, ConversationRecord, LetGo, Message, Retention};
 use crate::planted::{self, Bug};
 
 /// How far one search through all conversations has come.
@@ -64,8 +64,9 @@ impl View<'_> {
         for id in ids {
             if let Some(record) = Lookup::conversation(self, &id)? {
                 let to = needless_to(&due, &mut search.backlogs, &id, &record)?;
-                let places = (to + 1).min(record.tail).saturating_sub(record.head());
-                if to > record.gone_to() || places > 0 && search.reasons == Reasons::Settings {
+                if to > record.gone_to()
+                    || search.reasons == Reasons::Settings && self.has_remains(&id, &record, to)?
+                {
                     let steps = (to + 1 - record.head()).div_ceil(RELEASED_PER_COMMAND);
                     let conversation = id.clone();
                     let release = match state.since(6) {
@@ -82,6 +83,22 @@ impl View<'_> {
             }
         }
         Ok(found)
+    }
+
+    /// Whether something is left of the messages up to `to`, which are gone: a place, or the newest one's content and files.
+    fn has_remains(
+        &self,
+        id: &ConversationId,
+        record: &ConversationRecord,
+        to: u64,
+    ) -> Result<bool, Fault> {
+        Ok(match to.checked_sub(record.head()) {
+            None => false,
+            Some(0) if to == record.tail => {
+                self.messages(id, to, to)?.iter().any(Message::has_content)
+            }
+            Some(_) => true,
+        })
     }
 
     /// Cuts a [`Command::Release`] or [`Command::Trim`] down to what is due at `now_ms`. These do not check their reason

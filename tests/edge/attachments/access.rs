@@ -122,6 +122,26 @@ async fn access_ends_with_a_messages_lifetime() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_conversations_only_message_releases_its_file_with_a_deletion_or_its_retention() {
+    let node = start().await;
+    let mut ids = Vec::new();
+    for _ in 0..2 {
+        let id = group(&node, json!({ "members": ["bob"] })).await;
+        send(&node, "alice", json!([upload(&node, "alice").await]), json!({ "conversation": id }))
+            .await;
+        ids.push(format!("/v1/conversations/{}", id.as_str().unwrap()));
+    }
+    node.administer("DELETE", &ids[0], None).await;
+    let (retention, messages) = (format!("{}/retention", ids[1]), format!("{}/messages", ids[1]));
+    node.administer("PUT", &retention, Some(json!({ "retention": { "ttl_ms": 1_000 } }))).await;
+    let has_ended = async || node.administer("GET", &messages, None).await["messages"] == json!([]);
+    eventually("the message has expired", has_ended).await;
+    node.administer("PUT", &retention, Some(json!({ "retention": "forever" }))).await;
+    until_empty(&node).await;
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pictures_hold_their_files_until_they_are_replaced_or_deleted() {
     let node = start().await;
     let conversation = group(&node, json!({ "members": ["bob"] })).await;
