@@ -218,9 +218,11 @@ fn backups_and_exports_have_the_files() {
         succeeds(at(&cluster, 0, "backup --encrypt").arg(&saved));
     }
     let late = send_file(&cluster, 0, &second);
+    // Its record outlasts the recall by some seconds, and its part is not restored.
+    recall(&cluster, 0, &send_file(&cluster, 0, &content(900)));
     succeeds(at(&cluster, 0, "backup --since-last").arg(&saved));
     let copies = below(&saved);
-    assert_eq!(copies.len(), 3, "each part is saved once: {copies:?}");
+    assert_eq!(copies.len(), 4, "each part is saved once: {copies:?}");
     assert!(
         copies
             .iter()
@@ -250,11 +252,14 @@ fn backups_and_exports_have_the_files() {
     assert!(download(&cluster, 0, id_in(&early)) == Some(first));
     assert!(download(&cluster, 0, id_in(&late)) == Some(second));
 
-    let name = copies[0].file_name().unwrap().to_str().unwrap();
-    fs::write(&copies[0], "corrupt").unwrap();
+    succeeds(&mut at(&cluster, 0, "check"));
+
+    let is_early = |copy: &&PathBuf| copy.to_str().unwrap().contains(id_in(&early));
+    let copy = copies.iter().find(is_early).unwrap();
+    fs::write(copy, "corrupt").unwrap();
     let verified = offline("backup verify").output().unwrap();
     assert!(
-        !verified.status.success() && said(&verified).contains(&name[..32]),
+        !verified.status.success() && said(&verified).contains(id_in(&early)),
         "{}",
         said(&verified)
     );

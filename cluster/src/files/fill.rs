@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use roost_raft::host;
-use roost_storage::model::{FileId, FileRecord, Part};
+use roost_storage::model::{FileId, FileRecord, Keeping, Part};
 use roost_storage::parts::PartName;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -75,11 +75,19 @@ async fn list(route: &Route, first_byte: u8) -> Option<BTreeSet<PartName>> {
     Some(listed.ok()?.into_iter().collect())
 }
 
-/// The parts that the state names, of the next files.
+/// Nobody reads a file that waits for its deletion, and a restore leaves out its parts.
+fn is_needed(record: &FileRecord) -> bool {
+    record.keeping != Keeping::Over
+}
+
+/// The parts that are needed of the next files.
 async fn next_files(route: &Route, after: Option<FileId>) -> Option<Vec<(FileId, Vec<Part>)>> {
     let page = view(route, move |view| {
-        let ids = view.files(after, PAGE)?.into_iter().map(|record| record.upload.file.id);
-        ids.map(|id| Ok((id, view.parts(id)?))).collect()
+        let with_parts = |record: FileRecord| {
+            let id = record.upload.file.id;
+            Ok((id, if is_needed(&record) { view.parts(id)? } else { Vec::new() }))
+        };
+        view.files(after, PAGE)?.into_iter().map(with_parts).collect()
     });
     page.await.ok()
 }
@@ -142,7 +150,7 @@ async fn compare(cluster: &Cluster, id: FileId) -> Option<Left> {
         remove(route, needless).await?;
     }
     let ledger = &route.files.ledger;
-    for (name, part) in named(id, &parts).filter(|_| record.is_some()) {
+    for (name, part) in named(id, &parts).filter(|_| record.as_ref().is_some_and(is_needed)) {
         if listed.contains(&name) && !ledger.is_corrupt(&name) {
             continue;
         }
@@ -164,7 +172,8 @@ async fn compare(cluster: &Cluster, id: FileId) -> Option<Left> {
     if left.unavailable > 0 {
         // The peers may have applied its deletion, or a longer version of its last part, before this node did.
         cluster.read_barrier(route.deadline(BARRIER_TIMEOUT)).await.ok()?;
-        read().await.ok().filter(|(record, now)| record.is_some() && *now == parts)?;
+        let (record, now) = read().await.ok()?;
+        record.filter(|record| is_needed(record) && now == parts)?;
         left.retry_in = left.retry_in.or(Some(RETRY_UNAVAILABLE));
     }
     Some(left)

@@ -7,6 +7,7 @@
 pub(super) mod check;
 pub(super) mod jobs;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use bytes::Bytes;
@@ -30,7 +31,7 @@ pub(super) fn decode<T: DeserializeOwned>(note: &Bytes) -> Result<T, Fault> {
     codec::decode("a note about a file", note, MAX_VALUE_BYTES)
 }
 
-/// The parts that the state in a snapshot file names.
+/// The parts that the state in a snapshot file names, except those of files that wait for their deletion.
 ///
 /// # Errors
 /// What is wrong with the file.
@@ -40,14 +41,19 @@ pub fn parts_of_snapshot_file(
     shard: ShardId,
 ) -> Result<Vec<(PartName, Part)>, Fault> {
     let (prefix, mut found) = (keys::all_parts(), Vec::new());
+    let (files, mut over) = (keys::all_files(), BTreeSet::new());
     cold::each_pair_of_file(disk, path, shard, |key, value| {
         if key.starts_with(&prefix) {
             let ((id, number), part) =
                 (keys::part_of(key)?, decode(&records::record("a note", value)?)?);
             found.push((PartName::new(id, number, &part), part));
+        } else if key.starts_with(&files) {
+            let record: FileRecord = decode(&records::record("a note", value)?)?;
+            over.extend((record.keeping == Keeping::Over).then_some(record.upload.file.id));
         }
         Ok(())
     })?;
+    found.retain(|(name, _)| !over.contains(&name.file));
     Ok(found)
 }
 
