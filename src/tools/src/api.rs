@@ -118,6 +118,8 @@ pub struct Api {
     headers: HeaderMap,
     /// How long one node may take to answer.
     patience: Duration,
+    /// A call fails if a node asks for a longer pause.
+    longest_wait: Duration,
 }
 
 impl Api {
@@ -138,6 +140,7 @@ impl Api {
             met: Arc::default(),
             headers: HeaderMap::new(),
             patience: ATTEMPT,
+            longest_wait: Duration::MAX,
         })
     }
 
@@ -149,6 +152,11 @@ impl Api {
     /// The same nodes, with these headers in each call. They may name another type of body than JSON.
     pub(crate) fn with_headers(&self, headers: HeaderMap) -> Self {
         Self { headers, ..self.clone() }
+    }
+
+    /// The same nodes, for a call that fails at once if a node asks for a pause of seconds, as with a full disk.
+    pub(crate) fn impatient(&self) -> Self {
+        Self { longest_wait: Duration::from_secs(2), ..self.clone() }
     }
 
     /// The same nodes, each of which may take this long to answer.
@@ -197,7 +205,7 @@ impl Api {
             // Nodes that answered before come back; where nothing ever did, there is none.
             let hopeless =
                 all_down && !self.met.load(Ordering::Relaxed) && started.elapsed() >= DOWN_FOR;
-            if hopeless || Instant::now() + wait >= deadline {
+            if hopeless || wait > self.longest_wait || Instant::now() + wait >= deadline {
                 return Err(ApiError::NoAnswer(reason));
             }
             sleep(wait).await;

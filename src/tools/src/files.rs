@@ -56,7 +56,7 @@ impl Outgoing {
             metadata.map(|(name, value)| format!("{name} {}", BASE64.encode(value.as_bytes())));
         let headers =
             [("upload-length", self.size.to_string()), ("upload-metadata", metadata.join(","))];
-        let created = tus(&api, Method::POST, UPLOADS, &headers, None).await?;
+        let created = tus(&api.impatient(), Method::POST, UPLOADS, &headers, None).await?;
         let location = created.get(LOCATION).and_then(|it| it.to_str().ok()).unwrap_or_default();
         let id: FileId = location.rsplit('/').next().unwrap_or_default().parse()?;
         let (path, bar) = (format!("{UPLOADS}/{id}"), self.progress_bar());
