@@ -78,7 +78,7 @@ async fn a_system_message_needs_no_member_and_is_unread_only_if_it_notifies() {
     assert_eq!(refusal(&node, "POST", &path, Some(plain)).await, "not_a_member");
     delete_user(&node, "desk").await;
     let by_deleted = system(json!({ "sender": "desk" }));
-    assert_eq!(refusal(&node, "POST", &path, Some(by_deleted)).await, "forbidden");
+    assert_eq!(refusal(&node, "POST", &path, Some(by_deleted)).await, "not_found");
     node.node.shutdown().await;
 }
 

@@ -17,6 +17,7 @@ async fn a_report_keeps_its_evidence_until_it_is_closed_or_a_party_is_deleted() 
     let node = node().await;
     let hook =
         Hook::set(&node, "desk", json!({ "kinds": ["report"] }), |_| (200, String::new())).await;
+    let start = node.administer("GET", "/v1/events", None).await["next"].take();
     let id =
         group(&node, &["ann", "bob", "eve"], json!({ "terms": { "history": "joined" } })).await;
     let seq = say(&node, "eve", &id, json!({ "body": "buy <b>now</b>" })).await;
@@ -49,8 +50,9 @@ async fn a_report_keeps_its_evidence_until_it_is_closed_or_a_party_is_deleted() 
     assert_eq!(open(&node).await, json!([reports[3]]));
     delete_user(&node, "eve").await;
     assert_eq!(open(&node).await, json!([]));
-    let feed = node.administer("GET", "/v1/events?after=0&limit=500", None).await.to_string();
-    assert!(!feed.contains("buy <b>"), "{feed}");
+    let feed = format!("/v1/events?after={}&limit=500", start.as_str().unwrap());
+    let feed = node.administer("GET", &feed, None).await.to_string();
+    assert!(feed.contains("recall") && !feed.contains("buy <b>"), "{feed}");
     node.node.shutdown().await;
 }
 

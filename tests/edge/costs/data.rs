@@ -47,10 +47,10 @@ pub(super) fn send(sender: UserId, target: Target, ttl_ms: Option<u64>) -> Comma
 }
 
 /// Bob replies in the thread of a conversation's first message.
-fn reply(id: &ConversationId, ttl_ms: Option<u64>) -> Command {
+fn reply(id: &ConversationId) -> Command {
     let (target, body) = (Target::Conversation(id.clone()), "hi".into());
     let extras = Extras { thread: Some(1), ..Extras::default() };
-    let wanted = Wanted::Message { target, body, content_type: None, ttl_ms, extras };
+    let wanted = Wanted::Message { target, body, content_type: None, ttl_ms: None, extras };
     let (user, client_id) = (user("bob"), unique_id());
     Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }
 }
@@ -116,13 +116,13 @@ pub(super) async fn fill(world: &mut World, larger: Option<Dimension>) {
     let oldest_item = world.tail();
     let mut ended_item = 0;
     for id in [&group, &archive] {
-        let first = send(user("bob"), Target::Conversation(id.clone()), None);
-        let say = |ttl_ms| reply(id, ttl_ms);
-        submit(node, [first].into_iter().chain((1..shown).map(|_| say(None))).collect()).await;
+        let say = |ttl_ms| send(user("bob"), Target::Conversation(id.clone()), ttl_ms);
+        submit(node, [say(None)].into_iter().chain((1..shown).map(|_| reply(id))).collect()).await;
         ended_item = world.tail();
         let ended = (1..=size(Dimension::Ended)).flat_map(|n| match n % 2 {
+            // In a thread it would cost one record, until the next scan for expired messages.
             0 => vec![say(Some(1))],
-            _ => vec![say(None), revise(id, shown + n, Revision::Recall)],
+            _ => vec![reply(id), revise(id, shown + n, Revision::Recall)],
         });
         submit(node, ended.collect()).await;
     }
