@@ -7,9 +7,11 @@ mod leaver;
 mod letters;
 mod members;
 mod patient;
+mod streamer;
 
 pub(crate) use editor::Editor;
 pub(crate) use leaver::{GUEST, HOST, Leaver, Leaving};
+pub(crate) use streamer::{LISTENER, STREAMER, Streamer, any_is_streaming, wrongly_ended};
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

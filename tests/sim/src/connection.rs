@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use roost_checker::history::{Answer, Op};
-use roost_protocol::request::{OperationKind, Request};
-use roost_protocol::{Encoding, ErrorBody, OkBody, Operation, Push, ServerFrame};
+use roost_protocol::added::{AddedOperation, AddedPush, Append};
+use roost_protocol::{
+    AnyAnswer, AnyFrame, AnyKind, AnyOperation, AnyPush, Encoding, ErrorBody, OkBody, Operation,
+    Push,
+};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
@@ -45,6 +48,8 @@ pub(crate) struct Connection {
     pub(crate) seen: u64,
     /// The newest applied index that it said.
     pub(crate) applied: u64,
+    /// The pieces of streaming messages that were pushed, and that nobody has taken.
+    pub(crate) pieces: Vec<Append>,
     ended: bool,
 }
 
@@ -73,13 +78,22 @@ impl Connection {
             start: 0,
             seen: 0,
             applied: 0,
+            pieces: Vec::new(),
             ended: false,
         }
     }
 
     /// One call.
     pub(crate) async fn call(&mut self, operation: Operation) -> Result<OkBody, CallError> {
-        let waiting = BTreeMap::from([self.ask(operation)]);
+        self.calls(vec![operation]).await.pop().expect("one call, one answer")
+    }
+
+    /// One call of an operation that was added since [`Operation`] was released.
+    pub(crate) async fn call_added(
+        &mut self,
+        operation: impl Into<AddedOperation>,
+    ) -> Result<AnyAnswer, CallError> {
+        let waiting = BTreeMap::from([self.ask(&AnyOperation::Added(operation.into()))]);
         self.answers(waiting).await.pop_first().expect("one call, one answer").1
     }
 
@@ -88,22 +102,27 @@ impl Connection {
         &mut self,
         operations: Vec<Operation>,
     ) -> Vec<Result<OkBody, CallError>> {
-        let waiting = operations.into_iter().map(|operation| self.ask(operation)).collect();
-        self.answers(waiting).await.into_values().collect()
+        let waiting = operations.into_iter().map(|operation| self.ask(&operation.into())).collect();
+        let released = |answer: AnyAnswer| match answer {
+            AnyAnswer::Released(ok) => ok,
+            AnyAnswer::Added(_) => unreachable!("an answer is decoded as its operation's"),
+        };
+        self.answers(waiting).await.into_values().map(|answer| answer.map(released)).collect()
     }
 
-    fn ask(&mut self, operation: Operation) -> (u64, OperationKind) {
+    fn ask(&mut self, operation: &AnyOperation) -> (u64, AnyKind) {
         let (id, kind) = (self.next_id, operation.kind());
         self.next_id += 1;
-        let bytes = self.encoding.request_bytes(&Request { id, operation });
-        self.send(bytes);
+        let mut bytes = BytesMut::new();
+        self.encoding.encode_any_request(id, operation, false, &mut bytes);
+        self.send(bytes.freeze());
         (id, kind)
     }
 
     async fn answers(
         &mut self,
-        mut waiting: BTreeMap<u64, OperationKind>,
-    ) -> BTreeMap<u64, Result<OkBody, CallError>> {
+        mut waiting: BTreeMap<u64, AnyKind>,
+    ) -> BTreeMap<u64, Result<AnyAnswer, CallError>> {
         let deadline = Instant::now() + self.patience;
         let mut answers = BTreeMap::new();
         let gone = loop {
@@ -169,8 +188,8 @@ impl Connection {
     fn take(
         &mut self,
         frame: Option<Bytes>,
-        waiting: &BTreeMap<u64, OperationKind>,
-    ) -> Option<(u64, Result<OkBody, ErrorBody>)> {
+        waiting: &BTreeMap<u64, AnyKind>,
+    ) -> Option<(u64, Result<AnyAnswer, ErrorBody>)> {
         let Some(bytes) = frame else {
             self.ended = true;
             return None;
@@ -180,21 +199,24 @@ impl Connection {
             return None;
         }
         let operation = |id: u64| waiting.get(&id).copied();
-        match self.encoding.decode_server(&bytes, &operation) {
-            Ok(Some(ServerFrame::Reply { id, ok })) if operation(id).is_some() => {
-                self.record.coverage.note_operation(waiting[&id]);
-                Some((id, Ok(ok)))
+        match self.encoding.decode_any_server(&bytes, &operation) {
+            Ok(Some(AnyFrame::Outcome(id, outcome))) if operation(id).is_some() => {
+                if outcome.is_ok() {
+                    self.record.coverage.note_operation(waiting[&id]);
+                }
+                Some((id, outcome))
             }
-            Ok(Some(ServerFrame::Error { id, error })) if operation(id).is_some() => {
-                Some((id, Err(error)))
-            }
-            Ok(Some(ServerFrame::Push(Push::Items(push)))) => {
+            Ok(Some(AnyFrame::Push(AnyPush::Released(Push::Items(push))))) => {
                 self.applied = self.applied.max(push.applied);
                 self.seen = push.items.last().map_or(self.seen, |item| item.seq);
                 let op = Op::Push { user: self.user.clone(), connection: self.call };
                 let (items, tail) = (push.items, push.tail);
                 let answer = Answer::Items { items, head: 0, tail, more: false, applied: 0 };
                 self.record.note(self.who, op, answer);
+                None
+            }
+            Ok(Some(AnyFrame::Push(AnyPush::Added(AddedPush::Piece(piece))))) => {
+                self.pieces.push(piece);
                 None
             }
             Ok(_) => None,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use roost_generator::Kind;
-use roost_protocol::request::OperationKind;
+use roost_protocol::AnyKind;
 use roost_storage::command::Command;
 
 /// What a run's line starts with.
@@ -27,8 +27,11 @@ fn command(kind: Kind) -> String {
     format!("Command::{}", kind.name())
 }
 
-fn operation(kind: OperationKind) -> String {
-    format!("Operation::{kind:?}")
+fn operation(kind: AnyKind) -> String {
+    match kind {
+        AnyKind::Released(kind) => format!("Operation::{kind:?}"),
+        AnyKind::Added(kind) => format!("Operation::{kind:?}"),
+    }
 }
 
 impl Coverage {
@@ -44,7 +47,7 @@ impl Coverage {
     }
 
     /// A node carried out an operation.
-    pub(crate) fn note_operation(&self, kind: OperationKind) {
+    pub(crate) fn note_operation(&self, kind: AnyKind) {
         self.note(|| operation(kind));
     }
 
@@ -63,7 +66,7 @@ impl Coverage {
 
 /// The names of all commands and operations.
 pub(crate) fn everything() -> BTreeSet<String> {
-    let operations = OperationKind::ALL.iter().copied().map(operation);
+    let operations = AnyKind::all().map(operation);
     Kind::ALL.iter().copied().map(command).chain(operations).collect()
 }
 
@@ -78,14 +81,16 @@ pub(crate) fn strike_off(left_out: &mut BTreeSet<String>, said: &str) {
 
 #[cfg(test)]
 mod tests {
+    use roost_protocol::request::OperationKind;
+
     use super::*;
 
     #[test]
     fn only_what_was_carried_out_during_a_fault_is_struck_off() {
         let coverage = Coverage::default();
-        coverage.note_operation(OperationKind::Ping);
+        coverage.note_operation(OperationKind::Ping.into());
         coverage.count(true);
-        coverage.note_operation(OperationKind::Pin);
+        coverage.note_operation(OperationKind::Pin.into());
         coverage.note_command(&Command::Life { id: 1 });
         let mut left_out = everything();
         strike_off(&mut left_out, &format!("seed 1: ok\n{}\n", coverage.line()));

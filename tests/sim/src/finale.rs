@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_checker::history::{Answer, Op};
+use roost_protocol::limits::STREAMING_SILENCE_MS;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use crate::bounded;
-use crate::client::Client;
+use crate::client::{Client, any_is_streaming, wrongly_ended};
 use crate::feed;
 use crate::links::{self, Cut};
 use crate::net::Place;
@@ -34,6 +35,8 @@ const TRIM_EACH_MS: u64 = 1_000;
 const WEBHOOK_MS: u64 = 120_000;
 /// By when all nodes must have exactly the parts of files that the state names, in milliseconds.
 const FILES_MS: u64 = 60_000;
+/// By when the leader must have interrupted the messages that nobody streams any more, in milliseconds.
+const INTERRUPT_MS: u64 = 3 * STREAMING_SILENCE_MS;
 /// By when all nodes must have the same state, in milliseconds.
 const AGREE_MS: u64 = 20_000;
 /// By when what was sent must be pushed.
@@ -64,6 +67,9 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
         live_with_cut_links(world, &random);
     }
     if world.trace.violation().is_none() {
+        settle_streaming(world);
+    }
+    if world.trace.violation().is_none() {
         let due = std::cell::Cell::new(0);
         world.all_stores(|store| {
             due.set(due.get().max(bounded::trims_due(store)));
@@ -91,6 +97,19 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
         read_everything(world, &random);
     }
     world.note_clocks();
+}
+
+/// No message may stream for ever, and each must end with its sender's text, or the start of it.
+fn settle_streaming(world: &mut World) {
+    const SOUND: &str = "the reference store meets no fault";
+    wait(world, INTERRUPT_MS, "a streaming message was not interrupted", |world| {
+        !world.reference.store.view(any_is_streaming).expect(SOUND)
+    });
+    if world.trace.violation().is_none()
+        && let Some(what) = world.reference.store.view(wrongly_ended).expect(SOUND)
+    {
+        world.trace.violate("streamed messages", what);
+    }
 }
 
 /// Webhooks must take all there is, and the bot's replies must have been sent once.

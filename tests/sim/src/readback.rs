@@ -7,7 +7,7 @@ use roost_storage::Fault;
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::note::About;
-use roost_storage::store::{HistoryRange, Store, View};
+use roost_storage::store::{HistoryRange, Prefix, Store, View};
 
 use crate::world::World;
 
@@ -32,6 +32,17 @@ pub(crate) fn check(world: &World) -> Result<(), String> {
         }
     }
     stores.same(&"the feed's state", |view| Ok(view.feed()))?;
+    stores.same(&"reports and streaming messages", |view| {
+        Ok((view.reports(0, usize::MAX)?, view.streaming(None, usize::MAX)?))
+    })?;
+    for prefix in [Prefix::Id(""), Prefix::Name(""), Prefix::Key("")] {
+        stores.same(&("the lists by", prefix), |view| {
+            Ok((
+                view.list_users(prefix, &[], MAX_PAGE)?,
+                view.list_conversations(prefix, &[], MAX_PAGE)?,
+            ))
+        })?;
+    }
     let mut conversations = world.reference.conversations.clone();
     for user in &world.reference.users {
         stores.user(user, &mut conversations)?;

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::client::{Client, Clients, Editor, GUEST, HOST, Leaver, Leaving};
+use crate::client::{
+    Client, Clients, Editor, GUEST, HOST, LISTENER, Leaver, Leaving, STREAMER, Streamer,
+};
 use crate::files::Uploader;
 use crate::generated::Generated;
 use crate::plan::CALM_MS;
@@ -27,6 +29,8 @@ pub(crate) struct Workload {
     pub(crate) shortage: Option<Shortage>,
     /// Whether a client edits its messages and takes them back.
     has_editor: bool,
+    /// Whether a client streams messages, and another follows them.
+    has_streamer: bool,
     /// Whether two users write in many `until_delivered` groups.
     has_delivery: bool,
     /// Whether a user uploads and sends files.
@@ -47,12 +51,14 @@ impl Workload {
     pub(crate) fn new(seed: u64, nodes: u64, end_ms: u64) -> Self {
         let random = &mut Random::new(seed).fork("workload");
         let shortage = Shortage::draw(random, nodes, end_ms);
-        // The editor takes every missing message for lost.
-        let has_editor = random.percent(40) && !shortage.as_ref().is_some_and(Shortage::may_evict);
+        // The editor and the streamer take every missing message for lost.
+        let keeps_all = !shortage.as_ref().is_some_and(Shortage::may_evict);
+        let has_editor = random.percent(40) && keeps_all;
         Self {
             variety: *random.pick(&[0, 0, 5, 20, 40]),
             shortage,
             has_editor,
+            has_streamer: Random::new(seed).fork("streamer").percent(30) && keeps_all,
             has_delivery: random.percent(20),
             has_files: Random::new(seed).fork("files").percent(35),
             generated: random.percent(40).then(|| Generated::new(random, end_ms)),
@@ -80,8 +86,11 @@ impl World {
         let Workload { shortage, has_editor, has_delivery, generated, webhooks, leaving, .. } =
             self.plan.work.clone();
         let (backend, keys) = (self.backend.clone(), self.surroundings.keys.clone());
-        let users = Arc::new(tokens(&keys, ["editor", GUEST, HOST].map(str::to_owned))?);
-        let [editor, guest, host] = [0, 1, 2].map(|user| {
+        let users = Arc::new(tokens(
+            &keys,
+            ["editor", GUEST, HOST, STREAMER, LISTENER].map(str::to_owned),
+        )?);
+        let [editor, guest, host, streamer, listener] = [0, 1, 2, 3, 4].map(|user| {
             let (all, process) = (
                 Clients { users: users.clone(), ..self.clients.clone() },
                 UNRECORDED + user as u64,
@@ -90,6 +99,9 @@ impl World {
         });
         if has_editor {
             self.start(Editor::new(editor).live());
+        }
+        if self.plan.work.has_streamer {
+            self.start(Streamer::live(streamer, listener, backend.clone()));
         }
         if let Some(leaving) = leaving {
             let may_evict = shortage.as_ref().is_some_and(Shortage::may_evict);

@@ -1,0 +1,284 @@
+//! A client that streams messages into an open group, at any node, and a listener who joins that group and follows them.
+//!
+//! Each message's whole text follows from its sequence. Whatever the listener is shown of it, pushed or asked for, must be
+//! part of that text, in its place. In the end a message has all of it, or is marked as interrupted and has its start.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use roost_protocol::added::{AddedAnswer, Append, Join, Partial, PartialText, Report, Signal};
+use roost_protocol::request::{Edit, SendMessage};
+use roost_protocol::{AnyAnswer, Body, CompactString, ErrorCode, OkBody, Operation, Target};
+use roost_storage::Fault;
+use roost_storage::command::{Attempt, Command, Creation, Details, Reply};
+use roost_storage::model::{ConversationKind, Progress, Retention, Terms};
+use roost_storage::store::{Streaming, View};
+use tokio::time::{Instant, sleep};
+
+use super::Client;
+use super::patient::Until;
+use crate::backend::Backend;
+use crate::connection::{CallError, Connection};
+
+/// The user who streams, and the key of the group.
+pub(crate) const STREAMER: &str = "streamer";
+/// The user who follows.
+pub(crate) const LISTENER: &str = "listener";
+/// The body that each message is sent with.
+const START: &str = "So: ";
+/// Between two attempts to connect.
+const RETRY: Duration = Duration::from_millis(100);
+
+/// A message's whole text. No two of its words are alike, and they have characters of several bytes.
+fn text_of(seq: u64) -> String {
+    (0..10 + seq % 30).fold(START.to_owned(), |text, word| format!("{text}{seq}é{word}好 "))
+}
+
+/// One of the two clients.
+pub(crate) struct Streamer {
+    client: Client,
+    conversation: CompactString,
+    /// The newest message that was acknowledged.
+    newest: Arc<AtomicU64>,
+}
+
+impl Streamer {
+    /// Creates the group, and has both clients live until they shall stop.
+    pub(crate) async fn live(sender: Client, listener: Client, backend: Backend) {
+        let terms = Terms { is_open: Some(true), ..Terms::default() };
+        let creation = Creation {
+            owner: STREAMER.parse().expect("a short name"),
+            kind: ConversationKind::Group,
+            members: Vec::new(),
+            name: None,
+            retention: Retention::Forever,
+            client_id: "group".parse().expect("a short name"),
+            attempt: Attempt(1),
+            by_back_end: true,
+            details: Details { key: Some(STREAMER.into()), terms, ..Details::default() },
+        };
+        let created = backend.settle(Command::Create(Box::new(creation))).await;
+        let created = created.expect("the creation is valid");
+        let Reply::Created { conversation, .. } = created.reply else { unreachable!("a creation") };
+        let newest = Arc::default();
+        let [sender, listener] = [sender, listener].map(|client| Self {
+            client: Client { applied: created.index, ..client },
+            conversation: conversation.as_str().into(),
+            newest: Arc::clone(&newest),
+        });
+        tokio::join!(sender.stream(), listener.listen());
+    }
+
+    async fn stream(mut self) {
+        for n in 0.. {
+            let send = SendMessage {
+                target: Target::Conversation(self.conversation.clone()),
+                client_id: format!("start-{n}").into(),
+                body: Body::from(START.as_bytes().to_vec()).streaming(true),
+                content_type: None,
+                ttl_ms: None,
+            };
+            let sent = match self.client.settle(Operation::Send(send), Until::Stopped).await {
+                Some((Ok(OkBody::Sent(sent)), _)) => sent,
+                Some((result, _)) => return self.violate(format!("no message began: {result:?}")),
+                None => return,
+            };
+            self.client.applied = self.client.applied.max(sent.applied);
+            self.newest.store(sent.seq, Ordering::Relaxed);
+            // Some are abandoned, as by a sender that dies.
+            let (whole, dies) = (text_of(sent.seq), self.client.random.percent(25));
+            let end = if dies {
+                self.boundary(&whole, START.len(), whole.len() as u64)
+            } else {
+                whole.len()
+            };
+            self.append(sent.seq, &whole[..end]).await;
+            if !dies {
+                self.finish(sent.seq, whole).await;
+            }
+        }
+    }
+
+    /// The end of a character, up to about so many bytes after `from`.
+    fn boundary(&mut self, text: &str, from: usize, most: u64) -> usize {
+        let end = from + usize::try_from(self.client.random.within(0, most)).expect("a short text");
+        (end..text.len()).find(|end| text.is_char_boundary(*end)).unwrap_or(text.len())
+    }
+
+    /// Appends until a node has this text, or the message was interrupted. It goes on from where each node says.
+    async fn append(&mut self, seq: u64, text: &str) {
+        let (mut offset, mut sent_to) = (START.len(), START.len());
+        while offset < text.len()
+            && let Some(mut connection) = self.connect().await
+        {
+            for _ in 0..self.client.random.within(1, 20) {
+                let end = self.boundary(text, offset, 20);
+                sent_to = sent_to.max(end);
+                let mut piece = Append::default();
+                (piece.conversation, piece.seq) = (self.conversation.clone(), seq);
+                (piece.offset, piece.body) = (offset as u64, text[offset..end].to_owned());
+                match connection.call_added(piece).await {
+                    Ok(AnyAnswer::Added(AddedAnswer::Appended(has))) => {
+                        offset = usize::try_from(has.offset).unwrap_or(usize::MAX);
+                    }
+                    Err(CallError::Answered(error)) if error.code == ErrorCode::BadRequest => {
+                        return connection.leave(false);
+                    }
+                    result => {
+                        self.check("a piece", &result);
+                        break;
+                    }
+                }
+                if !(START.len()..=sent_to).contains(&offset) || !text.is_char_boundary(offset) {
+                    return self.violate(format!(
+                        "a node has {offset} of {sent_to} bytes of message {seq}"
+                    ));
+                }
+                sleep(Duration::from_millis(self.client.random.within(1, 120))).await;
+            }
+            connection.leave(self.client.random.percent(30));
+        }
+    }
+
+    /// Gives a message its whole text, which any node must show from then on.
+    async fn finish(&mut self, seq: u64, whole: String) {
+        let (conversation, client_id) = (self.conversation.clone(), format!("end-{seq}").into());
+        let edit = Edit { conversation, seq, client_id, body: whole.clone().into_bytes().into() };
+        match self.client.settle(Operation::Edit(edit), Until::Stopped).await {
+            Some((Ok(OkBody::Changed(changed)), _)) => {
+                self.client.applied = self.client.applied.max(changed.applied);
+            }
+            Some((result, _)) => {
+                return self.violate(format!("message {seq} did not end: {result:?}"));
+            }
+            None => return,
+        }
+        let Some(mut connection) = self.connect().await else { return };
+        if let Some(found) = self.partial(&mut connection, seq).await
+            && (found.streaming || found.body != whole)
+        {
+            self.violate(format!("message {seq} was finished, and is {found:?}"));
+        }
+        connection.leave(false);
+    }
+
+    async fn listen(mut self) {
+        while let Some(mut connection) = self.connect().await {
+            // Joining again changes nothing, and the node has applied it when it answers.
+            let mut join = Join::default();
+            join.conversation = self.conversation.clone();
+            let joined = connection.call_added(join).await;
+            let mut rounds =
+                if self.check("joining", &joined) { self.client.random.within(1, 30) } else { 0 };
+            while rounds > 0 && !connection.has_ended() && !self.client.stopping() {
+                self.follow(&mut connection).await;
+                rounds -= 1;
+            }
+            connection.leave(self.client.random.percent(30));
+            sleep(RETRY).await;
+        }
+    }
+
+    /// Takes pieces for a while, and then asks or says something.
+    async fn follow(&mut self, connection: &mut Connection) {
+        connection
+            .listen(Instant::now() + Duration::from_millis(self.client.random.within(1, 300)))
+            .await;
+        for piece in std::mem::take(&mut connection.pieces) {
+            let (whole, offset) =
+                (text_of(piece.seq), usize::try_from(piece.offset).unwrap_or(usize::MAX));
+            if !whole.get(offset..).is_some_and(|rest| rest.starts_with(&piece.body)) {
+                self.violate(format!("{piece:?} was pushed, of {whole:?}"));
+            }
+        }
+        match self.client.random.within(0, 19) {
+            0 => {
+                let mut report = Report::default();
+                report.user = Some(STREAMER.into());
+                self.check("a report", &connection.call_added(report).await);
+            }
+            1 => {
+                let mut signal = Signal::default();
+                (signal.conversation, signal.kind) = (self.conversation.clone(), "stop".into());
+                self.check("a signal", &connection.call_added(signal).await);
+            }
+            _ => {
+                let seq = self.newest.load(Ordering::Relaxed).max(1);
+                if let Some(found) = self.partial(connection, seq).await
+                    && !(found.body.starts_with(START) && text_of(seq).starts_with(&found.body))
+                {
+                    self.violate(format!("message {seq} is {found:?}, of {:?}", text_of(seq)));
+                }
+            }
+        }
+    }
+
+    /// A message's text so far, if the node answers and has the message.
+    async fn partial(&self, connection: &mut Connection, seq: u64) -> Option<PartialText> {
+        let mut partial = Partial::default();
+        (partial.conversation, partial.seq) = (self.conversation.clone(), seq);
+        match connection.call_added(partial).await {
+            Ok(AnyAnswer::Added(AddedAnswer::Partial(text))) => return Some(text),
+            // The listener's node may be behind.
+            Err(CallError::Answered(error))
+                if error.code == ErrorCode::NotFound && self.client.user == LISTENER => {}
+            result => drop(self.check("the text so far", &result)),
+        }
+        None
+    }
+
+    /// A connection to any node; none once clients shall stop.
+    async fn connect(&mut self) -> Option<Connection> {
+        while !self.client.stopping() {
+            match self.client.connect_anywhere().await {
+                Ok(connection) => return Some(connection),
+                Err(_) => sleep(RETRY).await,
+            }
+        }
+        None
+    }
+
+    /// Whether a valid request was carried out. It may fail for a while, but must not be refused for good.
+    fn check(&self, what: &str, result: &Result<AnyAnswer, CallError>) -> bool {
+        if let Err(CallError::Answered(error)) = result
+            && !error.retry
+        {
+            self.violate(format!("{what} was refused: {error:?}"));
+        }
+        result.is_ok()
+    }
+
+    fn violate(&self, what: String) {
+        self.client.all.record.violate("streamed messages", what);
+    }
+}
+
+/// Whether any message is streaming, of any workload. One with a lifetime may end by that instead, and is left out.
+pub(crate) fn any_is_streaming(view: &View<'_>) -> Result<bool, Fault> {
+    for Streaming { conversation, seq, .. } in view.streaming(None, usize::MAX)? {
+        if view.message(&conversation, None, seq, u64::MAX)?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// A streamed message that ended with another text than it should, if there is one.
+pub(crate) fn wrongly_ended(view: &View<'_>) -> Result<Option<String>, Fault> {
+    let Some(id) = view.keyed(STREAMER)? else { return Ok(None) };
+    for seq in 1..=view.conversation(&id)?.map_or(0, |record| record.tail) {
+        let (message, whole) = (view.message(&id, None, seq, 0)?, text_of(seq));
+        let is_right = message.as_ref().is_some_and(|message| match message.progress() {
+            Progress::Finished { .. } => message.body == whole,
+            Progress::Interrupted { .. } => {
+                message.body.len() >= START.len() && whole.as_bytes().starts_with(&message.body)
+            }
+            Progress::Whole | Progress::Streaming => false,
+        });
+        if !is_right {
+            return Ok(Some(format!("message {seq} ended as {message:?}, of {whole:?}")));
+        }
+    }
+    Ok(None)
+}
