@@ -443,7 +443,11 @@ mod tests {
             SpanContent::Report { id: 2 },
             SpanContent::User { user: id("al"), change: UserChange::Profile },
         ];
-        let golden = ["H1", "H2", "H3"];
+        let golden = [
+            "81abf6dcff4ea2025a0d9d3ebb6ce73f",
+            "923d9a3659ef494e56b8bdbe393ae1a3",
+            "7f7d503a530d3ca57fb91e1a0c6506b0",
+        ];
         assert_eq!(events.map(|event| format!("{:032x}", references(1, &event))), golden);
     }
 
