@@ -21,7 +21,7 @@ fn a_node_without_room_refuses_sends_and_says_why() {
     assert!(refused.contains("the disk of node 1 is full"), "{refused}");
     fs::write(node.folder.path().join("plan.pdf"), "plan").unwrap();
     let refused = node.failure(&["send", "--as", "alice", "--to", "bob", "--file", "plan.pdf"]);
-    assert!(refused.contains("the disk of node 1 is full"), "{refused}");
+    assert!(refused.contains("too little disk space for this file"), "{refused}");
     assert!(node.failure(&["serve", "--max-disk", "1MiB"]).contains("max-disk"));
 }
 

@@ -203,8 +203,9 @@ fn applications() -> Vec<Case> {
         http("GET /v1/presence?users=ann,bea").constant(),
         http("GET /v1/users/ann/presence").constant(),
         http_with("PATCH /v1/conversations/$group/messages/1", change).grows_with(&[Members]),
+        // Recalled replies leave tombstones in the index, until the next checkpoint.
         by("ann", json!({ "history": { "conversation": "$archive", "thread": 1, "limit": PAGE } }))
-            .constant(),
+            .grows_with(&[Ended]),
         in_group("signal", json!({ "type": "offer", "to": "bea" })).constant(),
         in_group("append", json!({ "seq": "$seq", "offset": 0, "body": "a" }))
             .grows_with(&[Members])
