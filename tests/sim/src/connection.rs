@@ -42,6 +42,8 @@ pub(crate) struct Connection {
     pub(crate) patience: Duration,
     /// The `connect` call, once it is made.
     pub(crate) call: u64,
+    /// Whether the items that are pushed to it go into the checker's history.
+    pub(crate) is_recorded: bool,
     /// Where its pushes begin.
     pub(crate) start: u64,
     /// The newest item that came without a gap.
@@ -75,6 +77,7 @@ impl Connection {
             next_id: 1,
             patience: Duration::from_secs(6),
             call: 0,
+            is_recorded: true,
             start: 0,
             seen: 0,
             applied: 0,
@@ -206,7 +209,7 @@ impl Connection {
                 }
                 Some((id, outcome))
             }
-            Ok(Some(AnyFrame::Push(AnyPush::Released(Push::Items(push))))) => {
+            Ok(Some(AnyFrame::Push(AnyPush::Released(Push::Items(push))))) if self.is_recorded => {
                 self.applied = self.applied.max(push.applied);
                 self.seen = push.items.last().map_or(self.seen, |item| item.seq);
                 let op = Op::Push { user: self.user.clone(), connection: self.call };

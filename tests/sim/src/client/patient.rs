@@ -55,16 +55,25 @@ impl Client {
 
     /// A connection to any node, to which nothing is pushed.
     pub(super) async fn connect_anywhere(&mut self) -> Result<Connection, CallError> {
+        self.connect_with_window(0).await
+    }
+
+    /// A connection to any node, which may push so many items.
+    pub(super) async fn connect_with_window(
+        &mut self,
+        window: u32,
+    ) -> Result<Connection, CallError> {
         let Self { all, random, user, token, device, applied, process, .. } = self;
         let who = Caller { process: *process, node: random.within(1, all.nodes) };
         let encoding = *random.pick(&[Encoding::Json, Encoding::MessagePack]);
         let (net, record) = (all.net.clone(), all.record.clone());
         let mut connection = Connection::open(net, record, who, user.clone(), encoding);
+        connection.is_recorded = false;
         let request = Connect {
             token: token.clone().into(),
             device: Device { id: CompactString::new(device), kind: DeviceKind::App },
             after: None,
-            window: Some(0),
+            window: Some(window),
             applied: Some(*applied),
             mark: None,
         };

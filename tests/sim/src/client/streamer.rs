@@ -135,7 +135,7 @@ impl Streamer {
                         "a node has {offset} of {sent_to} bytes of message {seq}"
                     ));
                 }
-                sleep(Duration::from_millis(self.client.random.within(1, 120))).await;
+                sleep(Duration::from_millis(self.client.random.within(1, 60))).await;
             }
             connection.leave(self.client.random.percent(30));
         }
@@ -231,7 +231,8 @@ impl Streamer {
     /// A connection to any node; none once clients shall stop.
     async fn connect(&mut self) -> Option<Connection> {
         while !self.client.stopping() {
-            match self.client.connect_anywhere().await {
+            // Without a window, no pieces are pushed either.
+            match self.client.connect_with_window(256).await {
                 Ok(connection) => return Some(connection),
                 Err(_) => sleep(RETRY).await,
             }
