@@ -22,6 +22,7 @@ from roost_im import (
     Backend,
     Bot,
     Client,
+    Closed,
     Forbidden,
     Message,
     NotFound,
@@ -359,3 +360,15 @@ def test_appends_are_merged_kept_alive_and_repeated_from_the_nodes_offset(
     assert texts[:2] == ["x" * 1000] * 2
     assert len(asked) < 500
     assert [fields["body"] for name, fields in asked if name == "edit"] == ["x" * 1000]
+
+
+def test_surrogates_are_joined_across_pieces(cluster: Cluster, named: Named) -> None:
+    with Client(cluster.addresses, token=cluster.token_of(named("bot"))) as bot:
+        sent = bot.send_stream(["a\ud83d", "\ude00b", "\ud83d"], to=named("ann"))
+    assert sent is not None
+    assert stored(cluster, sent.conversation, 1)[0].text == "a\U0001f600b\ufffd"
+
+
+def test_following_needs_a_running_client(cluster: Cluster) -> None:
+    with pytest.raises(Closed, match="does not run"):
+        next(Client(cluster.addresses, token="t").follow("g-0-1", 1))

@@ -49,6 +49,11 @@ def waiting(
     return method
 
 
+def not_running() -> Closed:
+    """The error for a client that was not started, or was closed."""
+    return Closed("closed", "the client does not run: use `with`, or `start()`")
+
+
 class Client(Files):
     """Sends, and takes the items of the user's queue: `for item in client`.
 
@@ -135,13 +140,13 @@ class Client(Files):
 
     def _transfers(self) -> Transfers:
         if self._loop is None:
-            raise Closed("closed", "the client does not run: use `with`, or `start()`")
+            raise not_running()
         return self._files
 
     def _wait(self, call: Coroutine[Any, Any, R], timeout: float | None) -> R:
         if self._loop is None:
             call.close()
-            raise Closed("closed", "the client does not run: use `with`, or `start()`")
+            raise not_running()
         # The time runs in the loop, where a result and its end cannot miss each other.
         work = asyncio.run_coroutine_threadsafe(asyncio.wait_for(call, timeout), self._loop)
         try:
@@ -174,28 +179,32 @@ class Client(Files):
 
     def notices(self) -> Iterator[Notice]:
         """Who types, and which devices of watched users come and go."""
-        yield from self._each(self._core.notices())
+        yield from self._each(self._core.notices)
 
     def signals(self) -> Iterator[Signal]:
         """The signals that members send while this device is connected."""
-        return self._each(self._core.signals())
+        return self._each(self._core.signals)
 
     def profile_changes(self) -> Iterator[ProfileChange]:
         """The changes of watched profiles, including those made between two connections."""
-        return self._each(self._core.profile_changes())
+        return self._each(self._core.profile_changes)
 
     def pieces(self) -> Iterator[Piece]:
         """The pieces of all streaming messages. Some may be lost: `follow` makes up for that."""
-        return self._each(self._core.pieces())
+        return self._each(self._core.pieces)
 
     def follow(self, conversation: str, seq: int) -> Iterator[str]:
         """A streaming message's whole text so far, each time it changes, until it is stored.
 
         Raises `NotFound` if the message is recalled.
         """
-        return self._each(self._core.follow(conversation, seq))
+        return self._each(lambda: self._core.follow(conversation, seq))
 
-    def _each(self, elements: AsyncIterator[R]) -> Iterator[R]:
+    def _each(self, begin: Callable[[], AsyncIterator[R]]) -> Iterator[R]:
+        if self._loop is None:
+            raise not_running()
+        elements = begin()
+
         async def one() -> R | None:
             return await anext(elements, None)
 

@@ -7,6 +7,7 @@ whatever it is going to say this time. Appends only show progress: the edit has 
 from __future__ import annotations
 
 import asyncio
+import codecs
 import contextvars
 import uuid
 from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable
@@ -35,7 +36,7 @@ START: Json = {"body": "", "streaming": True}
 MAX_BODY_BYTES = 64 * 1024
 # The leader interrupts a message after 15 seconds without an append.
 KEEP_ALIVE_S = 4.0
-# The first come sooner: a node drops a piece that precedes its message, and asks at the next one.
+# The first come sooner: a node that missed a piece asks for it at the next one.
 FIRST_KEEP_ALIVE_S = 0.25
 # Pieces are collected for this long after each append.
 GATHER_S = 0.03
@@ -51,11 +52,16 @@ class Stream:
         self._start = start
         self._draft: Draft | None = None
         self._failed = asyncio.Event()
+        # Joins surrogates that two pieces split, as JSON from a model may. A lone one becomes U+FFFD.
+        self._characters = codecs.getincrementaldecoder("utf-16-le")("replace")
 
     async def write(self, text: str) -> None:
         """Adds text. Raises why the message takes no more."""
         if not isinstance(text, str):
             raise TypeError(f"a piece of a streamed message is a string, not {text!r}")
+        await self._add(self._characters.decode(text.encode("utf-16-le", "surrogatepass")))
+
+    async def _add(self, text: str) -> None:
         if piece := text.encode():
             if self._draft is None:
                 self._draft = Draft(self._link, await self._start(), self._failed)
@@ -66,6 +72,7 @@ class Stream:
 
     async def finish(self) -> Sent | None:
         """Stores the whole text; None if there was none."""
+        await self._add(self._characters.decode(b"", final=True))
         if self._draft is None:
             return None
         await self._draft.finish()
