@@ -4,7 +4,7 @@
 import { pause } from './backoff.js'
 import { base } from './connection.js'
 import { closed, lost, RoostError } from './errors.js'
-import { HttpError, unlessAborted } from './http.js'
+import { HttpError, track, unlessAborted } from './http.js'
 import { Tokens } from './token.js'
 
 /**
@@ -245,16 +245,7 @@ export class Transport {
   /** Something that ends with the signal, or with `close`. @param {AbortSignal} [signal] */
   #begin(signal) {
     this.#check(signal)
-    const controller = new AbortController()
-    const abort = () => controller.abort(signal?.reason)
-    signal?.addEventListener('abort', abort)
-    this.#running.add(controller)
-    const end = () => {
-      signal?.removeEventListener('abort', abort)
-      this.#running.delete(controller)
-      controller.abort()
-    }
-    return { controller, end }
+    return track(this.#running, signal)
   }
 
   /** @param {number} ms @param {AbortSignal} [signal] */

@@ -181,16 +181,7 @@ export class Http {
   /** Something that ends with the signal, or with the client. @param {AbortSignal} [signal] */
   #begin(signal) {
     this.#check(signal)
-    const controller = new AbortController()
-    const abort = () => controller.abort(signal?.reason)
-    signal?.addEventListener('abort', abort)
-    this.#running.add(controller)
-    const end = () => {
-      signal?.removeEventListener('abort', abort)
-      this.#running.delete(controller)
-      controller.abort()
-    }
-    return { controller, end }
+    return track(this.#running, signal)
   }
 
   /** @param {number} ms @param {AbortSignal} [signal] */
@@ -209,4 +200,21 @@ export class Http {
     const { nodes } = this.#device
     if (this.#node === failed) this.#node = nodes[(nodes.indexOf(failed) + 1) % nodes.length]
   }
+}
+
+/**
+ * A controller that aborts with the signal, and is in `running` until `end` is called.
+ * @param {Set<AbortController>} running @param {AbortSignal} [signal]
+ */
+export function track(running, signal) {
+  const controller = new AbortController()
+  const abort = () => controller.abort(signal?.reason)
+  signal?.addEventListener('abort', abort)
+  running.add(controller)
+  const end = () => {
+    signal?.removeEventListener('abort', abort)
+    running.delete(controller)
+    controller.abort()
+  }
+  return { controller, end }
 }

@@ -56,3 +56,11 @@ export declare class Http {
      */
     persist<T>(attempt: () => Promise<T>, signal?: AbortSignal, failed?: (error: RoostError) => void): Promise<T>;
 }
+/**
+ * A controller that aborts with the signal, and is in `running` until `end` is called.
+ * @param {Set<AbortController>} running @param {AbortSignal} [signal]
+ */
+export declare function track(running: Set<AbortController>, signal?: AbortSignal): {
+    controller: AbortController;
+    end: () => void;
+};

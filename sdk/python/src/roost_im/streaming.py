@@ -52,7 +52,7 @@ class Stream:
         self._start = start
         self._draft: Draft | None = None
         self._failed = asyncio.Event()
-        # Joins surrogates that two pieces split, as JSON from a model may. A lone one becomes U+FFFD.
+        # Joins a surrogate pair that two pieces split. A lone surrogate becomes U+FFFD.
         self._characters = codecs.getincrementaldecoder("utf-16-le")("replace")
 
     async def write(self, text: str) -> None:
