@@ -36,6 +36,7 @@ pub mod parts;
 
 pub mod planted;
 
+mod buffers;
 mod fault;
 mod gather;
 

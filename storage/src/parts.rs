@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_128;
 
+use crate::buffers::Buffers;
 use crate::fs::{Disk, OpenMode};
 use crate::limits::MAX_PART_BYTES;
 use crate::model::{FileId, Part};
@@ -105,6 +106,7 @@ pub struct Parts {
     /// Held while a name comes or goes, so that each part counts once.
     naming: Mutex<()>,
     bytes: AtomicU64,
+    buffers: Buffers,
 }
 
 impl Parts {
@@ -122,7 +124,8 @@ impl Parts {
                 bytes += PartName::parse(&name).map_or(0, |name| name.space());
             }
         }
-        Ok(Self { disk, drafts: AtomicU64::new(0), naming: Mutex::new(()), bytes: bytes.into() })
+        let (drafts, naming, buffers) = Default::default();
+        Ok(Self { disk, drafts, naming, bytes: bytes.into(), buffers })
     }
 
     /// About how much disk space they take, in bytes.
@@ -171,11 +174,11 @@ impl Parts {
     /// Reads a part, and verifies its checksum.
     pub fn read(&self, name: PartName, part: &Part) -> Found {
         let read = self.disk.open(&name.path(), OpenMode::Existing).and_then(|file| {
-            let mut bytes = vec![0; part.len.min(MAX_PART_BYTES) as usize];
-            file.read_at(0, &mut bytes).map(|()| bytes)
+            self.buffers
+                .filled(part.len.min(MAX_PART_BYTES) as usize, |bytes| file.read_at(0, bytes))
         });
         match read {
-            Ok(bytes) if part.matches(&bytes) => Found::Intact(bytes.into()),
+            Ok(bytes) if part.matches(&bytes) => Found::Intact(bytes),
             Err(why) if why.kind() == ErrorKind::NotFound => Found::Missing,
             _ => Found::Corrupt,
         }

@@ -1,0 +1,84 @@
+//! Buffers for the parts of files, which are used again.
+//!
+//! One thread reads a part, and another drops it. The allocator takes such memory back only after about a hundred more
+//! large allocations of the first thread, so without reuse one long download leaves hundreds of MiB behind.
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use crate::limits::MAX_PART_BYTES;
+
+/// Buffers that are kept while nobody uses them.
+const MAX_SPARE: usize = 8;
+/// Fewer bytes get an allocation of their own.
+const LEAST_BYTES: usize = 64 * 1024;
+
+/// The spare buffers.
+#[derive(Debug, Default)]
+pub(crate) struct Buffers(Arc<Mutex<Vec<Vec<u8>>>>);
+
+struct Lent(Vec<u8>, Buffers);
+
+impl Buffers {
+    /// So many bytes, all of which `fill` must write.
+    pub(crate) fn filled(
+        &self,
+        len: usize,
+        fill: impl FnOnce(&mut [u8]) -> io::Result<()>,
+    ) -> io::Result<Bytes> {
+        if len < LEAST_BYTES {
+            let mut bytes = vec![0; len];
+            return fill(&mut bytes).map(|()| bytes.into());
+        }
+        let spare = self.0.lock().pop();
+        let buffer = spare.unwrap_or_else(|| Vec::with_capacity(MAX_PART_BYTES as usize));
+        let mut lent = Lent(buffer, Self(Arc::clone(&self.0)));
+        lent.0.resize(len, 0);
+        fill(&mut lent.0).map(|()| Bytes::from_owner(lent))
+    }
+}
+
+impl AsRef<[u8]> for Lent {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
+}
+
+impl Drop for Lent {
+    fn drop(&mut self) {
+        let mut spare = self.1.0.lock();
+        if spare.len() < MAX_SPARE {
+            spare.push(std::mem::take(&mut self.0));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn filled(buffers: &Buffers, len: usize, byte: u8) -> Bytes {
+        let fill = |bytes: &mut [u8]| {
+            bytes.fill(byte);
+            Ok(())
+        };
+        buffers.filled(len, fill).unwrap()
+    }
+
+    #[test]
+    fn a_buffer_is_used_again_only_after_its_last_slice_and_few_are_kept() {
+        let buffers = Buffers::default();
+        let slice = filled(&buffers, 2 * LEAST_BYTES, 1).slice(..3);
+        let other = filled(&buffers, LEAST_BYTES, 2);
+        assert_eq!((&slice[..], other[0]), (&[1; 3][..], 2));
+        let address = slice.as_ptr();
+        drop(slice);
+        let again = filled(&buffers, LEAST_BYTES, 3);
+        assert_eq!((again.as_ptr(), &again[..]), (address, &[3; LEAST_BYTES][..]));
+        drop(Vec::from_iter((0..20).map(|_| filled(&buffers, LEAST_BYTES, 4))));
+        assert_eq!(buffers.0.lock().len(), MAX_SPARE);
+    }
+}
