@@ -8,6 +8,8 @@ import { Description } from '../api/description.js'
 const GOLDEN = new URL('../../protocol/tests/golden/', import.meta.url)
 /** The route refuses these: they concern a device or a connection. */
 const OF_DEVICES = ['connect', 'ack', 'ping', 'set_push', 'presence']
+/** These have no golden file: `protocol/tests/it/added.rs` pins their fields. */
+const ADDED = ['join', 'report', 'signal', 'append', 'partial']
 
 const api = new Description(
   JSON.parse(readFileSync(new URL('../../docs/reference/openapi.json', import.meta.url), 'utf8')),
@@ -33,7 +35,7 @@ function assertDescribes(schema, value, name) {
 }
 
 test('every operation that a back end may ask for is described with all its fields', () => {
-  const asked = new Set()
+  const asked = new Set(ADDED)
   for (const { envelope } of golden('request_')) {
     const [[operation, fields]] = Object.entries(envelope)
     if (OF_DEVICES.includes(operation)) continue
