@@ -8,7 +8,7 @@ export class Phone {
   store = new MemoryStore()
   /** A stalled network delivers requests, but holds back what the node says. @type {'up' | 'stalled' | 'down'} */
   network = 'up'
-  /** Sees each request that leaves. @type {(request: Record<string, any>) => void} */
+  /** Sees each request, and when its connection began. @type {(request: Record<string, any>, since: number) => void} */
   onrequest = () => {}
   /** @type {Set<NodeWebSocket>} */
   #sockets = new Set()
@@ -20,6 +20,8 @@ export class Phone {
     const phone = this
     /** @type {any} */
     const WebSocket = class extends NodeWebSocket {
+      #since = Date.now()
+
       /** @param {string} url @param {string} protocol */
       constructor(url, protocol) {
         if (phone.network === 'down') throw new Error('no network')
@@ -34,7 +36,7 @@ export class Phone {
 
       /** @override @param {string} text */
       send(text) {
-        phone.onrequest(JSON.parse(text))
+        phone.onrequest(JSON.parse(text), this.#since)
         super.send(text)
       }
     }

@@ -96,9 +96,11 @@ export class Scenario {
   /** The same device without its store, or another one. @param {string} device */
   #newPhone(device = randomUUID()) {
     this.#phone = new Phone({ nodes: this.cluster.addresses, token: this.#token, device })
-    this.#phone.onrequest = (request) => {
+    this.#phone.onrequest = (request, since) => {
       const meant = this.#meant.get(target(request) ?? '')
       const { from, to } = this.#lost
+      // The phone may not have noticed yet that the node of this connection was killed.
+      if (since < to) return
       if (meant?.every((at_ms) => from < at_ms && at_ms < to)) this.#misdirected.push(JSON.stringify(request))
     }
   }
