@@ -47,7 +47,7 @@ test('a customer, the bot and an agent talk about an order', { timeout: 180_000 
   }
   const serves = () => until('the desk serves', () => fetch(DESK).catch(() => undefined))
   start('venv/bin/python', 'bot.py')
-  const server = start('node', 'server.js')
+  const server = start(process.execPath, 'server.js')
   await serves()
 
   /** @type {Error[]} */
@@ -93,7 +93,7 @@ test('a customer, the bot and an agent talk about an order', { timeout: 180_000 
   // A restart loses nothing, since the server keeps nothing.
   server.kill('SIGKILL')
   await once(server, 'exit')
-  start('node', 'server.js')
+  start(process.execPath, 'server.js')
   await serves()
   const post = async (/** @type {string} */ call) =>
     (await fetch(`${DESK}/api/${call}`, { method: 'POST' })).status

@@ -118,7 +118,7 @@ test("the README's first program works as it stands", async (test) => {
   mkdirSync(join(project, 'node_modules'))
   symlinkSync(SDK, join(project, 'node_modules/roost-im'))
   writeFileSync(join(project, 'chat.mjs'), program.replace('127.0.0.1:7070', cluster.addresses[0]))
-  const alice = spawn('node', ['chat.mjs'], {
+  const alice = spawn(process.execPath, ['chat.mjs'], {
     cwd: project,
     env: { ...process.env, ROOST_TOKEN: cluster.token('alice') },
     stdio: ['ignore', 'pipe', 'inherit'],
