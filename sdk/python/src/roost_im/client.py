@@ -196,7 +196,7 @@ class AsyncClient(Operations, AsyncFiles):
     def stopped(self, error: RoostError) -> None:
         """See `link.Session`."""
         self._inbox.stop(error)
-        self._notices.stop(error)
+        self._notices.waiting.stop()
         self._live.stop()
 
     async def _watch_again(self) -> None:
@@ -292,7 +292,7 @@ class AsyncClient(Operations, AsyncFiles):
 
     def notices(self) -> AsyncIterator[Notice]:
         """Who types, and which devices of watched users come and go."""
-        return self._notices.follow()
+        return self._notices.waiting.read()
 
     def signals(self) -> AsyncIterator[Signal]:
         """The signals that members send while this device is connected."""

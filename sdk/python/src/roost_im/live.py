@@ -3,50 +3,20 @@
 from __future__ import annotations
 
 import asyncio
-from collections import Counter, deque
-from collections.abc import AsyncGenerator, AsyncIterator, Iterable
-from typing import Generic, TypeVar
+from collections import Counter
+from collections.abc import AsyncGenerator, Iterable
 
 from roost_im.items import Piece, ProfileChange, Signal
 from roost_im.link import Link
+from roost_im.mailbox import Mailbox
 from roost_im.model import Json, Profile
 from roost_im.operations import read_profiles
-
-T = TypeVar("T")
 
 # A reader that falls further behind misses the oldest.
 KEPT = 1000
 KEPT_PIECES = 256
 # Without a piece for this long, the text is read: large conversations get no pieces.
 POLL_S = 3.0
-
-
-class Mailbox(Generic[T]):
-    """The pushes of one kind that have not been read."""
-
-    def __init__(self, size: int) -> None:
-        self._waiting: deque[T] = deque(maxlen=size)
-        self._news = asyncio.Event()
-        self._stopped = False
-
-    def put(self, push: T) -> None:
-        """Keeps a push for the reader."""
-        self._waiting.append(push)
-        self._news.set()
-
-    def stop(self) -> None:
-        """Nothing comes any more."""
-        self._stopped = True
-        self._news.set()
-
-    async def read(self) -> AsyncIterator[T]:
-        """Each push as it comes."""
-        while self._waiting or not self._stopped:
-            if self._waiting:
-                yield self._waiting.popleft()
-            else:
-                self._news.clear()
-                await self._news.wait()
 
 
 class Live:

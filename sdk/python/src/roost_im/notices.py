@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections import deque
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import Iterable
 
-from roost_im.errors import RoostError
 from roost_im.items import Notice, Presence, parse_notice
 from roost_im.link import Link
+from roost_im.mailbox import Mailbox
 from roost_im.model import Json, Online
 
 # Who does not read misses the oldest.
@@ -26,9 +24,7 @@ class Notices:
         self._link = link
         self._watched: list[str] = []
         self._online: set[tuple[str, str]] = set()
-        self._waiting: deque[Notice] = deque(maxlen=KEPT)
-        self._news = asyncio.Event()
-        self._error: RoostError | None = None
+        self.waiting: Mailbox[Notice] = Mailbox(KEPT)
 
     async def watch(self, users: Iterable[str]) -> Devices:
         """Who of them is online; from now on, changes are told."""
@@ -75,20 +71,4 @@ class Notices:
         if isinstance(notice, Presence):
             one = (notice.user, notice.device)
             (self._online.add if notice.online else self._online.discard)(one)
-        self._waiting.append(notice)
-        self._news.set()
-
-    def stop(self, error: RoostError) -> None:
-        """Nothing comes any more."""
-        self._error = error
-        self._news.set()
-
-    async def follow(self) -> AsyncIterator[Notice]:
-        """Each notice as it comes."""
-        while True:
-            while self._waiting:
-                yield self._waiting.popleft()
-            if self._error is not None:
-                return
-            self._news.clear()
-            await self._news.wait()
+        self.waiting.put(notice)
