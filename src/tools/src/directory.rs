@@ -11,7 +11,6 @@ use serde_json::Value;
 use super::api::path_segment;
 use super::output::{aligned, json_line, name, note, say, time};
 use super::target::Target;
-use super::webhook::ask;
 
 /// What all lists take.
 #[derive(Debug, Args)]
@@ -41,11 +40,9 @@ impl Listing {
         let (api, mut entries, mut after) = (self.target.api()?, Vec::new(), Some(String::new()));
         while let Some(place) = after.as_ref().filter(|_| entries.len() < self.limit) {
             let limit = (self.limit - entries.len()).min(roost_storage::limits::MAX_PAGE);
-            let page = ask(&api, Method::GET, &format!("{path}?limit={limit}{query}{place}"), None)
-                .await?;
             // Untyped, so that fields of newer nodes are printed too.
             let page: Value =
-                serde_json::from_slice(&page).context("invalid response from the node")?;
+                api.fetch(Method::GET, &format!("{path}?limit={limit}{query}{place}")).await?;
             entries.extend(page[field].as_array().into_iter().flatten().cloned());
             after = match &page["next"] {
                 Value::Null => None,
@@ -154,9 +151,7 @@ pub(crate) struct Presence {
 impl Presence {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let path = format!("/v1/users/{}/presence", path_segment(self.user.as_str()));
-        let found = ask(&self.target.api()?, Method::GET, &path, None).await?;
-        let found: UserPresence =
-            serde_json::from_slice(&found).context("invalid response from the node")?;
+        let found: UserPresence = self.target.api()?.fetch(Method::GET, &path).await?;
         if self.json {
             return json_line(&found);
         }

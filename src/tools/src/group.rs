@@ -297,9 +297,7 @@ async fn create_keyed(
         data: Default::default(),
         terms,
     };
-    let made =
-        ask(&api, Method::POST, "/v1/conversations", Some(serde_json::json!(wanted))).await?;
-    Ok(serde_json::from_slice(&made)?)
+    api.submit(Method::POST, "/v1/conversations", &wanted).await
 }
 
 impl Join {

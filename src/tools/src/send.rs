@@ -23,7 +23,6 @@ use super::files::Outgoing;
 use super::output::{json_line, name, note, say, time};
 use super::streaming;
 use super::target::{Actor, dashed};
-use super::webhook::ask;
 
 /// Send a message
 ///
@@ -145,8 +144,7 @@ impl Send {
             ..NewMessage::default()
         };
         let path = messages_path(conversation.as_str());
-        let sent = ask(&api, Method::POST, &path, Some(serde_json::json!(wanted))).await?;
-        serde_json::from_slice(&sent).context("invalid response from the node")
+        api.submit(Method::POST, &path, &wanted).await
     }
 
     /// Uploads the files. Their client IDs follow from the message's, so a repeated command resumes or finds them.
