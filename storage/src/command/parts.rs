@@ -20,6 +20,16 @@ pub enum Actor {
     Admin,
 }
 
+impl Actor {
+    /// The user who acts; `None` for a back end.
+    pub fn user(&self) -> Option<&UserId> {
+        match self {
+            Self::User(user) => Some(user),
+            Self::Admin => None,
+        }
+    }
+}
+
 /// Takes bytes over by one copy. They must not share what they are read from: a message in memory would
 /// keep the whole entry there that it came with.
 pub(crate) fn copied<'de, D: Deserializer<'de>>(from: D) -> Result<Bytes, D::Error> {

@@ -4,6 +4,7 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
 use super::{ConversationId, Message, UserId};
+use crate::limits::REPORT_KEPT_MS;
 
 /// What a report is about.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,4 +30,11 @@ pub struct Report {
     pub reason: CompactString,
     /// A copy of the reported message, without mentions, reactions and lifetime. It names files, and does not hold them.
     pub message: Option<(ConversationId, Message)>,
+}
+
+impl Report {
+    /// Whether it has been open for too long at `now_ms`.
+    pub(crate) fn has_expired(&self, now_ms: u64) -> bool {
+        self.at_ms.saturating_add(REPORT_KEPT_MS) <= now_ms
+    }
 }

@@ -3,9 +3,9 @@
 use roost_api::filter::FilterKind as Kind;
 use roost_protocol::{Attachment, ErrorBody};
 use roost_storage::command::{
-    Actor, Amendment, Command, Creation, Description, Relating, Revision, Target, Wanted,
+    Amendment, Command, Creation, Description, Relating, Revision, Target, Wanted,
 };
-use roost_storage::model::{ConversationId, Extras, Files, Message, Progress, Tone, UserId};
+use roost_storage::model::{ConversationId, Extras, Files, Message, Progress, Tone};
 use roost_storage::note::About;
 use serde_json::{Value, json};
 
@@ -125,7 +125,7 @@ pub(super) fn question(kind: Kind, command: &Command, files: &[Attachment]) -> V
         Command::Amend(amendment) => {
             let Amendment { actor, conversation, seq, client_id, body, data, .. } = &**amendment;
             let mut told = json!({
-                "sender": user_of(actor), "client_id": client_id, "conversation": conversation, "seq": seq,
+                "sender": actor.user(), "client_id": client_id, "conversation": conversation, "seq": seq,
                 "data": data,
             });
             if let Some((field, body)) = body.as_deref().map(body_field) {
@@ -136,7 +136,7 @@ pub(super) fn question(kind: Kind, command: &Command, files: &[Attachment]) -> V
         Command::Describe { actor, conversation, wanted, .. } => {
             let Description { name, picture, data, terms: _ } = wanted;
             json!({
-                "sender": user_of(actor), "conversation": conversation, "name": name, "picture": picture,
+                "sender": actor.user(), "conversation": conversation, "name": name, "picture": picture,
                 "data": data,
             })
         }
@@ -164,13 +164,6 @@ pub(super) fn question(kind: Kind, command: &Command, files: &[Attachment]) -> V
         fields.retain(|_, value| !value.is_null());
     }
     told
-}
-
-fn user_of(actor: &Actor) -> Option<&UserId> {
-    match actor {
-        Actor::User(user) => Some(user),
-        Actor::Admin => None,
-    }
 }
 
 /// The question about the text that a streaming message would have with its next piece.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use compact_str::CompactString;
 
 use super::describe::check_data;
-use super::permit::{acting, check_visible, permit};
+use super::permit::{check_visible, permit};
 use super::revise::shown;
 use super::{check_size, note};
 use crate::Fault;
@@ -40,7 +40,7 @@ pub(super) fn amend(tx: &mut Tx<'_>, wanted: Amendment) -> Result<Reply, Refusal
         Admission::Before(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
-    let user = acting(&actor);
+    let user = actor.user();
     let (head, role) = permit(tx, user, &conversation, Act::Edit)?;
     let old = shown(tx, &conversation, &head, seq)?;
     check_visible(tx, user, (&conversation, &head), seq)?;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use compact_str::CompactString;
 
 use super::members::{forbidden, tell_members};
-use super::permit::{acting, check_visible, permit};
+use super::permit::{check_visible, permit};
 use super::revise::shown;
 use super::{check_size, directory, holding, note};
 use crate::codec;
@@ -40,12 +40,12 @@ pub(super) fn describe(
     )?;
     data.as_ref().map_or(Ok(()), check_data)?;
     let act = if terms == Terms::default() { Act::Describe } else { Act::SetTerms };
-    permit(tx, acting(actor), conversation, act)?;
+    permit(tx, actor.user(), conversation, act)?;
     let known = tx.card(conversation)?;
     let mut shown = Card { version: known.version + 1, ..known.clone() };
     let key = keys::conversation_picture(conversation);
     let file = picture.as_deref().filter(|_| tx.ledger.state.since(9)).map(FileId::of_picture);
-    holding::check_picture(tx, acting(actor), &key, file.flatten())?;
+    holding::check_picture(tx, actor.user(), &key, file.flatten())?;
     if let Some(picture) = picture {
         shown.picture = Some(picture).filter(|url| !url.is_empty());
     }
@@ -89,7 +89,7 @@ pub(super) fn set_role(
     role: Role,
 ) -> Result<Reply, Refusal> {
     tx.ledger.state.require(4)?;
-    permit(tx, acting(actor), conversation, Act::SetRole)?;
+    permit(tx, actor.user(), conversation, Act::SetRole)?;
     let known = tx.require_membership(user, conversation)?.role;
     if known == role || (known, role) == (Role::Muted, Role::Member) {
         return Ok(Reply::Done);
@@ -123,8 +123,8 @@ pub(super) fn pin(
     on: bool,
 ) -> Result<Reply, Refusal> {
     tx.ledger.state.require(4)?;
-    let (head, _) = permit(tx, acting(actor), conversation, Act::Pin)?;
-    check_visible(tx, acting(actor), (conversation, &head), seq)?;
+    let (head, _) = permit(tx, actor.user(), conversation, Act::Pin)?;
+    check_visible(tx, actor.user(), (conversation, &head), seq)?;
     let mut card = tx.card(conversation)?;
     if on {
         drop(shown(tx, conversation, &head, seq)?);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::erase::check_there;
-use super::permit::{acting, moment, permit};
+use super::permit::{moment, permit};
 use super::relate::check_welcome;
 use super::release::check_crowd;
 use super::{check_size, note};
@@ -33,7 +33,7 @@ pub(super) fn add(
     users: Vec<UserId>,
 ) -> Result<Reply, Refusal> {
     check_size("members in one command", users.len(), MAX_MEMBERS_PER_COMMAND)?;
-    let (head, _) = permit(tx, acting(actor), conversation, Act::Add)?;
+    let (head, _) = permit(tx, actor.user(), conversation, Act::Add)?;
     let mut new = BTreeSet::new();
     for user in users {
         if tx.membership(&user, conversation)?.is_none() {
@@ -155,7 +155,7 @@ pub(super) fn remove(
     {
         return leave(tx, user, conversation);
     }
-    let (_, own) = permit(tx, acting(actor), conversation, Act::Remove)?;
+    let (_, own) = permit(tx, actor.user(), conversation, Act::Remove)?;
     let mut gone = BTreeSet::new();
     for user in users {
         if let Some(membership) = tx.membership(&user, conversation)? {

@@ -1,20 +1,12 @@
 //! The handlers' way to the [table of rights](crate::store::rights), at the time and under the rules of their entry.
 
-use crate::command::{Actor, Rejection};
+use crate::command::Rejection;
 use crate::model::{ConversationId, Role, UserId};
 use crate::store::rights::{Act, Moment, Rights as _};
 use crate::store::tx::{Head, Refusal, Tx};
 
 pub(super) fn moment(tx: &Tx<'_>) -> Moment {
     Moment { now_ms: tx.now_ms(), is_seventh: tx.ledger.state.since(7) }
-}
-
-/// The user who acts; `None` for a back end.
-pub(super) fn acting(actor: &Actor) -> Option<&UserId> {
-    match actor {
-        Actor::User(user) => Some(user),
-        Actor::Admin => None,
-    }
 }
 
 /// Lets a user, or without one a back end, do something in a conversation; returns the conversation and their role.

@@ -1,7 +1,7 @@
 //! How long conversations keep their messages, and the messages that nobody needs any more.
 
 use super::describe::tell;
-use super::permit::{acting, permit};
+use super::permit::permit;
 use super::{check_size, check_ttl, holding, note, threads};
 use crate::command::{Actor, Rejection, Reply};
 use crate::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, RELEASED_PER_COMMAND};
@@ -23,7 +23,7 @@ pub(super) fn retain(
 ) -> Result<Reply, Refusal> {
     tx.ledger.state.require(5)?;
     check_ttl(retention.ttl_ms())?;
-    permit(tx, acting(actor), conversation, Act::SetRetention)?;
+    permit(tx, actor.user(), conversation, Act::SetRetention)?;
     check_crowd(retention, tx.crowd(conversation)?.len())?;
     let place = tx.conversation_slot(conversation)?;
     let mut record = tx.hot.active.conversations[place].record.clone();

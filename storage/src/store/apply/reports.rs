@@ -7,7 +7,7 @@ use super::permit::check_visible;
 use super::revise::shown;
 use super::{check_size, note};
 use crate::command::{Fingerprint, Rejection, Reply};
-use crate::limits::{MAX_OPEN_REPORTS, MAX_REASON_BYTES, REPORT_KEPT_MS, REPORTS_PER_STEP};
+use crate::limits::{MAX_OPEN_REPORTS, MAX_REASON_BYTES, REPORTS_PER_STEP};
 use crate::model::{Message, Replies, Report, Reported, UserId};
 use crate::store::lookup::Lookup as _;
 use crate::store::query::notes::Noted as _;
@@ -86,7 +86,7 @@ pub(super) fn expire(tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
     let now_ms = tx.ledger.state.settled_ms();
     for (_, note) in tx.notes_after(keys::all_reports(), &[], REPORTS_PER_STEP)? {
         let report: Report = records::record("a report", &note)?;
-        if report.at_ms.saturating_add(REPORT_KEPT_MS) <= now_ms {
+        if report.has_expired(now_ms) {
             remove(tx, &report)?;
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::members::{check_told, part};
-use super::permit::{acting, permit};
+use super::permit::permit;
 use super::{check_size, erase, note, traces};
 use crate::command::{Actor, Rejection, Reply, Restraint};
 use crate::limits::MAX_BANNED;
@@ -25,7 +25,7 @@ pub(super) fn restrain(
     wanted: Restraint,
 ) -> Result<Reply, Refusal> {
     tx.ledger.state.require(4)?;
-    permit(tx, acting(actor), conversation, Act::Restrain)?;
+    permit(tx, actor.user(), conversation, Act::Restrain)?;
     let role = tx.membership(user, conversation)?.map(|membership| membership.role);
     permit_restraint(role)?;
     match (wanted, role) {

@@ -2,13 +2,13 @@
 
 use super::note;
 use super::revise::shown;
+use crate::Fault;
 use crate::command::Rejection;
 use crate::model::{ConversationId, Extras, Message, Progress, Replies, Retention, UserId};
 use crate::store::keys;
 use crate::store::lookup::Lookup as _;
 use crate::store::rights::Rights as _;
 use crate::store::tx::{Head, Refusal, Tx};
-use crate::{Fault, codec};
 
 /// Refuses what only the store says of a message.
 pub(super) fn check_asked(extras: &Extras) -> Result<(), Rejection> {
@@ -77,8 +77,7 @@ impl Noted {
             note::put_value(tx, keys::streaming(conversation, seq), is_there.then_some(&at_ms))?;
         }
         let Some(root) = root else { return Ok(()) };
-        let value = is_there.then(|| codec::encode(&ends_ms).into());
-        note::put(tx, keys::reply(conversation, root, seq), value)?;
+        note::put_value(tx, keys::reply(conversation, root, seq), is_there.then_some(&ends_ms))?;
         if let Some(ends_ms) = ends_ms {
             let key = keys::reply_end(conversation, root, ends_ms, seq);
             note::put_value(tx, key, is_there.then_some(&ends_ms))?;

@@ -4,7 +4,7 @@ use super::View;
 use super::notes::Noted as _;
 use crate::Fault;
 use crate::command::Command;
-use crate::limits::{MAX_OPEN_REPORTS, REPORT_KEPT_MS};
+use crate::limits::MAX_OPEN_REPORTS;
 use crate::model::{Report, UserId};
 use crate::store::lookup::Lookup as _;
 use crate::store::{keys, records};
@@ -41,7 +41,7 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn expired_reports(&self, now_ms: u64) -> Result<Option<Command>, Fault> {
-        let is_due = |report: &Report| report.at_ms.saturating_add(REPORT_KEPT_MS) <= now_ms;
+        let is_due = |report: &Report| report.has_expired(now_ms);
         Ok(self.reports(0, 1)?.pop().filter(is_due).map(|_| Command::ExpireReports))
     }
 }
