@@ -110,7 +110,8 @@ impl TestNode {
             peer_latency: roost_cluster::Timing::default(),
             avoid_leading: false,
             keys: None,
-            engine: Some(EngineKind::Sled),
+            // All sled databases in a process share one lock: one node's checkpoint would block every other test's reads.
+            engine: std::env::var_os("ROOST_TEST_SLED").map(|_| EngineKind::Sled),
             verify_store: None,
             max_connections: None,
             memory: roost::config::MemoryBudget::default(),

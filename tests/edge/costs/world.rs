@@ -79,7 +79,9 @@ impl World {
         let paused = json!({ "kinds": ["push"], "paused": true });
         let push = Hook::set(&node, "push", paused, |_| (200, String::new())).await;
         let oldest_event = node.administer("GET", "/v1/events", None).await["next"].take();
-        let client = reqwest::Client::builder().tls_built_in_root_certs(false).timeout(PATIENCE);
+        // An export may take long, while it makes progress.
+        let client =
+            reqwest::Client::builder().tls_built_in_root_certs(false).read_timeout(PATIENCE);
         let mut world = Self {
             variables: [("oldest_event", oldest_event), ("url", push.url.clone().into())].into(),
             session: connect(&node, "desk").await.0,
