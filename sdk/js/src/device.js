@@ -295,6 +295,7 @@ export class Device {
   /** @param {Changes} changes */
   #merge(changes) {
     this.hearer.changed(changes)
+    if (changes.messages) this.#sync?.purger.note(changes.messages)
     if (changes.outbox) this.#sync?.outbox.pump()
     this.#sync?.adjust()
   }

@@ -8,7 +8,7 @@ import { closed, RoostError } from './errors.js'
 import { keptTo } from './items.js'
 import { bytesOf, entry, PAGE_BYTES, Pages } from './key-value-pages.js'
 import { find, merged } from './list.js'
-import { hasExpired } from './review.js'
+import { isPurged } from './review.js'
 
 /**
  * @typedef {import('./key-value-pages.js').Edits} Edits
@@ -206,7 +206,7 @@ export class KeyValueStore {
         last: row.last ?? this.#messages.get(row.id)?.find(({ seq }) => seq === last) ?? null,
       })
     }
-    const expired = messages.filter((message) => hasExpired(message, now))
+    const expired = messages.filter((message) => isPurged(message, this.#rows.get(message.conversation), now))
     return new Map(expired.map((message) => [messageKey(message), undefined]))
   }
 

@@ -43,6 +43,15 @@ export const hasExpired = (message, now) => (message?.expires_at_ms ?? Infinity)
 export const follows = ({ at_ms, expires_at_ms = Infinity }, retention) =>
   expires_at_ms === at_ms + lifetime(retention)
 
+/**
+ * Whether a stored message is to be deleted. The 30 days of `until_delivered` limit only the server's copy.
+ * @param {Message} message @param {Conversation | undefined} row @param {number} now a time that the cluster has reached
+ */
+export function isPurged(message, row, now) {
+  const isKept = row && message.seq <= keptTo(row) && typeof row.retention !== 'object'
+  return hasExpired(message, now) && !(isKept && follows(message, 'until_delivered'))
+}
+
 /** When a conversation needs its next review, in the server's time. @param {Conversation} row */
 export function reviewAt(row) {
   if (row.review || (row.unread && !row.ends_known)) return 0

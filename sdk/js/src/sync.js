@@ -11,6 +11,7 @@ import { isSkipped, readBy, readUpTo, runs, takeOver } from './items.js'
 import * as lookups from './lookups.js'
 import { AFTER_RESTORE, isUnsafe, Outbox } from './outbox.js'
 import { PATIENCE } from './pulse.js'
+import { Purger } from './purger.js'
 import { isRankedBy, ranked } from './review.js'
 import { Reviewer } from './reviewer.js'
 import { Watches } from './watches.js'
@@ -89,6 +90,7 @@ export class Sync {
     this.state = parts.state
     this.outbox = new Outbox(parts.state, parts.commit)
     this.#reviewer = new Reviewer(parts)
+    this.purger = new Purger(parts)
   }
 
   // What tabs ask for
@@ -249,6 +251,7 @@ export class Sync {
   stop() {
     this.#running = false
     this.#reviewer.stop()
+    this.purger.use()
     this.#leave()
     this.#calls.close()
     this.#wake()
@@ -312,6 +315,7 @@ export class Sync {
       this.#connection = this.#watches = undefined
       this.#calls.use()
       this.outbox.use()
+      this.purger.use()
       connection.end()
       this.#inbox = []
       await this.#taking
@@ -445,7 +449,17 @@ export class Sync {
     const settled = this.#sent.splice(0).filter((place) => this.state.outbox.has(place))
     if (settled.length) await this.parts.commit(() => ({ settled }))
     if (connection === this.#connection) this.outbox.use(connection)
+    if (!connection.why) this.purger.use(() => this.#time(connection))
     await this.#reviewer.review(connection)
+  }
+
+  /** A node's time, once the items before it are stored: they may extend a retention. @param {Connection} connection @returns {Promise<number>} */
+  async #time(connection) {
+    const { server_time_ms } = await connection.request('ping')
+    this.parts.tokens.ahead_ms = server_time_ms - Date.now()
+    await this.#taking
+    if (connection.why) throw connection.why
+    return server_time_ms
   }
 
   #planReview() {

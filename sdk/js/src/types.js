@@ -226,7 +226,7 @@
  * @property {string[]} [gone] conversations that this user has left
  * @property {string[]} [reloaded] conversations whose stored messages were dropped, to be read again
  * @property {Message[]} [messages]
- * @property {{ conversation: string, seq: number }[]} [recalled]
+ * @property {{ conversation: string, seq: number }[]} [recalled] messages to delete, also expired ones
  * @property {Outgoing[]} [outbox]
  * @property {number[]} [settled] places in the outbox that are free again
  * @property {Item[]} [items] what brought this about

@@ -301,6 +301,19 @@ test('recalled and expired messages leave the storage', async () => {
   assert.deepEqual(['a:1:', 'a:2:', 'a:3:'].map(has), [false, false, true])
 })
 
+test('a start keeps `until_delivered` messages past the 30 days of the server', async () => {
+  const disk = new Disk()
+  const { store } = await open(disk)
+  const end = 1 + 30 * 86_400_000
+  const messages = [
+    { ...message('a', 1), expires_at_ms: end },
+    { ...message('a', 2), at_ms: end },
+  ]
+  await store.commit({ ...arrival('a', 1, 2, { retention: 'until_delivered' }), messages })
+  await open(disk)
+  assert.deepEqual(await (await restart(disk)).store.page('a', Infinity, 9), messages)
+})
+
 test("a second store takes over after the first one's writes, and a logout removes only its user's keys", async () => {
   const disk = new Disk()
   disk.setItem('settings', 'dark')

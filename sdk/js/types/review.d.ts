@@ -7,6 +7,11 @@ export declare const differ: (a?: Retention, b?: Retention) => boolean;
 export declare const hasExpired: (message: Message | null, now: number) => boolean;
 /** Whether a message ends when this retention says so. @param {Message} message @param {Retention} [retention] */
 export declare const follows: ({ at_ms, expires_at_ms }: Message, retention?: Retention) => boolean;
+/**
+ * Whether a stored message is to be deleted. The 30 days of `until_delivered` limit only the server's copy.
+ * @param {Message} message @param {Conversation | undefined} row @param {number} now a time that the cluster has reached
+ */
+export declare function isPurged(message: Message, row: Conversation | undefined, now: number): boolean;
 /** When a conversation needs its next review, in the server's time. @param {Conversation} row */
 export declare function reviewAt(row: Conversation): number;
 /**

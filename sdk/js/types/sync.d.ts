@@ -1,4 +1,5 @@
 import { Outbox } from './outbox.js';
+import { Purger } from './purger.js';
 export type RoostError = import('./errors.js').RoostError;
 export type Changes = import('./types.js').Changes;
 export type Conversation = import('./types.js').Conversation;
@@ -22,6 +23,7 @@ export declare class Sync {
     };
     state: import("./state.js").State;
     outbox: Outbox;
+    purger: Purger;
     /** @type {Status} */
     status: Status;
     /**

@@ -456,6 +456,9 @@ export type Changes = {
      */
     reloaded?: string[];
     messages?: Message[];
+    /**
+     * messages to delete, also expired ones
+     */
     recalled?: {
         conversation: string;
         seq: number;
@@ -732,7 +735,7 @@ export type Stored = {
  * @property {string[]} [gone] conversations that this user has left
  * @property {string[]} [reloaded] conversations whose stored messages were dropped, to be read again
  * @property {Message[]} [messages]
- * @property {{ conversation: string, seq: number }[]} [recalled]
+ * @property {{ conversation: string, seq: number }[]} [recalled] messages to delete, also expired ones
  * @property {Outgoing[]} [outbox]
  * @property {number[]} [settled] places in the outbox that are free again
  * @property {Item[]} [items] what brought this about

@@ -1,0 +1,114 @@
+// Deletes expired messages from any store, through its `page` and `commit`.
+//
+// The device's clock only decides when to look. What is deleted depends on a time that a node has told.
+
+import { isPurged } from './review.js'
+
+/** Sequences that are read together. */
+const BLOCK = 200
+/** The least wait before a purge, in milliseconds, so that one serves many messages. */
+const PAUSE_MS = 1_000
+
+export class Purger {
+  /** The earliest expiry in each block that has one. @type {Map<string, { id: string, before: number, end: number }>} */
+  #blocks = new Map()
+  /** When the next purge is due, in the server's time. */
+  #next = 0
+  /** Whether what earlier clients stored has been noted. */
+  #isScanned = false
+  #isBusy = false
+  /** @type {(() => Promise<number>) | undefined} */
+  #clock
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer
+
+  /** @param {Pick<import('./sync.js').Sync['parts'], 'state' | 'tokens' | 'page' | 'commit'>} parts */
+  constructor(parts) {
+    this.parts = parts
+  }
+
+  /** Starts, or stops without a clock. @param {() => Promise<number>} [clock] asks a node for its time */
+  use(clock) {
+    if (clock && this.#clock) return
+    this.#clock = clock
+    this.#plan()
+  }
+
+  /** @param {import('./types.js').Message[]} messages that are stored */
+  note(messages) {
+    const next = this.#next
+    for (const message of messages) {
+      const { conversation: id, seq, expires_at_ms: end } = message
+      if (!end || !isPurged(message, this.parts.state.conversations.get(id), end)) continue
+      const before = seq - (seq % BLOCK) + BLOCK
+      const key = `${id} ${before}`
+      if (end < (this.#blocks.get(key)?.end ?? Infinity)) this.#blocks.set(key, { id, before, end })
+      this.#next = Math.min(this.#next, end)
+    }
+    if (this.#next < next) this.#plan()
+  }
+
+  get #wait() {
+    return this.#next - Date.now() - this.parts.tokens.ahead_ms
+  }
+
+  /** @param {number} [pause] */
+  #plan(pause = PAUSE_MS) {
+    clearTimeout(this.#timer)
+    if (!this.#clock || this.#isBusy || this.#next === Infinity) return
+    this.#timer = setTimeout(() => this.run(), Math.min(Math.max(this.#wait, pause), 2 ** 30))
+  }
+
+  /** Purges what is due, and plans the next purge. */
+  async run() {
+    this.#isBusy = true
+    try {
+      if (!this.#isScanned) await this.#scan()
+      this.#findNext()
+      if (this.#clock && this.#wait <= 0) await this.#purge(await this.#clock())
+      this.#findNext()
+    } catch {
+      this.#next = 0
+    }
+    this.#isBusy = false
+    this.#plan(this.#next ? PAUSE_MS : 30 * PAUSE_MS)
+  }
+
+  #findNext() {
+    this.#next = this.#isScanned ? Infinity : 0
+    for (const { end } of this.#blocks.values()) this.#next = Math.min(this.#next, end)
+  }
+
+  async #scan() {
+    for (const id of [...this.parts.state.conversations.keys()]) {
+      for (let before = Infinity; before; ) {
+        if (!this.#clock) return
+        const messages = await this.parts.page(id, before, BLOCK)
+        this.note(messages)
+        before = messages.length < BLOCK ? 0 : messages[0].seq
+      }
+    }
+    this.#isScanned = true
+  }
+
+  /** @param {number} now a node's time */
+  async #purge(now) {
+    const { state, page, commit } = this.parts
+    const clock = this.#clock
+    for (const [key, block] of [...this.#blocks]) {
+      if (block.end > now || !clock || clock !== this.#clock) continue
+      // Read in the commit's turn: an expiry may have changed since it was noted.
+      await commit(async () => {
+        const messages = await page(block.id, block.before, BLOCK)
+        const row = state.conversations.get(block.id)
+        this.#blocks.delete(key)
+        this.note(messages.filter((message) => !isPurged(message, row, now)))
+        const expired = messages.filter((message) => isPurged(message, row, now))
+        return { recalled: expired.map(({ conversation, seq }) => ({ conversation, seq })) }
+      }).catch((error) => {
+        this.#blocks.set(key, block)
+        throw error
+      })
+    }
+  }
+}
