@@ -84,7 +84,7 @@ test('two people talk, and each sees what the other does', async () => {
     .message(/I am there/)
     .getByRole('button', { name: 'Recall' })
     .click()
-  await ada.element.getByText('A message was recalled').waitFor()
+  await ada.element.getByText('A message is no longer available').waitFor()
   await ada.message(/I am there/).waitFor({ state: 'detached' })
 })
 

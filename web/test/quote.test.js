@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { find, readable } from '../../sdk/js/src/elements/quote.js'
+import { find, Quoted, readable } from '../../sdk/js/src/elements/quote.js'
 
 /** @param {number} seq @param {number} [place] in the outbox */
 const message = (seq, place) => ({
@@ -28,4 +28,17 @@ test('nothing counts as read from a message on that somebody else still streams'
   assert.equal(readable(messages, 'bo', 3), undefined)
   assert.equal(readable(messages, 'bo', 4)?.seq, 5)
   assert.equal(readable(messages, 'ada', 0)?.seq, 5)
+})
+
+test('a quoted message that is not loaded is drawn again when it expires', async (test) => {
+  test.mock.timers.enable({ apis: ['setTimeout', 'Date'] })
+  const message = { conversation: 'a', seq: 1, sender: 'bob', at_ms: 0, expires_at_ms: 50 }
+  /** @type {unknown[]} */
+  const drawn = []
+  const draw = () => void drawn.push(quoted.get('a', 1))
+  const quoted = new Quoted(async () => message, draw)
+  draw()
+  await new Promise(setImmediate)
+  test.mock.timers.tick(50)
+  assert.deepEqual(drawn, [undefined, message, null])
 })

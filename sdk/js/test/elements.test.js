@@ -206,3 +206,88 @@ test('lists pair up with chats, share their connection, and take a theme', async
   await until('it is read', () => bob.history({ to: 'gus' }).conversation?.seen === 1)
   assert.deepEqual([await page.getByRole('listbox').count(), sockets.size], [2, 2])
 })
+
+test('an expired message leaves IndexedDB, and is not called recalled', async () => {
+  await bob.send({ to: 'hal', body: 'lasting' })
+  const { conversation } = await bob.send({ to: 'hal', body: 'secret', ttl_ms: 3_600_000 })
+  await open(`<roost-chat ${as('hal')} to="bob"></roost-chat>`)
+  await message(/lasting/).waitFor()
+  await message(/secret/).waitFor()
+  await page.evaluate('chat.client.close()')
+  /** Evaluates `work` with all stored `messages` and their `store`. @param {string} work */
+  const inDatabase = (work) =>
+    page.evaluate(`new Promise((resolve) => {
+      indexedDB.open('roost//hal').onsuccess = ({ target: { result: db } }) => {
+        const store = db.transaction('messages', 'readwrite').objectStore('messages')
+        store.getAll().onsuccess = ({ target: { result: messages } }) => {
+          const value = ${work}
+          store.transaction.oncomplete = () => resolve(value)
+        }
+        db.close()
+      }
+    })`)
+  // As if the hour had passed while the page was closed.
+  await inDatabase('void store.put({ ...messages[1], expires_at_ms: 1 })')
+  await open(`<roost-chat ${as('hal')} conversation="${conversation}"></roost-chat>`)
+  await page.getByText('A message is no longer available').waitFor()
+  await until(
+    'it is deleted',
+    async () => (await inDatabase('messages.map(({ body }) => body).join()')) === 'lasting',
+  )
+})
+
+test('a reply, its draft and an edit do not keep the text of a message that is gone', async () => {
+  const first = await bob.send({ to: 'ida', body: 'first' })
+  const second = await bob.send({ to: 'ida', body: 'second' })
+  await open(`<roost-chat ${as('ida')} to="bob"></roost-chat>`)
+  const bar = page.locator('.about')
+  await message(/first/).waitFor()
+  for (const sent of [second, first]) {
+    const row = message(new RegExp(`${sent.body}`))
+    await row.focus()
+    await row.getByRole('button', { name: 'Reply', exact: true }).press('Enter')
+    await bar.getByText(`Replying to Bob: ${sent.body}`).waitFor()
+    await field.fill('my answer')
+    if (sent === first) await page.evaluate('chat.open({ to: "ida" })')
+    await bob.recall(sent)
+    await page.evaluate('chat.open({ to: "bob" })')
+    await bar.getByText('Message no longer available').waitFor()
+  }
+  await field.press('Enter')
+  await message(/my answer.*stored$/).waitFor()
+  await until('it has left the outbox', () =>
+    page.evaluate('chat.client.history({ to: "bob" }).value.every(({ place }) => !place)'),
+  )
+  await field.press('ArrowUp')
+  assert.equal(await field.inputValue(), 'my answer')
+  await page.evaluate(`chat.client.recall({ conversation: '${first.conversation}', seq: 3 })`)
+  await bar.waitFor({ state: 'hidden' })
+  assert.equal(await field.inputValue(), '')
+})
+
+test('the focus stays in the chat when the user is removed from the open group', async () => {
+  await open(`<roost-chat ${as('jo')}></roost-chat>`)
+  const notice = page.getByText('you are not a member')
+  for (const [before, after] of [
+    [field, notice],
+    [message(/welcome/), notice],
+    [option(/^Club/), page.getByRole('button', { name: 'New chat' })],
+  ]) {
+    const conversation = await bob.createConversation({ name: 'Club', members: ['jo'] })
+    await bob.send({ conversation, body: 'welcome' })
+    await option(/^Club/).click()
+    await message(/welcome/).waitFor()
+    await before.focus()
+    await bob.removeMembers(conversation, ['jo'])
+    await hasFocus(after)
+  }
+})
+
+test('a rejected message says why in words', async () => {
+  await open(`<roost-chat ${as('kit')} to="bob"></roost-chat>`)
+  await field.fill('long '.repeat(14_000))
+  await field.press('Enter')
+  await page.getByText('Not sent: the message is too large').waitFor()
+  await page.evaluate('chat.lang = "zh"')
+  await page.getByText('未被接受：消息过大').waitFor()
+})

@@ -438,6 +438,10 @@ export const CHAT_STYLE = `
   pointer-events: none;
 }
 
+.empty:focus-visible {
+  outline-offset: -4px;
+}
+
 .newest {
   position: absolute;
   right: 16px;

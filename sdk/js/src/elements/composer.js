@@ -1,6 +1,6 @@
 // The place to write: the text, its files, and the message that it answers or edits.
 //
-// Drawing never writes the field's value or moves its focus, since either would end an input method's composition.
+// Drawing never replaces what the user typed or moves the focus, since either would end an input method's composition.
 
 import { el, icon, isComposing, label } from './dom.js'
 import { fileButton } from './file-input.js'
@@ -9,13 +9,14 @@ import { Tray } from './tray.js'
 
 /**
  * @typedef {import('../types.js').Message} Message
- * @typedef {Map<string, { body: string, answered?: Message }>} Drafts what was written but not sent, by conversation and thread
+ * @typedef {Map<string, { body: string, answered?: number }>} Drafts what was written but not sent, by conversation and thread
  * @typedef {object} Actions
  * @property {(message: { body: string, reply_to?: number, files: import('../types.js').Attachment[] }) => void} send
  * @property {(message: Message, body: string) => void} edit
  * @property {() => void} typing
  * @property {() => boolean} leave Escape was pressed with nothing to cancel; returns whether that did something
  * @property {() => Message | undefined} lastOwn the newest message that the user may edit
+ * @property {(seq: number) => Message | null | undefined} find a message as it is now: `null` if it is gone, `undefined` until it is read
  */
 
 export class Composer {
@@ -33,7 +34,7 @@ export class Composer {
   #key = ''
   /** The message that is being edited, and the draft that waits meanwhile. @type {{ message: Message, draft: string } | undefined} */
   #editing
-  /** The message that the next one answers. @type {Message | undefined} */
+  /** The sequence of the message that the next one answers; a copy would outlast a recall. @type {number | undefined} */
   #answered
 
   /** @param {import('./context.js').Context} context @param {Drafts} drafts @param {Actions} actions */
@@ -83,17 +84,19 @@ export class Composer {
   draw(placeholder, name) {
     const { say, nameOf } = this.#context
     const { input } = this
+    const edited = this.#editing?.message
+    if (edited && input.value === edited.body && this.#actions.find(edited.seq) === null) this.edit()
     if (input.placeholder !== placeholder) input.placeholder = placeholder
     if (input.ariaLabel !== name) input.ariaLabel = name
     label(this.#send, say(this.#editing ? 'save' : 'send'))
     label(this.#attach, say('attach'))
     this.#cancel.textContent = say('cancel')
-    const answered = this.#answered
+    const answered = this.#answered && this.#actions.find(this.#answered)
     const about = answered
       ? say('answering', { name: nameOf(answered.sender), body: textOf(say, answered) })
-      : say('editing')
+      : say(this.#editing ? 'editing' : answered === null ? 'absent' : 'earlier')
     this.#about.textContent = about
-    this.#aboutBar.hidden = !answered && !this.#editing
+    this.#aboutBar.hidden = !this.#answered && !this.#editing
     input.ariaDescription = this.#aboutBar.hidden ? null : about
     this.#tray.draw()
   }
@@ -113,7 +116,7 @@ export class Composer {
   /** The next message answers this one, or none. @param {Message} [message] */
   answer(message) {
     this.edit()
-    this.#answered = message
+    this.#answered = message?.seq
     this.#context.changed()
     this.input.focus()
   }
@@ -163,7 +166,9 @@ export class Composer {
     if (!this.#hasContent) return
     const body = this.input.value.trim()
     const edited = this.#editing?.message
-    const reply_to = this.#answered?.seq
+    // A reply to a message that is gone becomes an ordinary message.
+    const reply_to =
+      this.#answered && this.#actions.find(this.#answered) !== null ? this.#answered : undefined
     const files = edited ? [] : this.#tray.take()
     if (!files) return
     this.input.value = ''

@@ -3,7 +3,7 @@
 import { announcer } from './announcer.js'
 import { portrait, showPortrait } from './avatars.js'
 import { isolate } from './direction.js'
-import { el, icon, isShown, label } from './dom.js'
+import { el, icon, isShown, label, watchFocus } from './dom.js'
 import { RoostElement, reflect } from './element.js'
 import { LIST_STYLE } from './list-style.js'
 import { textOf, whenOf } from './message.js'
@@ -97,6 +97,7 @@ class ListView {
   draw() {
     const { client, host, say, nameOf } = this.context
     const list = client.conversations.value
+    const hasLostFocus = watchFocus(this.#list)
     this.element.ariaLabel = say('chatsOf', { name: nameOf(client.user) })
     this.#title.textContent = this.#list.ariaLabel = say('chats')
     this.#title.ariaLevel = host.attribute('heading-level') ?? '2'
@@ -109,6 +110,7 @@ class ListView {
     this.#empty.textContent = say(client.status.value.state === 'online' ? 'noChats' : 'connecting')
     this.#rows.show(list)
     this.#rows.refresh()
+    if (hasLostFocus()) this.focus()
   }
 
   focus() {

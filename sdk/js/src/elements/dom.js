@@ -37,6 +37,13 @@ export function el(tag, properties = {}, ...children) {
 /** Whether the focus is on or in a node, also inside a shadow root. @param {Node} node */
 export const hasFocus = (node) => node.contains(/** @type {Document} */ (node.getRootNode()).activeElement)
 
+/** Call it before drawing. The result tells whether what had the focus in a node was removed or hidden since. @param {Node} node */
+export function watchFocus(node) {
+  const root = /** @type {Document} */ (node.getRootNode())
+  const had = hasFocus(node)
+  return () => had && (!hasFocus(node) || Boolean(root.activeElement?.closest('[hidden]')))
+}
+
 /** Whether a node is rendered and not hidden by a style. @param {Element} node */
 export const isShown = (node) =>
   node.checkVisibility?.({ visibilityProperty: true, opacityProperty: true }) ??

@@ -31,7 +31,7 @@ const PAUSE = 5 * 60_000
  * @property {boolean} first of a group of bubbles
  * @property {boolean} last
  * @property {string} day begins with this message
- * @property {number} gone messages that were taken back before it
+ * @property {number} gone messages that were recalled or have expired before it
  * @property {number} goneAfter and after it
  * @property {string} label the application's, if the message before has another
  * @property {string} part the application's part names for the bubble
@@ -62,7 +62,7 @@ export function factsOf(context, messages, index, view) {
   const message = messages[index]
   const [before, after] = [messages[index - 1], messages[index + 1]]
   const mine = message.sender === user && !message.system
-  // Sequences have no holes but where something was taken back.
+  // Sequences have no holes but where a message was recalled or has expired, and a hole does not say which.
   const gap = (/** @type {Message | undefined} */ one, /** @type {Message | undefined} */ next) =>
     !one?.seq || one.place || isThread || (!next && moreNewer)
       ? 0
@@ -173,9 +173,11 @@ export const textOf = (say, message) => bodyOf(say, message) || summaryOf(say, m
 const bodyOf = (say, { body, body_base64 = '' }) =>
   body ?? say('binary', { n: Math.floor((body_base64.length * 3) / 4) })
 
+/** The error codes that have their own text. @type {import('./words.js').Key[]} */
+const REFUSALS = ['blocked', 'forbidden', 'too_large', 'not_a_member', 'not_found', 'bad_request', 'restored']
+
 /** Why the cluster did not take a message. @param {Say} say @param {string} code */
-const whyNot = (say, code) =>
-  code === 'blocked' || code === 'forbidden' ? say(code) : say('refused', { code })
+const whyNot = (say, code) => say(REFUSALS.find((known) => known === code) ?? 'refused', { code })
 
 /** Icons that only messages have. */
 const [THREAD, FLAG] = ['M4 5h12M7.5 10H16M7.5 15H16M4 8v7', 'M5 17V3.5h10l-2.5 3.5L15 10.5H5']

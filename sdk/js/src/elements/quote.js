@@ -36,6 +36,8 @@ export function readable(messages, user, read) {
 export class Quoted {
   /** `null` for one that is gone, `undefined` while it is read. @type {Map<string, Message | null | undefined>} */
   #messages = new Map()
+  /** For those that expire. @type {Map<string, ReturnType<typeof setTimeout>>} */
+  #timers = new Map()
 
   /** @param {(conversation: string, seq: number) => Promise<Message | undefined>} read @param {() => void} changed */
   constructor(read, changed) {
@@ -51,7 +53,11 @@ export class Quoted {
       this.renew({ conversation, seq })
     }
     const message = this.#messages.get(key)
-    return (message?.expires_at_ms ?? Infinity) <= Date.now() ? null : message
+    const left = (message?.expires_at_ms ?? Infinity) - Date.now()
+    if (left <= 0) return null
+    clearTimeout(this.#timers.get(key))
+    if (left < 2 ** 31) this.#timers.set(key, setTimeout(this.changed, left))
+    return message
   }
 
   /** Reads a message again, if it is one of these. @param {{ conversation: string, seq: number }} place */
@@ -66,5 +72,7 @@ export class Quoted {
 
   clear() {
     this.#messages.clear()
+    for (const timer of this.#timers.values()) clearTimeout(timer)
+    this.#timers.clear()
   }
 }

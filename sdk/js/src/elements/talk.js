@@ -3,7 +3,7 @@
 import { Attached } from './attached.js'
 import { Composer } from './composer.js'
 import { isolate } from './direction.js'
-import { el, hasFocus, icon, isShown } from './dom.js'
+import { el, hasFocus, icon, isShown, watchFocus } from './dom.js'
 import { takeDropped, takePasted } from './file-input.js'
 import { Log } from './log.js'
 import { drawMessage, factsOf, mayChange } from './message.js'
@@ -56,7 +56,7 @@ export class Talk {
 
   #header = new TalkHeader()
   #log = el('div', { class: 'log', part: 'log' })
-  #empty = el('p', { class: 'notice empty' })
+  #empty = el('p', { class: 'notice empty', tabIndex: -1 })
   #typist = el('span')
   #typing = el('p', { class: 'typing nobody', part: 'typing' }, dots(), this.#typist)
   #failure = el('p', { class: 'failure', role: 'alert' })
@@ -88,6 +88,7 @@ export class Talk {
       typing: () => this.row && client.typing(this.row.id),
       leave: () => this.#leaveThread(),
       lastOwn: () => this.#messages.filter((message) => mayChange(message, client.user)).pop(),
+      find: (seq) => this.#find(seq),
     })
     this.element = el(
       'section',
@@ -220,10 +221,11 @@ export class Talk {
     return true
   }
 
-  /** On a touch screen the field is left alone, since its keyboard would cover the messages. */
-  focus() {
+  /** On a touch screen the field is left alone, since its keyboard would cover the messages. @param {FocusOptions} [options] */
+  focus(options) {
     const isWritable = !this.#composer.element.hidden && !matchMedia('(pointer: coarse)').matches
-    ;(isWritable ? this.#composer.input : this.#header.title).focus()
+    const { title } = this.#header
+    ;(isWritable ? this.#composer.input : title.hidden ? this.#empty : title).focus(options)
   }
 
   moved() {
@@ -284,6 +286,7 @@ export class Talk {
     if (!target) return
     const { client, say, nameOf } = this.#context
     const { row } = this
+    const hasLostFocus = watchFocus(this.element)
     this.#checkAccess()
     this.#drawRows()
     const isThread = Boolean(this.#thread)
@@ -310,6 +313,7 @@ export class Talk {
       say(isThread ? 'writeThread' : 'write'),
       say(isThread ? 'writeThreadTo' : 'writeTo', { title, name }),
     )
+    if (hasLostFocus()) this.focus({ preventScroll: true })
     this.#glance()
     this.#resume()
   }

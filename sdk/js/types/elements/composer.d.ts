@@ -1,7 +1,7 @@
 export type Message = import('../types.js').Message;
 export type Drafts = Map<string, {
     body: string;
-    answered?: Message;
+    answered?: number;
 }>;
 export type Actions = {
     send: (message: {
@@ -19,16 +19,21 @@ export type Actions = {
      * the newest message that the user may edit
      */
     lastOwn: () => Message | undefined;
+    /**
+     * a message as it is now: `null` if it is gone, `undefined` until it is read
+     */
+    find: (seq: number) => Message | null | undefined;
 };
 /**
  * @typedef {import('../types.js').Message} Message
- * @typedef {Map<string, { body: string, answered?: Message }>} Drafts what was written but not sent, by conversation and thread
+ * @typedef {Map<string, { body: string, answered?: number }>} Drafts what was written but not sent, by conversation and thread
  * @typedef {object} Actions
  * @property {(message: { body: string, reply_to?: number, files: import('../types.js').Attachment[] }) => void} send
  * @property {(message: Message, body: string) => void} edit
  * @property {() => void} typing
  * @property {() => boolean} leave Escape was pressed with nothing to cancel; returns whether that did something
  * @property {() => Message | undefined} lastOwn the newest message that the user may edit
+ * @property {(seq: number) => Message | null | undefined} find a message as it is now: `null` if it is gone, `undefined` until it is read
  */
 export declare class Composer {
     #private;

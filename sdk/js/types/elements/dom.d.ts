@@ -9,6 +9,8 @@ export type Child = Node | string | number | false | null | undefined;
 export declare function el<Tag extends keyof HTMLElementTagNameMap>(tag: Tag, properties?: Record<string, any>, ...children: Child[]): HTMLElementTagNameMap[Tag];
 /** Whether the focus is on or in a node, also inside a shadow root. @param {Node} node */
 export declare const hasFocus: (node: Node) => boolean;
+/** Call it before drawing. The result tells whether what had the focus in a node was removed or hidden since. @param {Node} node */
+export declare function watchFocus(node: Node): () => boolean;
 /** Whether a node is rendered and not hidden by a style. @param {Element} node */
 export declare const isShown: (node: Element) => boolean;
 /** Whether a key belongs to an input method. Safari ends the composition first, and then sends 229. @param {KeyboardEvent} event */

@@ -36,7 +36,7 @@ export type Facts = {
      */
     day: string;
     /**
-     * messages that were taken back before it
+     * messages that were recalled or have expired before it
      */
     gone: number;
     /**
@@ -75,7 +75,7 @@ export type Facts = {
  * @property {boolean} first of a group of bubbles
  * @property {boolean} last
  * @property {string} day begins with this message
- * @property {number} gone messages that were taken back before it
+ * @property {number} gone messages that were recalled or have expired before it
  * @property {number} goneAfter and after it
  * @property {string} label the application's, if the message before has another
  * @property {string} part the application's part names for the bubble

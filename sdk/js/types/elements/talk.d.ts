@@ -23,8 +23,8 @@ export declare class Talk {
     get row(): import("../types.js").Conversation | undefined;
     /** Returns whether that is another conversation than before. @param {Target | undefined} target */
     open(target: Target | undefined): boolean;
-    /** On a touch screen the field is left alone, since its keyboard would cover the messages. */
-    focus(): void;
+    /** On a touch screen the field is left alone, since its keyboard would cover the messages. @param {FocusOptions} [options] */
+    focus(options?: FocusOptions): void;
     moved(): void;
     close(): void;
     showNewest(): void;

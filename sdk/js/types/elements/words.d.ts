@@ -59,6 +59,11 @@ declare const en: {
     refused: string;
     blocked: string;
     forbidden: string;
+    too_large: string;
+    not_a_member: string;
+    not_found: string;
+    bad_request: string;
+    restored: string;
     gone: string;
     goneMany: string;
     said: string;
