@@ -15,7 +15,7 @@ use tantivy::schema::IndexRecordOption;
 use crate::bits::Bits;
 use crate::limits::MAX_PREFIX_WORDS;
 use crate::segment::{self, Part};
-use crate::{Error, FindError, Position, QueryError};
+use crate::{Error, FindError, Position};
 
 /// Looking up this many conversations in a segment costs as much as finding out one document's.
 const LOOKUPS_PER_DOCUMENT: u64 = 8;
@@ -43,21 +43,7 @@ pub(crate) struct Candidates<'a> {
 }
 
 impl<'a> Candidates<'a> {
-    pub(crate) fn new(parts: &'a [Part], conditions: Conditions<'a>) -> Result<Self, FindError> {
-        for (prefix, _) in conditions.terms.iter().filter(|(_, is_prefix)| *is_prefix) {
-            let mut words = BTreeSet::new();
-            for part in parts {
-                with_prefix(&part.segment.text, prefix, |word, _| {
-                    if !words.contains(word) {
-                        words.insert(word.to_vec());
-                    }
-                    words.len() <= MAX_PREFIX_WORDS
-                })?;
-                if words.len() > MAX_PREFIX_WORDS {
-                    return Err(QueryError::CommonPrefix.into());
-                }
-            }
-        }
+    pub(crate) fn new(parts: &'a [Part], conditions: Conditions<'a>) -> Self {
         let (mut sources, mut next) = (Vec::new(), BinaryHeap::new());
         for part in parts {
             let documents = part.segment.sent_in(&conditions.times);
@@ -67,7 +53,7 @@ impl<'a> Candidates<'a> {
                 sources.push(Source { part, documents, clauses, current, conversations });
             }
         }
-        Ok(Self { conditions, sources, next, tied: Vec::new() })
+        Self { conditions, sources, next, tied: Vec::new() }
     }
 
     /// The next candidate in the reader's scope.
@@ -170,13 +156,15 @@ impl Clause {
         }
         let mut any = Bits::with_room(documents);
         for term in terms {
-            let mut blocks =
-                field.read_block_postings_from_terminfo(term, IndexRecordOption::Basic)?;
-            while !blocks.docs().is_empty() {
-                blocks.docs().iter().for_each(|document| any.insert(*document));
-                blocks.advance();
-            }
+            add_documents(&mut any, field, term)?;
         }
+        Ok(Self::Any(any))
+    }
+
+    /// For a prefix of any number of words, which are not kept in memory.
+    fn of_prefix(field: &InvertedIndexReader, prefix: &str, documents: u32) -> Result<Self, Error> {
+        let mut any = Bits::with_room(documents);
+        with_prefix(field, prefix, |_, term| add_documents(&mut any, field, term).map(|()| true))?;
         Ok(Self::Any(any))
     }
 
@@ -188,24 +176,35 @@ impl Clause {
     }
 }
 
+fn add_documents(to: &mut Bits, field: &InvertedIndexReader, term: &TermInfo) -> Result<(), Error> {
+    let mut blocks = field.read_block_postings_from_terminfo(term, IndexRecordOption::Basic)?;
+    while !blocks.docs().is_empty() {
+        blocks.docs().iter().for_each(|document| to.insert(*document));
+        blocks.advance();
+    }
+    Ok(())
+}
+
 /// A segment's clauses, the rarest first; none if no document can fulfil them.
 fn clauses(part: &Part, conditions: &Conditions<'_>) -> Result<Vec<Clause>, Error> {
     let segment = &part.segment;
     let mut wanted: Vec<(&InvertedIndexReader, Vec<TermInfo>)> = Vec::new();
+    let mut common = Vec::new();
     for (term, is_prefix) in &conditions.terms {
         let mut found = Vec::new();
         if *is_prefix {
             with_prefix(&segment.text, term, |_, term| {
                 found.push(term.clone());
-                true
+                Ok(found.len() <= MAX_PREFIX_WORDS)
             })?;
         } else {
             found.extend(segment.text.terms().get(term)?);
         }
-        if found.is_empty() {
-            return Ok(Vec::new());
+        match found.len() {
+            0 => return Ok(Vec::new()),
+            1..=MAX_PREFIX_WORDS => wanted.push((&segment.text, found)),
+            _ => common.push(*term),
         }
-        wanted.push((&segment.text, found));
     }
     if let Some(sender) = conditions.sender {
         wanted.push((
@@ -214,7 +213,8 @@ fn clauses(part: &Part, conditions: &Conditions<'_>) -> Result<Vec<Clause>, Erro
         ));
     }
     let count = |terms: &[TermInfo]| terms.iter().map(|term| u64::from(term.doc_freq)).sum::<u64>();
-    let fewest = wanted.iter().map(|(_, terms)| count(terms)).min().unwrap_or(0);
+    let fewest =
+        wanted.iter().map(|(_, terms)| count(terms)).min().unwrap_or(segment.documents.into());
     if let Some(all) = conditions.conversations
         && all.len() as u64 <= fewest * LOOKUPS_PER_DOCUMENT
     {
@@ -228,19 +228,35 @@ fn clauses(part: &Part, conditions: &Conditions<'_>) -> Result<Vec<Clause>, Erro
         return Ok(Vec::new());
     }
     wanted.sort_by_cached_key(|(_, terms)| count(terms));
-    wanted.iter().map(|(field, terms)| Clause::read(field, terms, segment.documents)).collect()
+    let rare = wanted.iter().map(|(field, terms)| Clause::read(field, terms, segment.documents));
+    let common = common.iter().map(|it| Clause::of_prefix(&segment.text, it, segment.documents));
+    rare.chain(common).collect()
+}
+
+/// Whether more than [`MAX_PREFIX_WORDS`] indexed words have this prefix, whoever may read them.
+pub(crate) fn is_common(parts: &[Part], prefix: &str) -> Result<bool, Error> {
+    let mut words = BTreeSet::new();
+    for part in parts {
+        with_prefix(&part.segment.text, prefix, |word, _| {
+            if !words.contains(word) {
+                words.insert(word.to_vec());
+            }
+            Ok(words.len() <= MAX_PREFIX_WORDS)
+        })?;
+    }
+    Ok(words.len() > MAX_PREFIX_WORDS)
 }
 
 /// Calls `each` with the terms that begin with `prefix`, until it returns false.
 fn with_prefix(
     field: &InvertedIndexReader,
     prefix: &str,
-    mut each: impl FnMut(&[u8], &TermInfo) -> bool,
+    mut each: impl FnMut(&[u8], &TermInfo) -> Result<bool, Error>,
 ) -> Result<(), Error> {
     let mut terms = field.terms().range().ge(prefix).into_stream()?;
     while terms.advance()
         && terms.key().starts_with(prefix.as_bytes())
-        && each(terms.key(), terms.value())
+        && each(terms.key(), terms.value())?
     {}
     Ok(())
 }

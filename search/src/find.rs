@@ -1,6 +1,6 @@
 //! Answering a search: each candidate is loaded as `history` would show it, and matched against its current text.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::ops::{Range, RangeInclusive};
 use std::str::FromStr;
@@ -10,14 +10,17 @@ use roost_storage::Fault;
 use roost_storage::model::{ConversationId, Message, UserId};
 use roost_storage::store::{Store, View};
 
-use crate::candidates::{Candidates, Conditions};
+use crate::candidates::{Candidates, Conditions, Scope, is_common};
 use crate::document::texts;
-use crate::limits::{MAX_CANDIDATES, MAX_PAGE_TIME};
-use crate::{Error, Index, Query, QueryError};
+use crate::limits::{MAX_CANDIDATES, MAX_PAGE_TIME, MAX_PREFIX_WORDS};
+use crate::segment::Part;
+use crate::{Error, Index, Query, QueryError, terms};
 
 /// A reader's conversations are listed if there are at most this many. Otherwise each candidate's is looked up, until
 /// that has cost about as much as a longer list would.
 const MAX_LISTED: usize = 2_000;
+/// The words of a prefix are counted in at most this much text.
+const MAX_COUNTED_BYTES: usize = 1 << 20;
 
 /// A message's place in the order of results, which is the same on every node. Results descend in it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -135,7 +138,7 @@ impl Index {
         request: &Request,
         accept: &mut Accept<'_>,
     ) -> Result<Option<Position>, FindError> {
-        let (began, published) = (Instant::now(), self.published());
+        let published = self.published();
         let listed = listed_conversations(store, request, MAX_LISTED)?;
         let until_ms = request.after.as_ref().map_or(u64::MAX, |after| after.at_ms);
         let conditions = Conditions {
@@ -144,7 +147,6 @@ impl Index {
             conversations: listed.as_deref(),
             times: *request.times.start()..=until_ms.min(*request.times.end()),
         };
-        let mut candidates = Error::catch(|| Candidates::new(&published.parts, conditions))?;
         let mut known: HashMap<ConversationId, Option<u64>> = HashMap::new();
         let (mut listed_later, mut most) = (None, MAX_LISTED);
         let mut scope = |id: &ConversationId| {
@@ -161,6 +163,15 @@ impl Index {
             }
             Ok(known[id])
         };
+        let parts = &published.parts;
+        for (prefix, _) in conditions.terms.iter().filter(|(_, is_prefix)| *is_prefix) {
+            let listed = listed.as_deref();
+            if Error::catch(|| is_too_common(store, request, parts, prefix, listed, &mut scope))? {
+                return Err(QueryError::CommonPrefix.into());
+            }
+        }
+        let began = Instant::now();
+        let mut candidates = Error::catch(|| Ok::<_, Error>(Candidates::new(parts, conditions)))?;
         // The end of the page is a message of the reader's own conversations, so a cursor reveals nothing of others.
         let (mut end, mut hits, mut examined) = (None, 0, 0);
         while let Some(candidate) = Error::catch(|| candidates.next(&mut scope))? {
@@ -185,6 +196,42 @@ impl Index {
         }
         Ok(None)
     }
+}
+
+/// Whether a prefix matches too many words. For a user only those count that they can read, in the newest messages that
+/// have any: a refusal that depended on other messages would reveal their words, letter by letter.
+fn is_too_common(
+    store: &Store,
+    request: &Request,
+    parts: &[Part],
+    prefix: &str,
+    conversations: Option<&[ConversationId]>,
+    scope: &mut Scope<'_>,
+) -> Result<bool, FindError> {
+    let is_common = is_common(parts, prefix)?;
+    if !is_common || request.reader.is_none() {
+        return Ok(is_common);
+    }
+    let conditions = Conditions {
+        terms: [(prefix, true)].into(),
+        sender: None,
+        conversations,
+        times: 0..=u64::MAX,
+    };
+    let mut candidates = Candidates::new(parts, conditions);
+    let (mut words, mut bytes) = (HashSet::new(), 0);
+    for _ in 0..MAX_CANDIDATES {
+        let Some(candidate) = candidates.next(scope)? else { break };
+        let message = look(store, |view| readable(view, request, &candidate))?;
+        for text in message.iter().flat_map(texts) {
+            bytes += text.len();
+            words.extend(terms(text).into_iter().filter(|word| word.starts_with(prefix)));
+        }
+        if words.len() > MAX_PREFIX_WORDS || bytes > MAX_COUNTED_BYTES {
+            break;
+        }
+    }
+    Ok(words.len() > MAX_PREFIX_WORDS)
 }
 
 /// A short view of the store: a snapshot's installation waits for none longer than that.
@@ -221,14 +268,18 @@ fn first_visible(
     record.map(first).transpose()
 }
 
-/// A candidate as a hit, if the reader may see it now and it matches now. Nothing that the index says is trusted.
-fn verify(view: &View<'_>, request: &Request, candidate: &Position) -> Result<Option<Hit>, Fault> {
-    let Position { at_ms, conversation, seq } = candidate;
-    if !may_read(view, request, conversation)? {
+/// A candidate's message, if the reader may see it now.
+fn readable(view: &View<'_>, request: &Request, at: &Position) -> Result<Option<Message>, Fault> {
+    if !may_read(view, request, &at.conversation)? {
         return Ok(None);
     }
-    let message = view.message(conversation, request.reader.as_ref(), *seq, request.now_ms)?;
-    let message = message.filter(|message| {
+    view.message(&at.conversation, request.reader.as_ref(), at.seq, request.now_ms)
+}
+
+/// A candidate as a hit, if the reader may see it now and it matches now. Nothing that the index says is trusted.
+fn verify(view: &View<'_>, request: &Request, candidate: &Position) -> Result<Option<Hit>, Fault> {
+    let Position { at_ms, conversation, .. } = candidate;
+    let message = readable(view, request, candidate)?.filter(|message| {
         message.at_ms == *at_ms && request.sender.as_ref().is_none_or(|it| *it == message.sender)
     });
     Ok(message.and_then(|message| {

@@ -6,7 +6,7 @@ use std::time::Duration;
 pub const MAX_TERMS: usize = 16;
 /// Fewest characters of a prefix.
 pub const MIN_PREFIX_CHARS: usize = 2;
-/// Most indexed words that a prefix may match.
+/// Most words that a prefix may match, of those that the reader can see.
 pub const MAX_PREFIX_WORDS: usize = 1_000;
 /// A longer word is indexed by this many bytes, and verified whole.
 pub const INDEXED_WORD_BYTES: usize = 64;

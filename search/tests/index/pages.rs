@@ -53,6 +53,33 @@ fn a_prefix_of_too_many_words_is_refused_however_the_segments_divide_them() {
 }
 
 #[test]
+fn only_words_that_the_reader_can_see_count_against_a_prefix() {
+    let mut node = Node::new(|_| {});
+    let words = |count| (0..count).map(|n| format!("id{n}")).collect::<Vec<_>>().join(" ");
+    let hits = |node: &Node, reader, text| {
+        let mut request = node.request(text);
+        request.reader = Some(user(reader));
+        match node.page(&request) {
+            Err(FindError::Query(QueryError::CommonPrefix)) => None,
+            page => Some(page.unwrap().0.len()),
+        }
+    };
+    node.say("ann", "bob", [words(MAX_PREFIX_WORDS)]);
+    node.say("cat", "dan", [words(3 * MAX_PREFIX_WORDS)]);
+    node.say("cat", "eve", ["idle talk", "talk", "idiom"]);
+    node.settle();
+    let found = ["ann", "dan", "eve", "nobody"].map(|reader| hits(&node, reader, "id*"));
+    assert_eq!(found, [Some(1), None, Some(2), Some(0)]);
+    assert_eq!(hits(&node, "eve", "id* talk"), Some(1));
+
+    node.say("bob", "ann", ["idea"]);
+    node.settle();
+    assert_eq!(hits(&node, "ann", "id*"), None);
+    node.recall("bob", "ann", 2);
+    assert_eq!(hits(&node, "ann", "id*"), Some(1), "the index still has the word");
+}
+
+#[test]
 fn after_too_many_changes_all_messages_are_compared() {
     let mut node = Node::new(|_| {});
     node.say("ann", "bob", ["old"]);
