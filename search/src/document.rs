@@ -3,14 +3,18 @@
 use roost_storage::model::Message;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// The searchable texts of a message: its body, which is empty unless it is text, and then the name of each file.
-pub(crate) fn texts(message: &Message) -> Vec<&str> {
+/// A message's body, if that is UTF-8 and its media type is absent or `text/…`, in any case.
+pub fn body_text(message: &Message) -> Option<&str> {
     let is_text = message.content_type.as_deref().is_none_or(|media_type| {
         media_type.trim_start().get(..5).is_some_and(|start| start.eq_ignore_ascii_case("text/"))
     });
-    let body = is_text.then(|| std::str::from_utf8(&message.body).ok()).flatten();
+    is_text.then(|| std::str::from_utf8(&message.body).ok()).flatten()
+}
+
+/// The searchable texts of a message: its body, which is empty unless it is text, and then the name of each file.
+pub(crate) fn texts(message: &Message) -> Vec<&str> {
     let names = message.files().iter().map(|file| file.name.as_str());
-    [body.unwrap_or_default()].into_iter().chain(names).collect()
+    [body_text(message).unwrap_or_default()].into_iter().chain(names).collect()
 }
 
 /// A hash of what is indexed of a message with these texts; `None` if it needs no document.

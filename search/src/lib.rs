@@ -36,6 +36,7 @@ use std::io;
 
 use roost_storage::Fault;
 
+pub use self::document::body_text;
 pub use self::find::{FindError, Hit, Position, Request};
 pub use self::folder::{FOLDER, remove, stored_terms};
 pub use self::index::{Index, Space, State, Status};

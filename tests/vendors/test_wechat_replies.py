@@ -37,6 +37,13 @@ def test_replies_past_the_allowance_wait_and_are_joined(bridge: Bridge, follower
     assert bridge.wechat.token_requests == 2, "one to check the credentials, and the leader's"
 
 
+def test_the_case_of_a_media_type_does_not_matter(bridge: Bridge, follower: Follower) -> None:
+    follower.says("你好")
+    backend = bridge.cluster.backend
+    backend.send("一", sender=bridge.shop, to=follower.user, content_type="TEXT/PLAIN")
+    follower.sees("一")
+
+
 def test_a_long_text_is_split_and_each_piece_counts(bridge: Bridge, follower: Follower) -> None:
     follower.says("讲个故事")
     pieces = ["a" * 2048, "汉" * 682, "字" * 682, "😀" * 512, "文" * 682, "完" * 682, "了"]

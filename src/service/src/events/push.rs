@@ -419,7 +419,5 @@ fn name(user: &UserId, device: &DeviceId) -> String {
 
 /// The beginning of a message that is a text.
 fn beginning(message: &Message) -> Option<String> {
-    let is_text = message.content_type.as_ref().is_none_or(|kind| kind.starts_with("text/"));
-    let text = std::str::from_utf8(&message.body).ok().filter(|_| is_text)?;
-    Some(text.chars().take(PREVIEW).collect())
+    Some(roost_search::body_text(message)?.chars().take(PREVIEW).collect())
 }

@@ -174,8 +174,7 @@ fn pieces(id: &ConversationId, message: &Message, label: &str) -> Vec<Piece> {
         FORMATS.contains(&file.content_type.as_str()) && file.size <= MAX_PICTURE_BYTES
     };
     let (pictures, others): (Vec<_>, Vec<_>) = message.files().iter().partition(is_picture);
-    let is_text = message.content_type.as_ref().is_none_or(|kind| kind.starts_with("text/"));
-    let body = std::str::from_utf8(&message.body).ok().filter(|_| is_text).map(printable);
+    let body = roost_search::body_text(message).map(printable);
     let lines = body
         .into_iter()
         .filter(|body| !body.trim().is_empty())
