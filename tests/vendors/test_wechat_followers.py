@@ -139,6 +139,27 @@ def test_unsubscribing_ends_a_binding(cluster: Cluster, bridge: Bridge, follower
     follower.sees("二")
 
 
+@pytest.mark.parametrize("state", ["suspended", "blocked"])
+def test_the_unsubscription_of_a_follower_who_may_not_write_counts(
+    cluster: Cluster, bridge: Bridge, follower: Follower, state: str
+) -> None:
+    alice = bind(follower)
+    follower.says("你好")
+    if state == "suspended":
+        cluster.backend.suspend(alice)
+    else:
+        cluster.backend.act(bridge.shop, "set_relation", user=alice, blocked=True)
+    left = follower.event("unsubscribe")
+    for node in cluster.nodes:
+        follower.deliver(left, node)
+    _, told = bridge.inbox(own=True)
+    assert told.sender == (alice if state == "suspended" else bridge.shop)
+    assert json.loads(told.body or "")["FromUserName"] == follower.openid
+    assert devices(cluster, alice) == {}
+    follower.event("subscribe")
+    follower.reaches(user=follower.user, bound=False)
+
+
 @pytest.mark.nightly
 def test_a_late_unsubscription_does_not_undo_a_subscription(follower: Follower) -> None:
     follower.event("subscribe")

@@ -258,15 +258,15 @@ class Bridge:
         """How many callbacks the nodes have counted with this outcome."""
         return self.cluster.metric("wechat_callbacks_total", name=self.name, outcome=outcome)
 
-    def inbox(self) -> list[Message]:
-        """All that others have written to `shop`."""
+    def inbox(self, *, own: bool = False) -> list[Message]:
+        """All that others have written to `shop`; with `own`, also what it wrote."""
         found, after, more = [], 0, True
         while more:
             query = {"after": after}
             page = self.cluster.backend.request("GET", f"/v1/users/{self.shop}/queue", query=query)
             for item in page["items"]:
                 after = item["seq"]
-                if item["kind"] == "message" and item["message"]["sender"] != self.shop:
+                if item["kind"] == "message" and (own or item["message"]["sender"] != self.shop):
                     found.append(Message.parse(item["conversation"], item["message"]))
             more = page["more"]
         return found

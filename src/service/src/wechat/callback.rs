@@ -78,6 +78,11 @@ impl Callback {
         u128::from_be_bytes(self.id) as u64
     }
 
+    /// Whether the follower has unsubscribed. The backend must learn of that, since it must delete their data.
+    fn is_leaving(&self) -> bool {
+        self.event == "unsubscribe"
+    }
+
     fn occasion(&self) -> Option<Occasion> {
         match self.event.as_str() {
             "" => Some(Occasion::Message),
@@ -95,7 +100,7 @@ impl Callback {
         follower.remember(self.short_id());
         let is_late = self.created_s < follower.changed_s;
         match self.occasion() {
-            None if self.event == "unsubscribe" && !is_late => {
+            None if self.is_leaving() && !is_late => {
                 return Some(follower.left(self.created_s, now_ms).link(None));
             }
             Some(occasion) if user.is_some() || !is_late => {
@@ -263,7 +268,7 @@ impl Storing<'_> {
         }
         let is_ignored =
             (is_deleted || expected == Some(Link::default())) && callback.event != "subscribe";
-        if is_ignored || is_suspended {
+        if is_ignored || is_suspended && !callback.is_leaving() {
             return Ok(self.is_fresh.then_some("ignored"));
         }
         if is_deleted {
@@ -281,6 +286,7 @@ impl Storing<'_> {
         self.message = Some((key, message.clone()));
         let link = callback.applied_to(expected.as_ref(), service.cluster.unix_ms());
         let has_message = message.is_some();
+        let is_to_other = message.as_ref().is_some_and(|it| it.sender != it.recipient);
         let linking = Linking { device: callback.device.clone(), expected, link, cursor, message };
         let command = Command::Link(Box::new(linking))
             .only_if(Condition::Settings(active.version.unwrap_or(0)));
@@ -291,6 +297,13 @@ impl Storing<'_> {
             Ok(_) => Ok(Some("refused")),
             Err(SubmitError::Rejected(Rejection::Changed)) => Ok(None),
             Err(SubmitError::Rejected(_)) if !self.is_fresh => Ok(None),
+            Err(SubmitError::Rejected(_)) if is_to_other && callback.is_leaving() => {
+                // The follower is blocked, so the account's user gets the event as a note to self.
+                if let Some((_, Some(message))) = &mut self.message {
+                    message.sender = message.recipient.clone();
+                }
+                Ok(None)
+            }
             Err(SubmitError::Rejected(why)) if has_message => {
                 // The follower is blocked, or the account's user deleted. WeChat's window opens all the same.
                 tracing::warn!(account = self.name, %why, "a follower's message was refused");
