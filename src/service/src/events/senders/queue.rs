@@ -1,6 +1,7 @@
 //! The notifications that a sender has not finished. Each device gets one at a time and backs off alone.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::hash::BuildHasher as _;
 use std::time::Duration;
 
 use roost_storage::model::{ConversationId, DeviceId, UserId};
@@ -50,6 +51,10 @@ struct Device {
     waiting: VecDeque<Job>,
     /// Failures in a row.
     failures: u32,
+    /// When its last pause ends.
+    retry_at: Option<Instant>,
+    /// A hash of the token of its newest notification.
+    token: Option<u64>,
 }
 
 /// Every device that is in it is either flying, or in one of the two lines.
@@ -134,7 +139,20 @@ impl Queue {
         device.flying.take().into_iter().for_each(|job| device.waiting.push_front(job));
         let pause = PAUSES.1.min(PAUSES.0 * (1 << device.failures.min(10)));
         device.failures += 1;
-        self.retries.insert((now + pause.mul_f64(rand::random_range(1.0..1.25)).max(least), to));
+        let at = now + pause.mul_f64(rand::random_range(1.0..1.25)).max(least);
+        device.retry_at = Some(at);
+        self.retries.insert((at, to));
+    }
+
+    /// Records a device's token. A new one does not wait for the pause of the one before.
+    pub(super) fn set_token(&mut self, to: To, token: &str) {
+        let token = self.devices.hasher().hash_one(token);
+        let Some(device) = self.devices.get_mut(&to) else { return };
+        if device.token.replace(token) != Some(token) {
+            device.failures = 0;
+            let paused = device.retry_at.and_then(|at| self.retries.take(&(at, to)));
+            self.ready.extend(paused.map(|(_, to)| to));
+        }
     }
 
     /// Drops what is too old, and the oldest retries past their limit; returns how many.
@@ -204,6 +222,22 @@ mod tests {
             queue.finish(to(1));
         }
         assert_eq!(queue.take(Some(now + Duration::from_secs(30))), Some((to(0), job(31, 0))));
+    }
+
+    #[test]
+    fn only_a_new_token_ends_a_pause() {
+        let (mut queue, now) = (Queue::default(), Instant::now());
+        queue.push(to(0), job(1, 0));
+        queue.set_token(to(0), "old");
+        queue.take(None).unwrap();
+        queue.retry(to(0), PAUSES.1, now);
+        queue.push(to(0), job(2, 0));
+        queue.set_token(to(0), "old");
+        assert_eq!(queue.take(Some(now)), None);
+        queue.set_token(to(0), "new");
+        assert_eq!(queue.take(Some(now)), Some((to(0), job(1, 0))));
+        queue.set_token(to(0), "newer");
+        assert_eq!(queue.take(Some(now + PAUSES.1)), None, "one at a time");
     }
 
     #[test]

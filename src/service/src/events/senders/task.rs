@@ -228,9 +228,13 @@ impl Task<'_> {
                     1,
                     "a notification was older than an hour",
                 );
-            } else if self.queue.push((user, device), Job { conversation, at_ms, about }) {
+                continue;
+            }
+            let to = (user, device);
+            if self.queue.push(to.clone(), Job { conversation, at_ms, about }) {
                 self.outlet().outcomes.add(self.name, "collapsed", 1);
             }
+            self.queue.set_token(to, event["token"].as_str().unwrap_or_default());
         }
     }
 
@@ -288,10 +292,10 @@ impl Task<'_> {
                 if let (Ok(user), Ok(device), Ok(conversation)) =
                     (text("user").parse(), text("device").parse(), text("conversation").parse())
                 {
-                    self.queue.push(
-                        (user, device),
-                        Job { conversation, at_ms, about: Subject::Badge(event) },
-                    );
+                    let (to, token): (To, _) = ((user, device), text("token"));
+                    let job = Job { conversation, at_ms, about: Subject::Badge(event) };
+                    self.queue.push(to.clone(), job);
+                    self.queue.set_token(to, &token);
                 }
             }
             self.badges.sent(self.service, due).await?;
