@@ -14,6 +14,7 @@ from roost_im import (
     AsyncClient,
     Backend,
     BadRequest,
+    Busy,
     Client,
     NotAMember,
     SearchPage,
@@ -121,3 +122,17 @@ def test_an_empty_page_may_have_more_and_be_incomplete() -> None:
             return await client.search("tea")
 
     assert asyncio.run(run()) == SearchPage([], more=True, next="5.1.g", complete=False)
+
+
+def test_a_search_past_the_rate_limit_is_refused_and_not_repeated() -> None:
+    def script(operation: str, _: Json) -> Json | None:
+        refusal = {"code": "rate_limited", "retry": True, "retry_after_ms": 60_000}
+        return refusal if operation == "search" else None
+
+    async def run() -> None:
+        async with FakeNode(script) as node, AsyncClient(node.address, token="t") as client:
+            with pytest.raises(Busy) as refused:
+                await asyncio.wait_for(client.search("tea"), 20)
+            assert refused.value.retry_after == 60
+
+    asyncio.run(run())

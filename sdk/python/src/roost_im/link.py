@@ -98,7 +98,8 @@ class Link:
         except Lost:
             return None
         except Refused as error:
-            if not error.retry:
+            # The limit on searches may last a minute, and nobody waits so long for results.
+            if not error.retry or (operation, error.code) == ("search", "rate_limited"):
                 raise
             if error.code != "rate_limited":  # which is about the user, not about the node
                 connection.put_off()
