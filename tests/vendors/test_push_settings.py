@@ -41,6 +41,13 @@ def test_the_command_line(
     assert (listed["node"], len(listed["senders"])) == (cluster.leader() + 1, 3)
 
 
+def test_a_key_in_place_of_its_file_is_not_printed(cluster: Cluster) -> None:
+    key = "-----BEGIN PRIVATE KEY-----\nc2VjcmV0\n-----END PRIVATE KEY-----"
+    done = cluster.attempt("push", "set", "inline", "--kind", "apns", "--key", key)
+    assert "cannot read the file of --key" in done.stderr
+    assert "c2VjcmV0" not in done.stdout + done.stderr
+
+
 def test_a_vapid_key_is_generated_and_kept(cluster: Cluster, web: WebPush) -> None:
     imported, web.public_key = web.public_key, web.set(key=None).json()["public_key"]
     assert web.set(key=None, text="new").json()["public_key"] == web.public_key != imported

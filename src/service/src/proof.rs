@@ -76,6 +76,9 @@ fn require(identity: &Identity, needed: Rights) -> Result<(), ErrorBody> {
     let message = match identity.rights {
         rights if rights >= needed => return Ok(()),
         Rights::Backend => "this operation requires an administrator token, not a backend token",
+        _ if needed == Rights::Backend => {
+            "this operation requires an administrator token or a backend token"
+        }
         _ => "this operation requires an administrator token",
     };
     Err(error(ErrorCode::Forbidden, message))

@@ -42,6 +42,7 @@ pub(crate) async fn connect(options: ClientOptions) -> anyhow::Result<(Client, I
     let started = Instant::now();
     let mut prospects = Prospects::new(&options.endpoints);
     let until = started + options.call_timeout;
+    let is_quic = options.transport == Transport::Quic;
     let (client, items) = match wss(options.transport, &options.trust) {
         Some(wss) => Client::start_with(options, wss)?,
         None => Client::start(options)?,
@@ -65,7 +66,8 @@ pub(crate) async fn connect(options: ClientOptions) -> anyhow::Result<(Client, I
         }
         if !told && started.elapsed() >= QUIET {
             let why = prospects.down().or(last.as_ref().map(ToString::to_string));
-            let why = why.unwrap_or_else(|| "no response yet".to_owned());
+            let hint = if is_quic { "; if UDP is blocked, use --websocket" } else { "" };
+            let why = why.unwrap_or_else(|| format!("no response yet{hint}"));
             note!("still trying to connect: {}", one_line(&why));
             told = true;
         }

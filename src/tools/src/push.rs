@@ -102,7 +102,8 @@ struct Set {
     #[arg(long, value_name = "TEXT")]
     text: Option<String>,
     /// APNs: the .p8 file. Web Push: a VAPID private key in PEM or base64url [default: the sender's, or a new one]
-    #[arg(long, value_name = "FILE", value_parser = path_parser())]
+    // A key in place of its file begins with hyphens, and would be printed as an unknown flag.
+    #[arg(long, value_name = "FILE", value_parser = path_parser(), allow_hyphen_values = true)]
     key: Option<PathBuf>,
     /// Web Push: a mailto: or https: URL at which push services reach you
     #[arg(long, value_name = "URL")]

@@ -197,7 +197,7 @@ impl Target {
             self.addr.iter().filter(|address| !address.is_empty()).cloned().collect();
         for address in &named {
             if host_of(without_scheme(address)).is_none() {
-                bail!("--addr: {address:?} is not host:port");
+                bail!("--addr: {address:?} is not host:port or https://host:port");
             }
         }
         if !named.is_empty() {
