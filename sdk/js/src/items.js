@@ -215,6 +215,7 @@ export function takeOver(state, items, found, reacted, shown) {
       if (row.last?.seq === item.reaction.seq) row.last = react(row.last, item.reaction, state.user)
     } else if (item.kind === 'read' && item.read) {
       if (item.read.user === state.user) {
+        if (item.read.seq >= row.read) row.unconfirmed = undefined
         readUpTo(row, item.read.seq)
         row.review ||= item.read.seq < row.tail
       } else readBy(row, { [item.read.user]: item.read.seq })

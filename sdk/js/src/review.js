@@ -52,6 +52,9 @@ export function isPurged(message, row, now) {
   return hasExpired(message, now) && !(isKept && follows(message, 'until_delivered'))
 }
 
+/** Whether its read mark was answered, but has not come back in the queue. @param {Conversation} row */
+export const isUnconfirmed = (row) => row.unconfirmed && !row.unsent
+
 /** When a conversation needs its next review, in the server's time. @param {Conversation} row */
 export function reviewAt(row) {
   if (row.review || (row.unread && !row.ends_known)) return 0
@@ -72,8 +75,9 @@ export function reviewed(known, told, asked_ms) {
   if (known.ends?.length && !ends?.length) row.ends_known = false
   if (told && told.tail >= row.tail) {
     Object.assign(row, Object.fromEntries(REVIEWED.map((name) => [name, told[name]])))
+    if (row.unconfirmed === 'overdue') row.unconfirmed = undefined
     // This device's own mark may not have arrived yet.
-    if (known.read > row.read) readUpTo(row, known.read)
+    else if (known.read > row.read) readUpTo(row, known.read)
     row.rank_ms = rank(row)
     row.active_ms = Math.max(row.active_ms, told.active_ms)
     row.with = told.with ?? row.with

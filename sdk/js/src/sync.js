@@ -12,7 +12,7 @@ import * as lookups from './lookups.js'
 import { AFTER_RESTORE, isUnsafe, Outbox } from './outbox.js'
 import { PATIENCE } from './pulse.js'
 import { Purger } from './purger.js'
-import { isRankedBy, ranked } from './review.js'
+import { isRankedBy, isUnconfirmed, ranked } from './review.js'
 import { Reviewer } from './reviewer.js'
 import { Watches } from './watches.js'
 
@@ -170,6 +170,7 @@ export class Sync {
       if (restores !== this.state.restores) return
       readUpTo(row, seq)
       row.unsent = Math.max(seq, row.unsent ?? 0)
+      row.unconfirmed = 'waiting'
     })
     if (restores === this.state.restores) await this.#sendRead(id, seq)
   }
@@ -290,6 +291,14 @@ export class Sync {
       tokens.ahead_ms = answer.server_time_ms - Date.now()
       if (!this.#running) return
       if (!position || !answer.resumed) return await this.#begin(connection, answer)
+      // A restore may have taken a read mark. The node reports none if the backup has this device's position.
+      for (const row of [...state.conversations.values()].filter(isUnconfirmed))
+        this.#change(row.id, (row) => {
+          if (isUnconfirmed(row)) Object.assign(row, { unconfirmed: 'overdue', review: true })
+        }).then(
+          () => this.#planReview(),
+          (error) => connection.end(error),
+        )
 
       this.#connection = connection
       this.#watches = new Watches(connection, this.parts.tell)
@@ -524,7 +533,7 @@ export class Sync {
         // One without a message has the time of the one above it.
         row.active_ms ||= listed[at - 1]?.active_ms ?? Date.now()
         row.unsent = restored ? undefined : state.conversations.get(row.id)?.unsent
-        if (row.unsent) readUpTo(row, row.unsent)
+        if (row.unsent) readUpTo(Object.assign(row, { unconfirmed: 'waiting' }), row.unsent)
       }
       const [conversations, messages] = [ranked(listed, listed), loaded.flat()]
       const position = { ...state.position, after, mark, applied, review: undefined }

@@ -139,7 +139,8 @@
  * @property {number} [rank_ms] for the SDK: its place in the list
  * @property {number[]} [ends] for the SDK: when unread messages expire, ascending
  * @property {boolean} [ends_known] for the SDK: `ends` has the next of them
- * @property {number} [unsent] for the SDK: a read mark that the cluster has not confirmed
+ * @property {number} [unsent] for the SDK: a read mark that the cluster has not answered
+ * @property {'waiting' | 'overdue'} [unconfirmed] for the SDK: the queue has not brought this device's read mark; `overdue` after a reconnection
  * @property {number} [kept_to] for the SDK: the newest message of the time when it kept them until delivered
  */
 

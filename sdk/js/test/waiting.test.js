@@ -128,6 +128,26 @@ test('a read mark that got no answer is sent again after a restart, and then no 
   await after.close()
 })
 
+for (const isRestarted of [false, true])
+  test(`a read mark that a restore took before the queue had it is given up${isRestarted ? ', after a restart' : ''}`, async () => {
+    const unread = withBob([message(1, 'hello')], { tail: 1, read: 0, unread: 1 })
+    const [row] = unread.conversations().conversations
+    const answers = { ...unread, conversation: () => ({ conversation: row }), read: () => ({ seq: 1 }) }
+    const [node, store] = [new ScriptedNode(answers), new MemoryStore()]
+    let roost = node.client({ store })
+    await online(roost)
+    await roost.read({ conversation, seq: 1 })
+    assert.equal(roost.conversations.value[0].unread, 0)
+    // The backup has the device's position, so the node resumes and reports no restore.
+    if (isRestarted) {
+      await roost.close()
+      roost = node.client({ store })
+    } else node.socket.onclose({})
+    await until('it is unread again', () => roost.conversations.value[0]?.unread === 1)
+    assert.deepEqual([roost.conversations.value[0].read, node.count('read')], [0, 1])
+    await roost.close()
+  })
+
 test('a message whose answer was lost, and that was recalled meanwhile, leaves the screen', async () => {
   const node = new ScriptedNode(withBob([message(1, 'hello')], { tail: 1 }))
   const roost = node.client()

@@ -12,6 +12,8 @@ export declare const follows: ({ at_ms, expires_at_ms }: Message, retention?: Re
  * @param {Message} message @param {Conversation | undefined} row @param {number} now a time that the cluster has reached
  */
 export declare function isPurged(message: Message, row: Conversation | undefined, now: number): boolean;
+/** Whether its read mark was answered, but has not come back in the queue. @param {Conversation} row */
+export declare const isUnconfirmed: (row: Conversation) => boolean | undefined;
 /** When a conversation needs its next review, in the server's time. @param {Conversation} row */
 export declare function reviewAt(row: Conversation): number;
 /**
