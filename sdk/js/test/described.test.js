@@ -28,7 +28,7 @@ const LOCAL = {
   Attachment: ['conversation', 'seq'],
   ConversationSummary: [
     ...['title', 'seen', 'typing', 'active_ms', 'reads', 'from', 'recalled', 'mentioned', 'review'],
-    ...['rank_ms', 'ends', 'ends_known', 'unsent', 'kept_to'],
+    ...['rank_ms', 'ends', 'ends_known', 'unsent', 'unconfirmed', 'kept_to'],
   ],
   Message: ['conversation', 'error', 'error_message', 'place'],
 }
