@@ -83,7 +83,8 @@ async fn run(route: Arc<Route>, mut queue: mpsc::Receiver<Waiting>) {
     }
 }
 
-async fn round(route: &Route) -> Result<ReadPoint, ()> {
+/// Asks the leader once.
+pub(crate) async fn round(route: &Route) -> Result<ReadPoint, ()> {
     let deadline = route.deadline(ROUND_TIMEOUT);
     let leader = route.replica.wait_leader(|_| true, deadline).await.ok_or(())?;
     if leader == route.node_id {

@@ -19,7 +19,7 @@
 //! | [`letting_go`], [`room`] | what leaves the disks; whether they are full |
 //! | [`shortage`], [`eviction`] | whether deleting the oldest messages is the answer to a full disk, and how many |
 //! | [`nodes`], [`removal`] | who belongs to the cluster and leads it; who does no more |
-//! | [`roles`], [`fitness`] | members that never vote (replicas); when one of them turns its clients away |
+//! | [`roles`], [`fitness`] | members that never vote (replicas); when a node turns its clients away |
 //! | [`latency`], [`handover`] | whether the timers fit the links and disks; who should lead next |
 //! | [`news`] | what of all that the log says |
 //! | [`traces`] | what each node did for a request |
@@ -279,7 +279,7 @@ pub trait Observer: Send + Sync + 'static {
     fn live(&self, _view: &View<'_>, _events: Vec<LiveEvent>) -> Result<Vec<Gap>, Fault> {
         Ok(Vec::new())
     }
-    /// This replica is [unfit](Cluster::unfit) to serve: its clients are to go to other nodes.
+    /// This node is [unfit](Cluster::unfit) to serve: its clients are to go to other nodes.
     fn turn_away(&self) {}
     /// This node stopped at a fault and neither votes nor serves any more.
     fn stopped(&self, reason: &str);
@@ -476,7 +476,7 @@ impl Cluster {
     }
 
     /// Whether this node can serve: it is not stopped, knows a leader, takes in no snapshot, and, in a new
-    /// cluster, has the newest rules in force. A replica must also be [fit](Self::unfit).
+    /// cluster, has the newest rules in force. It must also be [fit](Self::unfit).
     pub fn is_ready(&self) -> bool {
         let replica = &self.inner.route.replica;
         self.fault().is_none()

@@ -62,8 +62,8 @@ error_codes! {
     RateLimited = "rate_limited", retry: true;
     /// The node is overloaded, or a node's disk is full. The request had no effect.
     Overloaded = "overloaded", retry: true;
-    /// There is no leader, or this node is too far behind, is installing a snapshot, is a replica that
-    /// has stopped serving, or cannot fetch the identity provider's keys. The request had no effect.
+    /// There is no leader, or this node is too far behind, is installing a snapshot, has stopped
+    /// serving, or cannot fetch the identity provider's keys. The request had no effect.
     NotAvailable = "not_available", retry: true;
     /// The request timed out. The outcome is unknown.
     DeadlineExceeded = "deadline_exceeded", retry: true;
@@ -135,7 +135,7 @@ macro_rules! close_codes {
 }
 
 close_codes! {
-    /// The node is shutting down. Reconnect to another node immediately.
+    /// The node is shutting down or has stopped serving. Reconnect to another node immediately.
     ShuttingDown = 4000, "shutting_down", reconnect: true;
     /// The token is missing, invalid or expired, or access was revoked. Reconnect only with a new token.
     Unauthorized = 4001, "unauthorized", reconnect: false;

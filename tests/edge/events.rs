@@ -23,7 +23,7 @@ use crate::cluster::Cluster;
 use crate::support::{JsonClient, PATIENCE, TestNode, code, eventually};
 
 /// Waits until the node knows a feed: newer rules of the log come into force by themselves.
-async fn begin(node: &TestNode) -> String {
+pub(crate) async fn begin(node: &TestNode) -> String {
     let deadline = Instant::now() + PATIENCE;
     loop {
         let (status, page) = node.http("GET", "/v1/events", Some(&node.back_end()), None).await;

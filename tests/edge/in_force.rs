@@ -165,8 +165,9 @@ async fn a_node_that_was_paused_goes_by_the_changes_that_it_missed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_without_a_majority_does_not_go_by_policies_that_may_be_stale() {
+    // The requests time out before the node closes its sessions for lack of a leader.
     let mut cluster =
-        Cluster::start_with(2, |edge| edge.request_timeout = Duration::from_secs(5)).await;
+        Cluster::start_with(2, |edge| edge.request_timeout = Duration::from_secs(3)).await;
     set_policies(cluster.node(0), json!({ "groups": "back_end" })).await;
     let place = cluster.follower();
     let mut alice = cluster.node(place).client("alice", "phone").await;

@@ -14,6 +14,7 @@ mod http;
 mod bounds;
 mod costs;
 mod crowd;
+mod cut_off;
 mod delivery;
 mod devices;
 mod patience;

@@ -97,8 +97,8 @@ function ofNode(node, { up, needed, serves, voters }) {
   }
   const ahead = view.time?.clock === 'contradicted' ? view.time.ahead_ms : 0
   if (ahead) add(ahead > 0 ? 'ahead' : 'late', 'warn', { seconds: Math.round(Math.abs(ahead) / 1000) })
-  // A replica that turns its clients away says why in a warning of its own.
-  const unfit = view.warnings?.some(({ code }) => code === 'replica_not_serving')
+  // A node that turns its clients away says why in a warning of its own.
+  const unfit = view.warnings?.some(({ code }) => code.endsWith('_not_serving'))
   if (serves && node.why && !unfit) add('catching', 'info')
   else if ((node.behind ?? 0) > BEHIND) add('behind', 'warn', { behind: node.behind ?? 0 })
 

@@ -110,7 +110,7 @@ async fn a_leader_that_stops_hands_over_to_a_voter() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_misses_the_log_or_all_voters_is_not_ready_and_is_not_promoted() {
+async fn a_replica_that_misses_the_leader_or_all_voters_is_not_ready_and_is_not_promoted() {
     // Another leader, elected on a busy machine, would reach the replica.
     let mut town = Town::new(3);
     town.leader = Some(1);
@@ -120,13 +120,29 @@ async fn a_replica_that_misses_the_log_or_all_voters_is_not_ready_and_is_not_pro
     let refused = change(site.node(2), NodeChange::Promote { node: alone }).await.unwrap_err();
     assert!(refused.contains("does not respond"), "{refused}");
     site.write(2, "m").await;
-    until("it is behind", || site.node(behind).unfit() == Some(Unfit::Behind)).await;
+    until("it has no leader", || site.node(behind).unfit() == Some(Unfit::CutOff)).await;
     until("it is cut off", || site.node(alone).unfit() == Some(Unfit::CutOff)).await;
     assert!(!site.node(behind).is_ready() && !site.node(alone).is_ready());
     until("nothing waits for them", || site.node(1).awaited_members() == [1, 2, 3].into()).await;
     site.net.cut.lock().clear();
     until("they serve", || site.node(behind).is_ready() && site.node(alone).is_ready()).await;
     assert_eq!(site.voters(alone).await, [1, 2, 3]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_and_a_follower_in_a_minority_stop_serving_until_they_have_caught_up() {
+    let site = Site::new(5).await;
+    site.net.cut.lock().extend([1, 2].into_iter().flat_map(|few| [(few, 3), (few, 4), (few, 5)]));
+    site.write(3, "m").await;
+    for id in [1, 2] {
+        until("it is cut off", || site.node(id).unfit() == Some(Unfit::CutOff)).await;
+    }
+    until("the majority serves", || (3..=5).all(|id| site.node(id).is_ready())).await;
+    site.net.cut.lock().clear();
+    for id in [1, 2] {
+        until("it serves", || site.node(id).unfit().is_none()).await;
+        assert_eq!(site.node(id).store().counts().messages, 1);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

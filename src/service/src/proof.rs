@@ -85,7 +85,7 @@ fn require(identity: &Identity, needed: Rights) -> Result<(), ErrorBody> {
 }
 
 impl Service {
-    /// Refuses clients while this node is a replica that cannot keep up.
+    /// Refuses clients while this node is cut off or cannot keep up.
     ///
     /// # Errors
     /// `not_available`, with the reason.
@@ -98,7 +98,7 @@ impl Service {
     ///
     /// # Errors
     /// `unauthorized` for a token that is invalid or revoked, `forbidden` for one with lesser rights, and `not_available` if
-    /// only an identity provider that cannot be reached could tell, or this replica serves only administration now.
+    /// only an identity provider that cannot be reached could tell, or this node serves only administration now.
     pub async fn authenticate(
         &self,
         token: &str,

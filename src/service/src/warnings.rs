@@ -24,10 +24,15 @@ pub fn all(service: &Service) -> Vec<Warning> {
     if let Some(why) = service.cluster.unfit() {
         let action = match why {
             Unfit::DiskFull => "Free up disk space there, or raise max_disk",
+            Unfit::CutOff => {
+                "Check that a majority of the voters runs, and its links to them. It resumes by itself"
+            }
             _ => "Check its disk, its CPU and its link to the voters. It resumes by itself",
         };
         let message = format!("{why}, so it redirects its clients");
-        all.push(Warning::new("replica_not_serving", message, action, true));
+        let is_replica = service.cluster.is_replica(service.node_id());
+        let code = if is_replica { "replica_not_serving" } else { "voter_not_serving" };
+        all.push(Warning::new(code, message, action, true));
     }
     if let Some(advice) = service.cluster.latency().advice {
         all.push(Warning::new("peer_latency", advice.reason, &advice.action, false));

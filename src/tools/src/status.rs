@@ -289,7 +289,7 @@ fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
             "it can't serve now: it knows no leader",
             "A majority of the nodes must run, and reach each other",
         ),
-        _ if status.warnings.iter().any(|it| it.code == "replica_not_serving") => trouble(
+        _ if status.warnings.iter().any(|it| it.code.ends_with("_not_serving")) => trouble(
             "it can't serve now, and redirects its clients",
             "See its other warning for the cause",
         ),

@@ -11,8 +11,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use roost_cluster::Cluster;
 use roost_config::auth::Auth;
-use roost_protocol::{CloseCode, Encoding, Framing};
-use roost_service::{LocalReceiver, Service};
+use roost_protocol::{CloseCode, Encoding, ErrorBody, Framing};
+use roost_service::{Backend, LocalReceiver, Proof as _, Service};
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::OwnedPermit;
 use tokio::sync::mpsc::error::SendError;
@@ -35,6 +35,16 @@ impl LocalEdge {
         let service = Service::run_local(cluster, hub, auth, options);
         // The simulation has few clients, and is to meet a busy node too.
         Self { context: Context::new(service, Load::busy_from(2)) }
+    }
+
+    /// The operations behind the HTTP API, and the proof that they take, for a backend's token.
+    ///
+    /// # Errors
+    /// What the HTTP API would respond to that token.
+    #[doc(hidden)]
+    pub async fn backend(&self, token: &str) -> Result<(&Arc<Service>, Backend), ErrorBody> {
+        let caller = self.context.authenticate(token, Backend::RIGHTS).await?;
+        Ok((&self.context, Backend::of(caller)?))
     }
 
     /// Calls webhooks while this node leads. All calls go to `receiver`, none to the network.

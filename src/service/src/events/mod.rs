@@ -102,6 +102,11 @@ pub async fn next(
     let mut grown = service.hub.queue_grew(&UserId::feed());
     loop {
         grown.mark_unchanged();
+        // The feed grows elsewhere, so an empty page would mislead.
+        service.check_fit()?;
+        if service.hub.stopped().borrow().is_some() {
+            return Err(submit_error(&roost_cluster::SubmitError::Stopped));
+        }
         let page = read(service, after, filter.clone(), limit).await?;
         if !page.batch.events.is_empty() || Instant::now() >= deadline {
             return Ok(page);

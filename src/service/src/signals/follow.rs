@@ -40,8 +40,8 @@ impl Followed {
         }
     }
 
-    /// Wakes all: each queue may have grown.
-    pub(super) fn state_replaced(&self) {
+    /// Wakes all: each queue may have grown, or this node has stopped serving.
+    pub(super) fn wake_all(&self) {
         self.0.lock().values().for_each(|grew| grew.send_modify(|_| ()));
     }
 }

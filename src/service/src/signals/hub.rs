@@ -355,7 +355,7 @@ impl Observer for Hub {
         self.search.state_replaced();
         self.mark_all(LOOK | STATE);
         self.subscribers.changed(self.users.lock().keys());
-        self.followed.state_replaced();
+        self.followed.wake_all();
         self.bridged.state_replaced();
         self.profiles.all_changed();
         self.presence.doubts.add_all();
@@ -407,11 +407,12 @@ impl Observer for Hub {
 
     fn turn_away(&self) {
         self.mark_all(STOPPED);
+        self.followed.wake_all();
     }
 
     fn stopped(&self, reason: &str) {
         self.stopped.send_replace(Some(reason.to_owned()));
-        self.mark_all(STOPPED);
+        self.turn_away();
     }
 }
 
