@@ -5,11 +5,15 @@
 //! order in which they happened, so "A ended before B began" is a comparison of places. What nobody
 //! asked for, a push or a fault's beginning, is an event of its own that carries its `op`.
 
+mod answer;
+
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, Write};
 
-use roost_protocol::{Item, Message, Retention};
+use roost_protocol::Retention;
 use serde::{Deserialize, Serialize};
+
+pub use self::answer::Answer;
 
 /// What an event says of its call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -247,6 +251,56 @@ pub enum Op {
         /// Which conversation.
         conversation: String,
     },
+    /// Shows it to them again.
+    ShowPast {
+        /// Which conversation.
+        conversation: String,
+    },
+    /// Changes a contact, a remark or a block.
+    Relate {
+        /// Who.
+        user: String,
+        /// With whom.
+        other: String,
+    },
+    /// Reads the replies in a thread above a sequence.
+    Thread {
+        /// Who.
+        user: String,
+        /// Which conversation.
+        conversation: String,
+        /// The thread's first message.
+        root: u64,
+        /// Above which.
+        after: u64,
+    },
+    /// Adds a piece to a streaming message.
+    Append {
+        /// Which conversation.
+        conversation: String,
+        /// Which message.
+        seq: u64,
+        /// Where the piece begins in the whole text, in bytes.
+        offset: u64,
+        /// The piece.
+        body: String,
+    },
+    /// Reads a streaming message's text so far; as an event of its own, a piece that a node pushed.
+    Piece {
+        /// Which conversation.
+        conversation: String,
+        /// Which message.
+        seq: u64,
+    },
+    /// Searches messages.
+    Search {
+        /// Who.
+        user: String,
+        /// The query.
+        text: String,
+    },
+    /// The cluster behaves as an older release until the `ok`: a call that begins earlier may take effect twice.
+    Upgrade {},
     /// Limits how much queues keep.
     LimitQueue {
         /// Whose; all queues if none.
@@ -320,105 +374,10 @@ pub struct Extras {
     pub data: BTreeMap<String, String>,
     /// Whether it is silent.
     pub silent: bool,
-}
-
-/// What a node answers.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "f", rename_all = "snake_case")]
-pub enum Answer {
-    /// To `create`.
-    Created {
-        /// The conversation's id.
-        conversation: String,
-    },
-    /// To `send`.
-    Sent {
-        /// The conversation that took it.
-        conversation: String,
-        /// The message's sequence there.
-        seq: u64,
-        /// The message's time.
-        at_ms: u64,
-        /// Whether an earlier attempt had stored it.
-        duplicate: bool,
-        /// From which applied index on it shows.
-        applied: u64,
-    },
-    /// To `pull`; also what a `push` brings (with `head` 0 and `applied` 0).
-    Items {
-        /// In order.
-        items: Vec<Item>,
-        /// The oldest sequence held.
-        head: u64,
-        /// The newest one.
-        tail: u64,
-        /// Whether more is above.
-        more: bool,
-        /// The index that the node had applied.
-        applied: u64,
-    },
-    /// To `add_members`, `remove_members` and `leave`.
-    Members {
-        /// How many members the group has now.
-        count: u64,
-    },
-    /// To `ack`.
-    Acked {
-        /// The cursor.
-        cursor: u64,
-    },
-    /// To `connect`.
-    Connected {
-        /// The oldest sequence held.
-        head: u64,
-        /// The newest one.
-        tail: u64,
-        /// The device's cursor.
-        cursor: u64,
-        /// Whether the pushes go on where the client was.
-        resumed: bool,
-        /// The index that the node had applied.
-        applied: u64,
-    },
-    /// To `history`.
-    Messages {
-        /// In order.
-        messages: Vec<Message>,
-        /// Whether more is above.
-        more: bool,
-        /// The index that the node had applied; 0 if unknown.
-        #[serde(default)]
-        applied: u64,
-    },
-    /// To `follow` and `webhook`.
-    Heard {
-        /// The messages that it told of, in order: conversation and sequence.
-        messages: Vec<(String, u64)>,
-        /// Whether the feed had nothing more, after all faults.
-        last: bool,
-    },
-    /// To `status`.
-    Status {
-        /// The index that the node had applied.
-        applied: u64,
-        /// The digest of its state at that index.
-        digest: String,
-        /// Users with a queue.
-        users: u64,
-        /// Conversations.
-        conversations: u64,
-        /// Messages.
-        messages: u64,
-        /// References in all queues.
-        references: u64,
-    },
-    /// To `fault`: it has ended.
-    Ended {},
-    /// To all others.
-    Done {
-        /// From which applied index on it shows; 0 if unknown.
-        applied: u64,
-    },
+    /// The first message of the thread that it is a reply in.
+    pub thread: Option<u64>,
+    /// Whether its body is the start of a streamed reply.
+    pub streaming: bool,
 }
 
 /// A line that is no event.

@@ -4,6 +4,7 @@ mod bounds;
 pub(crate) mod causes;
 pub(crate) mod changes;
 mod delivery;
+mod groups;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -13,6 +14,7 @@ use roost_protocol::{Item, ItemContent, Message};
 use self::bounds::Bounds;
 use self::changes::Changes;
 use self::delivery::Receivers;
+use self::groups::{Change, Group};
 use crate::history::{Answer, Event, History, Op, Stage};
 
 /// A message's own name: its sender's, and the sender's name for the send.
@@ -45,7 +47,7 @@ pub(crate) struct Seen<'h> {
     pub(crate) applied: u64,
 }
 
-/// Messages of a conversation that somebody saw in its history.
+/// Messages of a conversation that somebody saw in its history, in a thread or by a search.
 #[derive(Debug)]
 pub(crate) struct SeenMessages<'h> {
     pub(crate) event: usize,
@@ -65,23 +67,6 @@ pub(crate) struct Drain {
     pub(crate) event: usize,
     /// Whether the reading came to the tail.
     pub(crate) whole: bool,
-}
-
-/// A change of a group's members that may have had an effect.
-#[derive(Debug)]
-struct Change<'h> {
-    user: &'h str,
-    joins: bool,
-    begin: usize,
-    /// The place of its answer; none if nobody knows.
-    end: Option<usize>,
-}
-
-/// A group: who was in it when it was made, and what changed, in the order of the beginnings.
-#[derive(Debug, Default)]
-struct Group<'h> {
-    initial: &'h [String],
-    changes: Vec<Change<'h>>,
 }
 
 /// Where a message stands: its conversation, and its sequence there.
@@ -214,7 +199,7 @@ impl<'h> Index<'h> {
                 self.seen.push(Seen { event: begin, user, items, applied: 0 });
             }
             (
-                Op::History { user, conversation, .. },
+                Op::History { user, conversation, .. } | Op::Thread { user, conversation, .. },
                 Some(Answer::Messages { messages, applied, .. }),
             ) => {
                 let applied = *applied;
@@ -225,6 +210,12 @@ impl<'h> Index<'h> {
                     messages,
                     applied,
                 });
+            }
+            (Op::Search { user, .. }, Some(Answer::Hits { hits, applied })) => {
+                self.histories.extend(hits.iter().map(|(conversation, message)| {
+                    let messages = std::slice::from_ref(message);
+                    SeenMessages { event: end, user, conversation, messages, applied: *applied }
+                }));
             }
             _ => {}
         }
@@ -318,6 +309,19 @@ impl<'h> Index<'h> {
         deleted.filter(|key| self.attempts.contains_key(key)).max_by_key(likeness).unwrap_or(shown)
     }
 
+    /// A group whose creation was acknowledged.
+    pub(crate) fn group(&self, conversation: &str) -> Option<&Group<'h>> {
+        self.groups.get(conversation).filter(|group| !group.initial.is_empty())
+    }
+
+    /// The text that a message was sent with, if it is a streamed reply.
+    pub(crate) fn streamed_start(&self, position: Position<'h>) -> Option<&'h str> {
+        match self.stored.get(&position)?.op {
+            Op::Send { body, extras: Some(extras), .. } if extras.streaming => Some(body),
+            _ => None,
+        }
+    }
+
     /// Whether a user may have joined or left a conversation between two events.
     pub(crate) fn may_join_or_leave(
         &self,
@@ -369,11 +373,11 @@ impl<'h> Index<'h> {
         user: &str,
         (from, until): (usize, usize),
     ) -> Option<bool> {
-        let group = self.groups.get(conversation).filter(|group| !group.initial.is_empty())?;
+        let group = self.group(conversation)?;
         if self.changes.may_be_deleted(user, until) {
             return None;
         }
-        let mut member = group.initial.iter().any(|name| name == user);
+        let mut member = group.began_with(user);
         let mut settled = 0;
         let changes = group.changes.iter().filter(|change| change.user == user);
         for change in changes.take_while(|change| change.begin < until) {

@@ -1,7 +1,10 @@
 //! Requests and replies of the client protocol, as a history records them.
 
+use roost_protocol::added::{AddedAnswer, AddedOperation};
 use roost_protocol::request::SendMessage;
-use roost_protocol::{Body, CompactString, OkBody, Operation, Past, Retention, Target};
+use roost_protocol::{
+    AnyAnswer, AnyOperation, Body, CompactString, OkBody, Operation, Past, Retention, Target,
+};
 
 use crate::history::{Answer, Extras, Op};
 
@@ -61,6 +64,33 @@ impl Op {
         }
     }
 
+    /// The same for an operation of any version.
+    pub fn of_any(user: &str, device: &str, operation: &AnyOperation) -> Self {
+        match operation {
+            AnyOperation::Released(operation, additions) => {
+                match (Self::of(user, device, operation), additions.thread) {
+                    (Self::History { user, conversation, after, .. }, Some(root)) => {
+                        Self::Thread { user, conversation, root, after }
+                    }
+                    (op, _) => op,
+                }
+            }
+            AnyOperation::Added(AddedOperation::Append(piece)) => Self::Append {
+                conversation: piece.conversation.to_string(),
+                seq: piece.seq,
+                offset: piece.offset,
+                body: piece.body.clone(),
+            },
+            AnyOperation::Added(AddedOperation::Partial(request)) => {
+                Self::Piece { conversation: request.conversation.to_string(), seq: request.seq }
+            }
+            AnyOperation::Added(AddedOperation::Search(request)) => {
+                Self::Search { user: user.to_owned(), text: request.text.clone() }
+            }
+            AnyOperation::Added(other) => Self::Other { name: other.kind().as_str().to_owned() },
+        }
+    }
+
     /// The record of a request that may change what readers see of earlier messages.
     fn change(user: String, operation: &Operation) -> Self {
         match operation {
@@ -100,6 +130,12 @@ impl Op {
                 if request.terms.history == Some(Past::Joined) =>
             {
                 Self::HidePast { conversation: request.conversation.to_string() }
+            }
+            Operation::ChangeConversation(request) if request.terms.history.is_some() => {
+                Self::ShowPast { conversation: request.conversation.to_string() }
+            }
+            Operation::SetRelation(request) => {
+                Self::Relate { user, other: request.user.to_string() }
             }
             other => Self::Other { name: other.kind().as_str().to_owned() },
         }
@@ -144,6 +180,22 @@ impl Answer {
             other => Self::Done { applied: other.applied() },
         }
     }
+
+    /// The same for an operation of any version.
+    pub fn of_any(answer: &AnyAnswer) -> Self {
+        match answer {
+            AnyAnswer::Released(ok) => Self::of(ok),
+            AnyAnswer::Added(AddedAnswer::Partial(text)) => {
+                Self::Text { offset: 0, body: text.body.clone() }
+            }
+            AnyAnswer::Added(AddedAnswer::Search(page)) => {
+                let hits = page.hits.iter();
+                let hits = hits.map(|hit| (hit.conversation.to_string(), hit.message.clone()));
+                Self::Hits { hits: hits.collect(), applied: page.applied }
+            }
+            AnyAnswer::Added(_) => Self::Done { applied: 0 },
+        }
+    }
 }
 
 impl Extras {
@@ -158,6 +210,7 @@ impl Extras {
             mentions: texts(&extras.mentions),
             data: data.collect(),
             silent: extras.silent,
+            ..Self::default()
         }
     }
 }
@@ -167,7 +220,11 @@ fn send(user: String, message: &SendMessage, extras: Option<&roost_protocol::Ext
         Target::Conversation(id) => (Some(id.to_string()), None),
         Target::User(user) => (None, Some(user.to_string())),
     };
-    let extras = Extras::of(message.content_type.as_deref(), extras);
+    let extras = Extras {
+        thread: message.body.wanted_thread(),
+        streaming: message.body.wants_streaming(),
+        ..Extras::of(message.content_type.as_deref(), extras)
+    };
     Op::Send {
         user,
         client_id: message.client_id.to_string(),

@@ -62,7 +62,10 @@ fn is_revised(index: &Index<'_>, conversation: &str, one: &Message, other: &Mess
     let retained = index.changes.conversations.get(conversation);
     index.key(conversation, one) == index.key(conversation, other)
         && one.at_ms == other.at_ms
-        && (one.body == other.body || changes.is_some_and(|changes| !changes.edits.is_empty()))
+        && one.files() == other.files()
+        && (one.body.as_bytes() == other.body.as_bytes()
+            || one.status().streaming != other.status().streaming
+            || changes.is_some_and(|changes| !changes.edits.is_empty()))
         && (one.expires_at_ms == other.expires_at_ms
             || retained.is_some_and(|changes| !changes.retained.is_empty()))
 }

@@ -17,11 +17,19 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     let is_jump = |two: &&[(u64, u64, usize)]| two[1].1 > two[0].1.saturating_add(CLOCK_SKEW_MS);
     let jumps: Vec<_> = times.windows(2).filter(is_jump).map(|two| (two[0].1, two[1].1)).collect();
     for call in &index.calls {
-        let (Op::Pull { .. }, Some(Answer::Items { items, applied, .. }), Some(end)) =
-            (call.op, call.answer, call.end)
-        else {
-            continue;
+        let (messages, applied): (Vec<_>, _) = match (call.op, call.answer) {
+            (Op::Pull { .. }, Some(Answer::Items { items, applied, .. })) => {
+                (items.iter().filter_map(message_of).map(|(_, message)| message).collect(), applied)
+            }
+            (Op::Thread { .. }, Some(Answer::Messages { messages, applied, .. })) => {
+                (messages.iter().collect(), applied)
+            }
+            (_, Some(Answer::Hits { hits, applied })) => {
+                (hits.iter().map(|(_, message)| message).collect(), applied)
+            }
+            _ => continue,
         };
+        let Some(end) = call.end else { continue };
         let upto = times.partition_point(|(at, ..)| at <= applied);
         if upto == times.len() {
             // Stamps may have come back since, in an entry that nobody was told of.
@@ -34,7 +42,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
             // The next stamp is after a jump, which may hide that stamps had come back.
             continue;
         }
-        for (_, message) in items.iter().filter_map(message_of) {
+        for message in messages {
             // Between two known stamps, the time may have been back where it jumped from.
             let jump = jumps.iter().find(|(_, to_ms)| *applied > at && *to_ms > message.at_ms);
             let now_ms = jump.map_or(now_ms, |(from_ms, _)| now_ms.min(*from_ms));

@@ -19,6 +19,10 @@ mod reads;
 mod real_time_order;
 mod references;
 mod revisions;
+mod once;
+mod search;
+mod streaming;
+mod threads;
 
 use crate::index::Index;
 use crate::report::Report;
@@ -44,4 +48,8 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     bounds::check(index, report);
     feed::check(index, report);
     disappearance::check(index, report);
+    once::check(index, report);
+    search::check(index, report);
+    streaming::check(index, report);
+    threads::check(index, report);
 }

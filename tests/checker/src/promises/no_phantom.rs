@@ -60,7 +60,8 @@ fn check_message(
     let changes = index.changes.messages.get(&(conversation, message.seq));
     let mut edits = changes.into_iter().flat_map(|changes| &changes.edits);
     let is_edit = edits.any(|edit| edit.effect.begin < event && Some(edit.body) == text);
-    if !is_edit && !calls.clone().any(|call| same(call.op)) {
+    // The text of an interrupted message is compared with its pieces instead.
+    if !is_edit && !message.status().interrupted && !calls.clone().any(|call| same(call.op)) {
         found("corrupt", "it was read with a body that no attempt had", &[first.begin, event]);
     }
     if !calls.any(|call| has_extras(index, call.op, message, event)) {
@@ -80,6 +81,7 @@ fn has_extras(index: &Index<'_>, op: &Op, message: &Message, event: usize) -> bo
     let sent = extras.as_deref().unwrap_or(&none);
     let more = message.more.as_ref().map(|more| &more.extras);
     let mut shown = Extras::of(message.content_type.as_deref(), more);
+    (shown.thread, shown.streaming) = (message.status().thread, sent.streaming);
     for (shown, sent) in shown.mentions.iter_mut().zip(&sent.mentions) {
         if index.changes.may_be_deleted(sent, event) {
             shown.clone_from(sent);

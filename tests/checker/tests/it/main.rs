@@ -10,3 +10,8 @@ mod properties;
 mod revising;
 mod service;
 mod support;
+mod group;
+mod once;
+mod search;
+mod streaming;
+mod threads;

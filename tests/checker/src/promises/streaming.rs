@@ -1,0 +1,89 @@
+//! Promise 2, for streamed replies: readers get the sender's text.
+//!
+//! *Corrupt piece*: a piece, or the text so far, differs from what the sender had appended at that offset. *Corrupt
+//! streamed text*: a streaming message does not have its start, an interrupted one has no prefix of the sender's text, or
+//! a finished one does not have the text of an edit.
+
+use std::collections::HashMap;
+
+use roost_protocol::Message;
+
+use crate::history::{Answer, Op, Stage};
+use crate::index::{Index, Position, content_of};
+use crate::report::Report;
+
+const PROMISE: u8 = 2;
+
+/// What the senders wrote.
+struct Texts<'a, 'h> {
+    index: &'a Index<'h>,
+    /// Each message's appends in the order of their first events: that event, the offset and the piece.
+    appends: HashMap<Position<'h>, Vec<(usize, usize, &'h str)>>,
+}
+
+pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
+    let mut texts = Texts { index, appends: HashMap::new() };
+    for call in index.calls.iter().filter(|call| call.stage != Stage::Fail) {
+        if let Op::Append { conversation, seq, offset, body } = call.op {
+            let append = (call.begin, *offset as usize, body.as_str());
+            texts.appends.entry((conversation, *seq)).or_default().push(append);
+        }
+    }
+    for call in &index.calls {
+        if let (Op::Piece { conversation, seq }, Some(Answer::Text { offset, body }), Some(event)) =
+            (call.op, call.answer, call.end)
+            && !texts.has((conversation, *seq), *offset as usize, body, event)
+        {
+            let what = || format!("message {seq} of {conversation} never had {body:?} at {offset}");
+            report.add(PROMISE, "corrupt piece", what, &[call.begin, event]);
+        }
+    }
+    for seen in &index.seen {
+        for (conversation, message) in seen.items.iter().filter_map(content_of) {
+            texts.judge(report, conversation, message, seen.event);
+        }
+    }
+    for seen in &index.histories {
+        for message in seen.messages {
+            texts.judge(report, seen.conversation, message, seen.event);
+        }
+    }
+}
+
+impl<'h> Texts<'_, 'h> {
+    /// Whether the sender had written this piece at this offset before an event.
+    fn has(&self, position: Position<'h>, offset: usize, piece: &str, event: usize) -> bool {
+        let mut text = self.index.streamed_start(position).unwrap_or_default().to_owned();
+        let appends = self.appends.get(&position).into_iter().flatten();
+        for (_, at, appended) in appends.take_while(|(begin, ..)| *begin < event) {
+            // Nodes ignore what is repeated, and what follows a gap.
+            text.extend(text.len().checked_sub(*at).and_then(|known| appended.get(known..)));
+        }
+        text.get(offset..).is_some_and(|rest| rest.starts_with(piece))
+            || offset == 0 && self.is_edit(position, piece, event)
+    }
+
+    fn is_edit(&self, position: Position<'h>, body: &str, event: usize) -> bool {
+        let changes = self.index.changes.messages.get(&position);
+        let mut edits = changes.into_iter().flat_map(|changes| &changes.edits);
+        edits.any(|edit| edit.effect.begin < event && edit.body == body)
+    }
+
+    fn judge(&self, report: &mut Report, conversation: &'h str, message: &Message, event: usize) {
+        let (position, status) = ((conversation, message.seq), message.status());
+        let is_right = match (self.index.streamed_start(position), message.body.text()) {
+            (None, _) => !status.streaming && !status.interrupted,
+            (Some(_), None) => false,
+            (Some(start), Some(body)) if status.streaming => body == start,
+            (Some(start), Some(body)) if status.interrupted => {
+                body.starts_with(start) && self.has(position, 0, body, event)
+            }
+            (Some(_), Some(body)) => self.is_edit(position, body, event),
+        };
+        if !is_right {
+            let (seq, body) = (message.seq, message.body.text());
+            let what = || format!("message {seq} of {conversation} has {body:?} with {status:?}");
+            report.add(PROMISE, "corrupt streamed text", what, &[event]);
+        }
+    }
+}

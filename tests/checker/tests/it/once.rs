@@ -1,0 +1,155 @@
+//! One call takes effect once: by hand.
+
+use roost_checker::{Answer, Op};
+use roost_protocol::MemberChange::{self, Joined, Left, Removed};
+use roost_protocol::{Item, ItemContent, Reacted};
+
+use crate::by_hand::breaks;
+use crate::group::{add_bob, created, edit, message, remove_bob};
+use crate::support::Script;
+
+fn bob(change: MemberChange) -> ItemContent {
+    ItemContent::Member { conversation: "g".into(), user: "bob".into(), change }
+}
+
+fn first_message() -> ItemContent {
+    ItemContent::Message { conversation: "g".into(), message: message(1) }
+}
+
+/// The history after bob has read these items.
+fn read(mut script: Script, contents: impl IntoIterator<Item = ItemContent>) -> Script {
+    script.bob_reads((1..).zip(contents).map(|(seq, content)| Item { seq, content }).collect(), 0);
+    script
+}
+
+/// The history after a slow call, and another one that was acknowledged meanwhile.
+fn around(mut script: Script, slow: Op, between: Op) -> Script {
+    let begun = script.begin(3, 2, slow);
+    script.done(between, 0);
+    script.ok(begun, Answer::Done { applied: 0 });
+    script
+}
+
+#[track_caller]
+fn repeats(script: &Script) {
+    breaks(script, 5, "repeated effect");
+}
+
+#[test]
+fn one_addition_does_not_undo_a_removal() {
+    let script = || around(created(&[]), add_bob(), remove_bob());
+    read(script(), [Joined].map(bob)).breaks_nothing();
+    read(script(), [Joined, Removed].map(bob)).breaks_nothing();
+    repeats(&read(script(), [Joined, Removed, Joined].map(bob)));
+}
+
+#[test]
+fn a_retry_has_an_effect_of_its_own_unless_it_failed_or_came_later() {
+    let script = || around(created(&[]), add_bob(), remove_bob());
+    let twice = || [Joined, Removed, Joined].map(bob);
+    let mut retried = script();
+    retried.times_out(add_bob());
+    read(retried, twice()).breaks_nothing();
+
+    let mut refused = script();
+    let begun = refused.begin(1, 1, add_bob());
+    refused.fail(begun, "not_available");
+    repeats(&read(refused, twice()));
+
+    let mut later = read(script(), twice());
+    later.done(add_bob(), 0);
+    repeats(&later);
+}
+
+#[test]
+fn a_call_that_had_ended_explains_no_later_item() {
+    let with = |earlier: fn(&mut Script)| {
+        let mut script = created(&["bob"]);
+        earlier(&mut script);
+        script.posts(1);
+        script.done(remove_bob(), 0);
+        read(script, [bob(Joined), first_message(), bob(Removed), bob(Joined)])
+    };
+    with(|script| script.times_out(add_bob())).breaks_nothing();
+    repeats(&with(|script| script.done(add_bob(), 0)));
+}
+
+#[test]
+fn a_membership_ends_once_for_each_call() {
+    let leave = Op::Leave { user: "bob".into(), conversation: "g".into() };
+    let ban = Op::Ban { conversation: "g".into(), member: "bob".into() };
+    let deletions = [
+        (Op::DeleteConversation { conversation: "g".into() }, Removed),
+        (Op::DeleteUser { user: "bob".into(), keeps_messages: true }, Left),
+    ];
+    for (op, end) in [(remove_bob(), Removed), (leave, Left), (ban, Removed)] {
+        let script = || around(created(&["bob"]), op.clone(), add_bob());
+        read(script(), [Joined, end, Joined].map(bob)).breaks_nothing();
+        repeats(&read(script(), [Joined, end, Joined, end].map(bob)));
+        for (deletion, last) in deletions.clone() {
+            let mut script = script();
+            script.done(deletion, 0);
+            read(script, [Joined, end, Joined, last].map(bob)).breaks_nothing();
+        }
+    }
+}
+
+#[test]
+fn a_reaction_that_was_removed_does_not_return() {
+    let react = |on| Op::React {
+        user: "bob".into(),
+        conversation: "g".into(),
+        seq: 1,
+        reaction: "+".into(),
+        on,
+    };
+    let item = |on: &bool| ItemContent::Reaction {
+        conversation: "g".into(),
+        reaction: Reacted { seq: 1, user: "bob".into(), text: "+".into(), on: *on, count: 0 },
+    };
+    let with = |shown: &[bool]| {
+        read(around(created(&["bob"]), react(true), react(false)), shown.iter().map(item))
+    };
+    with(&[true, false]).breaks_nothing();
+    repeats(&with(&[true, false, true]));
+}
+
+#[test]
+fn edits_with_one_client_id_have_one_effect() {
+    let with = |second| {
+        let mut script = created(&["bob"]);
+        script.posts(1);
+        script.times_out(edit("one", "text"));
+        script.done(edit(second, "text"), 2);
+        let edited = || ItemContent::Edit { conversation: "g".into(), message: message(1) };
+        read(script, [bob(Joined), first_message(), edited(), edited()])
+    };
+    with("two").breaks_nothing();
+    repeats(&with("one"));
+}
+
+#[test]
+fn a_relation_changes_once_for_each_call_of_either_user() {
+    let relate = |user: &str, other: &str| Op::Relate { user: user.into(), other: other.into() };
+    let with = |items| {
+        let relation = serde_json::from_str(r#"{"user": "alice"}"#).unwrap();
+        let script = around(Script::default(), relate("alice", "bob"), relate("bob", "alice"));
+        read(script, vec![ItemContent::Relation { relation }; items])
+    };
+    with(2).breaks_nothing();
+    repeats(&with(3));
+}
+
+#[test]
+fn only_calls_that_begin_after_an_upgrade_are_held_to_it() {
+    let with = |is_upgraded| {
+        let mut script = created(&[]);
+        let upgrade = script.begin(0, 0, Op::Upgrade {});
+        if is_upgraded {
+            script.ok(upgrade, Answer::Ended {});
+        }
+        read(around(script, add_bob(), remove_bob()), [Joined, Removed, Joined].map(bob))
+    };
+    with(false).breaks_nothing();
+    repeats(&with(true));
+}

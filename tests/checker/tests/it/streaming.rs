@@ -1,0 +1,73 @@
+//! Readers of a streamed reply get the sender's text: by hand.
+
+use roost_checker::history::Extras;
+use roost_checker::{Answer, Op};
+use roost_protocol::Status;
+
+use crate::by_hand::breaks;
+use crate::group::{created, edit, message_with};
+use crate::support::Script;
+
+fn append(offset: u64, body: &str) -> Op {
+    Op::Append { conversation: "g".into(), seq: 1, offset, body: body.into() }
+}
+
+/// The text so far is "text one two".
+fn streaming() -> Script {
+    let mut script = created(&[]);
+    script.posts_with(1, Extras { streaming: true, ..Extras::default() });
+    script.reads_first(message_with(1, "text", |status| status.streaming = true), 1);
+    script.done(append(4, " one"), 0);
+    script.times_out(append(4, " one two"));
+    script
+}
+
+#[test]
+fn a_piece_is_what_the_sender_had_appended_at_its_offset() {
+    let with = |offset, body: &str| {
+        let mut script = streaming();
+        let op = Op::Piece { conversation: "g".into(), seq: 1 };
+        script.call(2, op, Answer::Text { offset, body: body.into() });
+        script.done(append(12, " three"), 0);
+        script
+    };
+    for (offset, body) in [(0, "text"), (4, " one two"), (8, " two"), (12, "")] {
+        with(offset, body).breaks_nothing();
+    }
+    for (offset, body) in [(4, " two"), (0, "text one one"), (12, " three")] {
+        breaks(&with(offset, body), 2, "corrupt piece");
+    }
+}
+
+#[test]
+fn a_message_has_the_whole_text_unless_it_is_marked() {
+    let with = |body, mark: fn(&mut Status)| {
+        let mut script = streaming();
+        script.times_out(edit("end", "text one two three"));
+        script.reads_first(message_with(1, body, mark), 2);
+        script
+    };
+    with("text one two three", |_| {}).breaks_nothing();
+    with("text one", |status| status.interrupted = true).breaks_nothing();
+    for script in [
+        with("text", |_| {}),
+        with("text one", |_| {}),
+        with("text two", |status| status.interrupted = true),
+        with("te", |status| status.interrupted = true),
+        with("text one two three", |status| status.streaming = true),
+    ] {
+        breaks(&script, 2, "corrupt streamed text");
+    }
+}
+
+#[test]
+fn only_a_streamed_reply_is_interrupted_without_a_call() {
+    let mut plain = created(&[]);
+    plain.posts(1);
+    let mut streamed = streaming();
+    for script in [&mut plain, &mut streamed] {
+        script.reads_first(message_with(1, "text one", |status| status.interrupted = true), 2);
+    }
+    streamed.breaks_nothing();
+    breaks(&plain, 2, "corrupt streamed text");
+}
