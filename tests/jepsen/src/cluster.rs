@@ -31,6 +31,7 @@ mod planned;
 mod replacing;
 mod roles;
 mod saving;
+mod versions;
 
 pub(crate) use damaging::Damage;
 pub(crate) use replacing::Gone;
@@ -48,6 +49,8 @@ pub(crate) struct Cluster {
     binary: PathBuf,
     /// What the nodes run until they are upgraded.
     before: Option<PathBuf>,
+    /// The newest state machine version of the program that they start with.
+    first_version: u64,
     folder: PathBuf,
     settings: Vec<String>,
     clocks: bool,
@@ -96,6 +99,7 @@ impl Cluster {
         let mut cluster = Self {
             binary: options.binary()?,
             before: options.before.as_deref().map(Path::canonicalize).transpose()?,
+            first_version: 0,
             settings: options.settings(),
             clocks: options.kinds().contains(&Kind::Clock),
             // The machine runs on when power is cut here, so a node on sled would not know.
@@ -125,6 +129,7 @@ impl Cluster {
             }
         }
         cluster.launch_all().await?;
+        cluster.first_version = cluster.supported_version().await?;
         Ok(cluster)
     }
 

@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use crate::cluster::Cluster;
 use crate::links::{self, Weather};
-use crate::nemesis::RECOVERY_BOUND;
+use crate::nemesis::{DELIVERY_BOUND, RECOVERY_BOUND};
 
 /// How long a cluster may take to settle on a leader after its start or its last fault.
 const SETTLE: Duration = Duration::from_secs(5);
@@ -36,8 +36,16 @@ impl Lasting {
 
     /// How long writes may take to resume after a fault. A node that starts again waits for some dozens of syncs.
     pub(crate) fn recovery_bound(&self) -> Duration {
-        let slowness = self.round_trip.unwrap_or_default() + self.sync_time.unwrap_or_default();
-        RECOVERY_BOUND + slowness * 50
+        RECOVERY_BOUND + self.latency() * 50
+    }
+
+    /// How long a message may take to reach a client while a fault lasts. The nodes' timers follow their `--peer-latency`.
+    pub(crate) fn delivery_bound(&self) -> Duration {
+        DELIVERY_BOUND + self.latency().max(self.peer_latency.unwrap_or_default()) * 50
+    }
+
+    fn latency(&self) -> Duration {
+        self.round_trip.unwrap_or_default() + self.sync_time.unwrap_or_default()
     }
 
     /// The links without a fault.

@@ -55,7 +55,7 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=9))]
     pub(crate) nodes: u64,
     /// How many of the nodes are replicas
-    #[arg(long, default_value_t = 0, conflicts_with = "before")]
+    #[arg(long, default_value_t = 0)]
     pub(crate) replicas: u64,
     /// How long faults are made, for each round
     #[arg(long, default_value = "60s", value_parser = humantime::parse_duration)]

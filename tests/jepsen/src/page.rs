@@ -15,6 +15,8 @@ pub(crate) struct Shown<'a> {
     pub(crate) sound: bool,
     /// What was wrong besides the promises.
     pub(crate) wrong: &'a [String],
+    /// The operations that succeeded.
+    pub(crate) tried: &'a str,
     /// What it did not try.
     pub(crate) gaps: &'a [Gap],
     /// The report in words.
@@ -44,7 +46,7 @@ pub(crate) fn faults(history: &History) -> Vec<Row> {
 
 /// Writes the page.
 pub(crate) fn write(shown: &Shown<'_>, faults: &[Row]) -> String {
-    let Shown { options, seed, sound, wrong, gaps, text } = shown;
+    let Shown { options, seed, sound, wrong, tried, gaps, text } = shown;
     let (colour, verdict) = match sound {
         true => ("#1a7f37", "Every promise was kept"),
         false => ("#b3261e", "A promise was broken"),
@@ -75,7 +77,9 @@ pub(crate) fn write(shown: &Shown<'_>, faults: &[Row]) -> String {
             "<tr><td>{began:.1}</td><td>{until}</td><td>{name}</td><td>{nodes}</td></tr>"
         );
     }
-    page += "</table>\n<h2>What this run did not try</h2>\n<p>The verdict says nothing about these.</p>\n";
+    let _ =
+        writeln!(page, "</table>\n<h2>Operations that succeeded</h2>\n<p>{}</p>", escaped(tried));
+    page += "<h2>What this run did not try</h2>\n<p>The verdict says nothing about these.</p>\n";
     for Gap { title, names } in *gaps {
         let items: String =
             names.iter().map(|name| format!("<li>{}</li>", escaped(name))).collect();

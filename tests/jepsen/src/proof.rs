@@ -14,7 +14,7 @@ use crate::run::say;
 use crate::{block_on, network, run, sandbox};
 
 /// What works everywhere.
-const EVERYWHERE: [Kind; 11] = [
+const EVERYWHERE: [Kind; 12] = [
     Kind::Kill,
     Kind::KillLeader,
     Kind::KillAll,
@@ -26,7 +26,10 @@ const EVERYWHERE: [Kind; 11] = [
     Kind::HandOver,
     Kind::Move,
     Kind::BackUp,
+    Kind::LongPause,
 ];
+/// What comes first in a network of one's own, so that a short run checks delivery during a fault and repeated effects.
+const FIRST: [Kind; 2] = [Kind::CutOff, Kind::LostResponses];
 /// What a network of one's own allows.
 const APART: [Kind; 1] = [Kind::Partition];
 /// What a file system of one's own allows.
@@ -71,10 +74,12 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
     };
     let mut faults = EVERYWHERE.to_vec();
     let mut missing = Vec::new();
-    match sandbox::inside() {
-        true => faults.extend(APART),
-        false => missing
-            .push("cut connections (needs Linux with ip and nft, and user namespaces or root)"),
+    if sandbox::inside() {
+        faults = [&FIRST[..], &faults, &APART].concat();
+    } else {
+        // The only fault here during which delivery is checked comes first.
+        faults.sort_by_key(|kind| !kind.awaits_delivery());
+        missing.push("cut connections (needs Linux with ip and nft, and user namespaces or root)");
     }
     match has_disks(&scratch) {
         true => faults.extend(ON_DISKS),

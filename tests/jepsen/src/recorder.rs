@@ -10,8 +10,10 @@ use parking_lot::Mutex;
 use roost_checker::history::write_event;
 use roost_checker::{Answer, Event, History, Op, Stage};
 use roost_client::ClientError;
-use roost_client::protocol::{Item, ItemContent, Message};
+use roost_client::protocol::{Body, Item, ItemContent, Message};
 
+/// The longest body that the history holds in full, in bytes.
+pub(crate) const LONGEST_BODY: usize = 64;
 /// How often the history says how far clocks have come.
 const CLOCK_EVERY: Duration = Duration::from_millis(250);
 
@@ -140,13 +142,12 @@ impl Recorder {
 /// A body as the history holds it: a long one by its beginning, its length and a hash, the same
 /// wherever it is sent or read.
 fn brief(body: &str) -> String {
-    const SHOWN: usize = 64;
-    if body.len() <= SHOWN {
+    if body.len() <= LONGEST_BODY {
         return body.to_owned();
     }
     let mut hasher = DefaultHasher::new();
     body.hash(&mut hasher);
-    let beginning: String = body.chars().take(SHOWN / 2).collect();
+    let beginning: String = body.chars().take(LONGEST_BODY / 2).collect();
     format!("{beginning}… {} bytes, {:016x}", body.len(), hasher.finish())
 }
 
@@ -161,11 +162,13 @@ fn shorten(event: &mut Event) {
     let messages: Vec<&mut Message> = match &mut event.answer {
         Some(Answer::Messages { messages, .. }) => messages.iter_mut().collect(),
         Some(Answer::Items { items, .. }) => items.iter_mut().filter_map(message_of).collect(),
+        Some(Answer::Hits { hits, .. }) => hits.iter_mut().map(|(_, message)| message).collect(),
         _ => return,
     };
     for message in messages {
         if let Some(text) = message.body.text() {
-            message.body = brief(text).into();
+            message.body =
+                Body::from(brief(text)).sent_with(message.files().to_vec(), message.status());
         }
         let data = message.more.iter_mut().flat_map(|more| more.extras.data.values_mut());
         data.for_each(|value| *value = brief(value).into());

@@ -114,6 +114,7 @@ async fn live(
     wrong.extend(busy);
     let figures = figures?;
     wrong.extend(figures.too_slow.iter().map(|what| format!("slow recovery: {what}")));
+    wrong.extend(figures.undelivered.iter().map(|what| format!("promise 22: {what}")));
     if let Err(error) = finish::read_everything(&shared, &everybody).await {
         wrong.push(format!("the last reading failed: {error:#}"));
     }
@@ -151,10 +152,12 @@ async fn live(
     let text = format!("{}{}{text}", figures_text(&figures), lines("other: ", &wrong));
     let gaps = shared.tried.gaps(&options.kinds(), &figures.kinds);
     let untried = gaps.iter().map(|gap| format!("{}: {}", gap.title, gap.names.join("; ")));
-    let summary = lines("", &untried.collect::<Vec<_>>()) + &text;
+    let (tried, untried) = (shared.tried.successes(), lines("", &untried.collect::<Vec<_>>()));
+    let summary = format!("Operations that succeeded: {tried}\n{untried}{text}");
     fs::write(out.join("report.txt"), &summary)?;
     say(&summary);
-    let shown = Shown { options, seed, sound, wrong: &wrong, gaps: &gaps, text: &text };
+    let shown =
+        Shown { options, seed, sound, wrong: &wrong, tried: &tried, gaps: &gaps, text: &text };
     let page = page::write(&shown, &faults);
     fs::write(out.join("report.html"), page)?;
     if !sound {
@@ -185,6 +188,11 @@ fn figures_text(figures: &Figures) -> String {
         "writes resume on all nodes after the faults end: {}\n",
         spread(&figures.after_end)
     );
+    let delivery = match figures.undelivered.len() {
+        0 => spread(&figures.during_fault),
+        count => format!("violated in {count} of {} faults", count + figures.during_fault.len()),
+    };
+    text += &format!("idle clients get messages while a fault lasts (promise 22): {delivery}\n");
     text
 }
 

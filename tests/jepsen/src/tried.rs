@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use clap::ValueEnum as _;
 use parking_lot::Mutex;
-use roost_client::protocol::{ConversationKind, Operation, OperationKind, Retention};
+use roost_client::protocol::{AnyKind, AnyOperation, ConversationKind, Operation, Retention};
 
 use crate::nemesis::Kind;
 
@@ -15,6 +15,9 @@ pub(crate) const LIMIT_QUEUE_ITEMS: &str = "limit a queue by items";
 pub(crate) const LIMIT_QUEUE_TIME: &str = "limit a queue by time";
 pub(crate) const FOLLOW: &str = "follow the feed";
 pub(crate) const UPLOAD: &str = "upload a file";
+pub(crate) const FIND: &str = "search with hits";
+pub(crate) const RECEIVE_PIECE: &str = "receive a piece of a streamed reply";
+const READ_THREAD: &str = "read a thread";
 
 /// What back ends and operators can do. No client of this runner does those that have no constant.
 const BACK_END: [&str; 15] = [
@@ -38,7 +41,12 @@ const BACK_END: [&str; 15] = [
 /// A form of an operation that is counted on its own, and how to tell it.
 type Form = (&'static str, fn(&Operation) -> bool);
 
-const FORMS: [Form; 7] = [
+const FORMS: [Form; 9] = [
+    (
+        "send into a thread",
+        |it| matches!(it, Operation::Post(it) if it.message.body.wanted_thread().is_some()),
+    ),
+    ("send a streamed reply", |it| matches!(it, Operation::Send(it) if it.body.wants_streaming())),
     ("send with data", |it| matches!(it, Operation::Post(it) if !it.extras.data.is_empty())),
     (
         "send with mentions",
@@ -67,9 +75,11 @@ fn retention(operation: &Operation) -> Option<Retention> {
 }
 
 /// The names under which a request is counted.
-pub(crate) fn names(operation: &Operation) -> Vec<&'static str> {
+pub(crate) fn names(request: &AnyOperation) -> Vec<&'static str> {
+    let name = request.kind().as_str();
+    let AnyOperation::Released(operation, additions) = request else { return vec![name] };
     let forms = FORMS.iter().filter(|(_, is)| is(operation)).map(|(name, _)| *name);
-    forms.chain([operation.kind().as_str()]).collect()
+    forms.chain(additions.thread.map(|_| READ_THREAD)).chain([name]).collect()
 }
 
 /// The operations that were issued, and how often each succeeded.
@@ -82,13 +92,21 @@ impl Tried {
         *self.0.lock().entry(name).or_default() += u64::from(succeeded);
     }
 
+    /// The operations that succeeded, and how often.
+    pub(crate) fn successes(&self) -> String {
+        let issued = self.0.lock();
+        let succeeded = issued.iter().filter(|(_, count)| **count > 0);
+        succeeded.map(|(name, count)| format!("{name} ({count})")).collect::<Vec<_>>().join("; ")
+    }
+
     /// The lists of what was left out, with their titles, for a round that was to make some faults and made others.
     pub(crate) fn gaps(&self, selected: &[Kind], made: &[Kind]) -> Vec<Gap> {
         let issued = self.0.lock();
-        let mut all: Vec<&str> = OperationKind::ALL.iter().map(|kind| kind.as_str()).collect();
+        let mut all: Vec<&str> = AnyKind::all().map(AnyKind::as_str).collect();
         let mut seen = std::collections::BTreeSet::new();
         all.retain(|name| seen.insert(*name));
         all.extend(FORMS.iter().map(|(name, _)| *name).chain(BACK_END));
+        all.extend([READ_THREAD, RECEIVE_PIECE, FIND]);
         let operations = |successes: Option<&u64>| {
             let names = all.iter().filter(|name| issued.get(**name) == successes);
             names.map(|name| (*name).to_owned()).collect()
@@ -132,6 +150,7 @@ mod tests {
         tried.note("edit", false);
         tried.note("edit", true);
         tried.note("recall", false);
+        assert_eq!(tried.successes(), "edit (1)");
         let gaps = tried.gaps(&[Kind::Kill, Kind::BackUp], &[Kind::Kill]);
         let lists = |name: &str| {
             let with = gaps.iter().filter(|gap| gap.names.iter().any(|one| one == name));
@@ -139,7 +158,7 @@ mod tests {
         };
         assert!(lists("edit").is_empty() && lists("kill").is_empty());
         assert_eq!(lists("recall"), ["Operations tried, but never successful"]);
-        for name in ["react", "send with data", DELETE_USER] {
+        for name in ["react", "send with data", "search", READ_THREAD, DELETE_USER] {
             assert_eq!(lists(name), ["Operations not tried"]);
         }
         assert_eq!(lists("back-up"), ["Faults not tried in this time"]);

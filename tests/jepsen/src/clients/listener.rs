@@ -6,11 +6,14 @@ use std::time::Duration;
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use roost_checker::{Answer, Op};
-use roost_client::protocol::Push;
+use roost_client::Connection;
+use roost_client::protocol::added::{AddedPush, Append, Partial};
+use roost_client::protocol::{AnyOperation, Push};
 use tokio::time::Instant;
 
 use super::session::Session;
 use super::{Shared, User};
+use crate::tried;
 
 /// Items that may come ahead of the acknowledged one.
 const WINDOW: u32 = 64;
@@ -29,10 +32,20 @@ pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdR
             tokio::time::sleep(Duration::from_millis(50)).await;
             continue;
         };
+        let Some(mut added) = session.connection.as_ref().map(Connection::added_pushes) else {
+            continue;
+        };
         let mut acknowledged = cursor;
         let leave = Instant::now() + Duration::from_secs_f64(session.rng.random_range(1.0..8.0));
         while session.shared.goes_on() && Instant::now() < leave && session.connection.is_some() {
-            match tokio::time::timeout(Duration::from_millis(200), pushes.next()).await {
+            let pushed = tokio::select! {
+                pushed = tokio::time::timeout(Duration::from_millis(200), pushes.next()) => pushed,
+                Some(AddedPush::Piece(piece)) = added.next() => {
+                    record_piece(&mut session, piece).await;
+                    continue;
+                }
+            };
+            match pushed {
                 Ok(Some(Push::Items(push))) => {
                     let last = push.items.last().map_or(newest, |item| item.seq);
                     let op = Op::Push { user: session.user.name.clone(), connection };
@@ -61,5 +74,19 @@ pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdR
             }
         }
         session.connection = None;
+    }
+}
+
+/// Records a piece of a streamed reply, and sometimes asks for the text so far.
+async fn record_piece(session: &mut Session, piece: Append) {
+    let Append { conversation, seq, offset, body, .. } = piece;
+    let op = Op::Piece { conversation: conversation.to_string(), seq };
+    session.shared.recorder.event(session.process, session.node, op, Answer::Text { offset, body });
+    session.shared.tried.note(tried::RECEIVE_PIECE, true);
+    if session.rng.random_bool(0.3) {
+        let mut partial = Partial::default();
+        (partial.conversation, partial.seq) = (conversation, seq);
+        // What it shows is in the history.
+        let _ = session.call_any(AnyOperation::Added(partial.into())).await;
     }
 }

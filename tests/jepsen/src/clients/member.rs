@@ -6,12 +6,16 @@ use std::time::Duration;
 
 use rand::Rng as _;
 use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use roost_client::protocol::added::Search;
+use roost_client::protocol::request::History;
 use roost_client::protocol::{
-    CompactString, Effect, Item, ItemContent, MemberChange, OkBody, Operation,
+    Additions, AnyOperation, CompactString, Effect, Item, ItemContent, MemberChange, OkBody,
+    Operation,
 };
 use tokio::time::{Instant, sleep};
 
-use super::requests::{Draw, Place};
+use super::requests::{Draw, Place, topic};
 use super::session::Session;
 use super::{Shared, User};
 
@@ -48,6 +52,8 @@ struct Member {
     owned: Vec<CompactString>,
     sent: Vec<Place>,
     seen: Vec<Place>,
+    /// The first messages of the threads that it got replies in.
+    threads: Vec<Place>,
     read_to: u64,
 }
 
@@ -60,10 +66,10 @@ pub(super) async fn run(
     until: Option<Instant>,
 ) {
     let session = Session::new(shared.clone(), user, process, "desktop", rng);
-    let (groups, owned, sent, seen) = Default::default();
+    let (groups, owned, sent, seen, threads) = Default::default();
     // A deleted user's messages lose their sender, and are then known by their client ids alone.
     let names = process * 1_000_000;
-    let mut member = Member { session, names, groups, owned, sent, seen, read_to: 0 };
+    let mut member = Member { session, names, groups, owned, sent, seen, threads, read_to: 0 };
     while shared.goes_on() && until.is_none_or(|until| Instant::now() < until) {
         sleep(shared.think.mul_f64(member.session.rng.random_range(0.2..1.8))).await;
         if member.session.rng.random_bool(0.01) {
@@ -74,6 +80,12 @@ pub(super) async fn run(
         }
         if member.session.rng.random_bool(0.15) {
             member.read().await;
+            continue;
+        }
+        if shared.cluster.has_all_features() && member.session.rng.random_bool(0.1) {
+            let query = member.query();
+            // What it shows is in the history.
+            let _ = member.session.call_any(query).await;
             continue;
         }
         for request in member.draw() {
@@ -97,9 +109,31 @@ impl Member {
             owned: &self.owned,
             sent: &self.sent,
             seen: &self.seen,
-            is_upgraded: !shared.cluster.is_upgrade_due(),
+            threads: &self.threads,
+            is_upgraded: shared.cluster.has_all_features(),
         };
         draw.next()
+    }
+
+    /// A request for a page of a thread, or a search.
+    fn query(&mut self) -> AnyOperation {
+        let rng = &mut self.session.rng;
+        if rng.random_bool(0.5)
+            && let Some((conversation, root)) = self.threads.choose(rng).cloned()
+        {
+            let after = Some(if rng.random_bool(0.3) { root + rng.random_range(0..20) } else { 0 });
+            let limit = [2, 100].choose(rng).copied();
+            let page = History { conversation, before: None, after, limit, applied: None };
+            let mut additions = Additions::default();
+            additions.thread = Some(root);
+            return AnyOperation::Released(Operation::History(page), additions);
+        }
+        let mut search = Search::new(topic(rng));
+        search.limit = Some(rng.random_range(1..=100));
+        if rng.random_bool(0.3) {
+            search.conversation = self.seen.choose(rng).map(|place| place.0.clone());
+        }
+        AnyOperation::Added(search.into())
     }
 
     /// Makes a request, and repeats it where that is safe; whether it succeeded.
@@ -158,6 +192,9 @@ impl Member {
     fn take(&mut self, item: Item) {
         match item.content {
             ItemContent::Message { conversation, message } => {
+                if let Some(root) = message.status().thread {
+                    remember(&mut self.threads, (conversation.clone(), root));
+                }
                 remember(&mut self.seen, (conversation, message.seq));
             }
             ItemContent::Member { conversation, user, change }
@@ -167,6 +204,7 @@ impl Member {
                 if change == MemberChange::Joined {
                     self.groups.push(conversation);
                 } else {
+                    self.threads.retain(|(group, _)| *group != conversation);
                     self.owned.retain(|group| *group != conversation);
                 }
             }

@@ -1,19 +1,23 @@
 //! The clients: writers that send and read, listeners that are pushed to and acknowledge, a back end that
 //! follows the feed, probes that find out when a node can write again. The writers' groups never change and keep all
 //! messages. Beside them, members issue every operation, an operator limits and deletes what is theirs, and an uploader
-//! stores files.
+//! stores files. A streamer sends streamed replies, togglers provoke repeated effects, and idle listeners wait out lasting faults.
 
 pub(crate) mod follower;
+mod idle;
 mod listener;
 pub(crate) mod member;
 pub(crate) mod operator;
 mod probe;
 mod requests;
 mod session;
+mod streamer;
+mod toggler;
 pub(crate) mod uploader;
 mod writer;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -31,6 +35,7 @@ use crate::options::Options;
 use crate::recorder::Recorder;
 use crate::tried::Tried;
 
+pub(crate) use idle::Idle;
 pub(crate) use probe::Probes;
 
 /// Groups that the users share.
@@ -58,6 +63,8 @@ pub(crate) struct Shared {
     pub(crate) community: Mutex<member::Community>,
     pub(crate) uploads: Mutex<uploader::Uploads>,
     pub(crate) tried: Tried,
+    /// True from shortly before a fault until it has begun.
+    pub(crate) is_fault_near: AtomicBool,
 }
 
 /// A conversation and who is in it.
@@ -86,6 +93,24 @@ impl Shared {
     /// Whether the clients shall go on.
     pub(crate) fn goes_on(&self) -> bool {
         !*self.stop.borrow()
+    }
+
+    /// Waits until every node has all features; whether the clients shall go on.
+    async fn await_features(&self) -> bool {
+        while self.goes_on() && !self.cluster.has_all_features() {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        self.goes_on()
+    }
+
+    /// A user whom the members do not know, and whose queue is read in the end like theirs.
+    async fn extra_user(&self, name: &str) -> anyhow::Result<User> {
+        let user = user(&self.cluster, name).await?;
+        let everybody = &mut self.community.lock().everybody;
+        if !everybody.contains(&user.name) {
+            everybody.push(user.name.clone());
+        }
+        Ok(user)
     }
 }
 
@@ -122,11 +147,17 @@ impl Clients {
             community: Mutex::default(),
             uploads: Mutex::default(),
             tried: Tried::default(),
+            is_fault_near: AtomicBool::new(false),
         };
         shared.groups = make_groups(&shared).await?;
         let shared = Arc::new(shared);
         let mut clients =
             Self { shared: shared.clone(), probes: Arc::default(), stop, tasks: Vec::new() };
+        if options.before.is_some() {
+            let upgrade = shared.recorder.invoke(0, 0, Op::Upgrade {});
+            clients.tasks.push(tokio::spawn(operator::record_upgrade(shared.clone(), upgrade)));
+        }
+        clients.tasks.push(tokio::spawn(operator::enable_search(shared.clone())));
         let rng = |of: u64| StdRng::seed_from_u64(seed.wrapping_mul(1_000).wrapping_add(of));
         for (n, user) in shared.users.iter().enumerate() {
             let process = 2 * n as u64 + 1;
@@ -147,6 +178,12 @@ impl Clients {
             let listener = listener::run(shared.clone(), user, process + 1, rng(process + 1));
             clients.tasks.push(tokio::spawn(listener));
         }
+        let host = user(&shared.cluster, toggler::HOST).await?;
+        for n in 0..toggler::PER_NODE * options.nodes {
+            let toggler = toggler::run(shared.clone(), host.clone(), n, rng(900 + n));
+            clients.tasks.push(tokio::spawn(toggler));
+        }
+        clients.tasks.push(tokio::spawn(streamer::run(shared.clone(), rng(996))));
         clients.tasks.push(tokio::spawn(uploader::run(shared.clone(), rng(997))));
         clients.tasks.push(tokio::spawn(operator::run(shared.clone(), rng(998))));
         clients.tasks.push(tokio::spawn(operator::host_guests(shared.clone(), rng(999))));
@@ -173,7 +210,10 @@ impl Clients {
     pub(crate) fn everybody(&self) -> Vec<String> {
         let users = self.shared.users.iter().map(|user| user.name.clone());
         let probes = self.shared.cluster.numbers().into_iter().map(|node| format!("probe{node}"));
-        users.chain(probes).chain([SINK.to_owned()]).collect()
+        users
+            .chain(probes)
+            .chain([SINK, toggler::HOST, toggler::VISITOR].map(str::to_owned))
+            .collect()
     }
 }
 

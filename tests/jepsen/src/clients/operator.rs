@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::{Shared, member};
+use crate::recorder::Ticket;
 use crate::tried;
 
 /// Who it is in the history; guests are numbered from there.
@@ -58,6 +59,29 @@ pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
     }
 }
 
+/// Turns search on, as soon as the nodes have it.
+pub(super) async fn enable_search(shared: Arc<Shared>) {
+    for node in shared.cluster.numbers().into_iter().cycle() {
+        if !pause(&shared, POLL).await {
+            return;
+        }
+        let body = Some(json!({ "enabled": true }));
+        let answer = shared.cluster.request(node, Method::PUT, "/v1/search/settings", body).await;
+        if answer.is_ok_and(|(status, _)| status.is_success()) {
+            return;
+        }
+    }
+}
+
+/// Records the end of the upgrade, from which on the checker applies the guarantees that older releases lack.
+pub(super) async fn record_upgrade(shared: Arc<Shared>, upgrade: Ticket) {
+    while pause(&shared, POLL).await {
+        if shared.cluster.is_upgraded().await {
+            return shared.recorder.ok(upgrade, Answer::Ended {});
+        }
+    }
+}
+
 async fn limit(shared: &Shared, rng: &mut StdRng, by_items: bool) {
     let (name, items, ms) = match by_items {
         true => (tried::LIMIT_QUEUE_ITEMS, Some(rng.random_range(100..400)), None),
@@ -95,13 +119,13 @@ pub(super) async fn host_guests(shared: Arc<Shared>, mut rng: StdRng) {
     }
 }
 
-/// Waits for a while, and until no node runs an older release; whether clients shall go on.
+/// Waits for a while, and until every node has all features; whether clients shall go on.
 async fn pause(shared: &Shared, time: Duration) -> bool {
     let until = Instant::now() + time;
-    while shared.goes_on() && (Instant::now() < until || shared.cluster.is_upgrade_due()) {
+    while shared.goes_on() && Instant::now() < until {
         sleep(POLL).await;
     }
-    shared.goes_on()
+    shared.await_features().await
 }
 
 /// Makes a request at any node until it is carried out or refused, and records each attempt.
@@ -140,7 +164,7 @@ async fn issue(
 /// their places in direct conversations.
 pub(crate) async fn finish(shared: &Shared) -> anyhow::Result<Vec<String>> {
     let mut successors = Vec::new();
-    if shared.cluster.is_upgrade_due() {
+    if !shared.cluster.has_all_features() {
         return Ok(successors);
     }
     for user in LIMITED {

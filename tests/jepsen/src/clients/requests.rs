@@ -79,7 +79,9 @@ pub(super) struct Draw<'a> {
     /// Its newest messages, and the newest that it got.
     pub(super) sent: &'a [Place],
     pub(super) seen: &'a [Place],
-    /// Whether no node runs an older release, which may drop newer fields or fail at them.
+    /// The first messages of threads that it knows.
+    pub(super) threads: &'a [Place],
+    /// Whether no node runs a release that drops newer fields or fails at them.
     pub(super) is_upgraded: bool,
 }
 
@@ -259,6 +261,13 @@ impl Draw<'_> {
         {
             message.target = Target::Conversation(conversation.clone());
             extras.reply_to = Some(*seq);
+        } else if self.rng.random_bool(0.4) {
+            let continues = !self.threads.is_empty() && self.rng.random_bool(0.7);
+            let roots = if continues { self.threads } else { self.seen };
+            if let Some((conversation, root)) = roots.choose(self.rng) {
+                message.target = Target::Conversation(conversation.clone());
+                message.body = message.body.in_thread(Some(*root));
+            }
         }
         if self.rng.random_bool(0.4) {
             extras.mentions = self.users(3);
@@ -321,7 +330,7 @@ impl Draw<'_> {
     /// A body that no other message of the member has.
     fn body(&mut self, client_id: &str) -> String {
         let length = if self.rng.random_bool(0.01) { MAX_BODY_BYTES } else { 32 };
-        let mut body = format!("{client_id} {:x} ", self.rng.random::<u32>());
+        let mut body = format!("{client_id} {} {:x} ", topic(self.rng), self.rng.random::<u32>());
         body += &"x".repeat(length - body.len());
         body
     }
@@ -345,6 +354,11 @@ impl Draw<'_> {
         let count = self.rng.random_range(1..=most);
         self.others.choose_multiple(self.rng, count).cloned().collect()
     }
+}
+
+/// One of a few words, of which each body has one and for which members search.
+pub(super) fn topic(rng: &mut StdRng) -> String {
+    format!("topic{}", rng.random_range(0..5))
 }
 
 /// A number, padded to a length.
@@ -376,6 +390,7 @@ mod tests {
             owned: &groups,
             sent: &places,
             seen: &places,
+            threads: &places,
             is_upgraded,
         };
         (0..5_000).flat_map(|_| draw.next()).collect()
@@ -410,8 +425,14 @@ mod tests {
 
     #[test]
     fn older_releases_get_nothing_that_they_drop_or_fail_at() {
-        let names: Vec<_> = drawn(false).iter().flat_map(crate::tried::names).collect();
-        for name in ["send with data", "send with mentions", "retention until delivered"] {
+        let names: Vec<_> =
+            drawn(false).into_iter().flat_map(|it| crate::tried::names(&it.into())).collect();
+        for name in [
+            "send with data",
+            "send with mentions",
+            "send into a thread",
+            "retention until delivered",
+        ] {
             assert!(!names.contains(&name), "{name}");
         }
         assert!(names.contains(&"react"));

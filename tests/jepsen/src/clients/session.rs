@@ -7,8 +7,10 @@ use rand::Rng as _;
 use rand::rngs::StdRng;
 use roost_checker::{Answer, Op};
 use roost_client::protocol::request::{Ack, History, Pull, SendMessage};
-use roost_client::protocol::{Item, OkBody, Operation, OperationKind, Target};
-use roost_client::{Calls as _, ClientError, Connection, Pushes, Transport};
+use roost_client::protocol::{
+    AnyAnswer, AnyOperation, Item, OkBody, Operation, OperationKind, Target,
+};
+use roost_client::{AddedCalls as _, ClientError, Connection, Pushes, Transport};
 
 use super::{Shared, User, any_transport};
 use crate::tried;
@@ -112,13 +114,26 @@ impl Session {
 
     /// Makes a call on the connection of the moment and writes it down.
     pub(crate) async fn call(&mut self, request: Operation) -> Result<OkBody, ClientError> {
+        match Box::pin(self.call_any(request.into())).await? {
+            AnyAnswer::Released(ok) => Ok(ok),
+            AnyAnswer::Added(_) => {
+                Err(ClientError::Protocol("a response to a different operation".into()))
+            }
+        }
+    }
+
+    /// The same for an operation of any version.
+    pub(crate) async fn call_any(
+        &mut self,
+        request: AnyOperation,
+    ) -> Result<AnyAnswer, ClientError> {
         let Some(connection) = self.connection.clone() else {
             return Err(ClientError::Invalid("no connection".into()));
         };
-        let op = Op::of(&self.user.name, &self.device, &request);
+        let op = Op::of_any(&self.user.name, &self.device, &request);
         let names = tried::names(&request);
         let ticket = self.shared.recorder.invoke(self.process, self.node, op);
-        let result = connection.call(request).await;
+        let result = connection.call_any(request).await;
         // These two say that the request never left.
         if !matches!(result, Err(ClientError::Closed(_) | ClientError::Invalid(_))) {
             for name in names {
@@ -127,8 +142,14 @@ impl Session {
         }
         match &result {
             Ok(ok) => {
-                self.shared.recorder.ok(ticket, Answer::of(ok));
-                self.saw(ok.applied());
+                let answer = Answer::of_any(ok);
+                if let Answer::Hits { hits, .. } = &answer {
+                    self.shared.tried.note(tried::FIND, !hits.is_empty());
+                }
+                self.shared.recorder.ok(ticket, answer);
+                if let AnyAnswer::Released(ok) = ok {
+                    self.saw(ok.applied());
+                }
             }
             Err(error) => {
                 self.shared.recorder.error(ticket, error);

@@ -48,7 +48,7 @@ fn header(answer: &Response, name: &str) -> Option<String> {
 pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
     while shared.goes_on() {
         sleep(PAUSE).await;
-        if shared.cluster.is_upgrade_due() {
+        if !shared.cluster.has_all_features() {
             continue;
         }
         upload(&shared, &mut rng).await;

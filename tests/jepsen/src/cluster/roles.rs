@@ -1,6 +1,6 @@
 //! Voters and replicas: making the first replicas, and swapping roles while clients talk.
 
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use reqwest::Method;
@@ -12,6 +12,10 @@ use super::{Cluster, PATIENCE, POLL};
 impl Cluster {
     /// Makes the last `count` nodes replicas.
     pub(crate) async fn demote_last(&self, count: u64) -> anyhow::Result<()> {
+        ensure!(
+            count == 0 || self.has_all_features(),
+            "--replicas needs release 40f098e or newer as --before"
+        );
         for node in self.numbers().into_iter().rev().take(count as usize) {
             self.change_role(node, "demote").await?;
         }
@@ -37,6 +41,12 @@ impl Cluster {
             self.perhaps_kill(node, &mut rng).await?;
         }
         Ok(())
+    }
+
+    /// The nodes of which any one can fail while a majority of the voters remains.
+    pub(crate) async fn dispensable(&self) -> anyhow::Result<Vec<u64>> {
+        let (all, replicas) = (self.numbers(), self.replicas().await?);
+        Ok(if all.len() - replicas.len() >= 3 { all } else { replicas })
     }
 
     /// The places of the replicas.

@@ -1,4 +1,4 @@
-//! The tree as a file system of the kernel's. Nothing is cached there, so that a power cut is seen
+//! The tree as a file system of the kernel's. Nothing stays cached there, so that a power cut is seen
 //! by whoever opens files after it.
 
 use std::ffi::OsStr;
@@ -23,6 +23,8 @@ const TTL: Duration = Duration::ZERO;
 const KEEP_SIZE: i32 = 1;
 /// What `statfs` says of a disk without a bound.
 const PLENTY: u64 = 1 << 40;
+/// The path of the search index, whose files a node maps into memory.
+const MAPPED: [&str; 3] = ["shards", "0", "search"];
 
 struct Mounted(Arc<Mutex<State>>);
 
@@ -207,8 +209,16 @@ impl Filesystem for Mounted {
     }
 
     fn open(&self, _: &Request, ino: INodeNo, _: OpenFlags, reply: ReplyOpen) {
-        match self.0.lock().tree.opened(ino.0) {
-            Ok(()) => reply.opened(FileHandle(0), FopenFlags::FOPEN_DIRECT_IO),
+        let tree = &mut self.0.lock().tree;
+        // Direct I/O rules out `mmap`. The kernel drops a file's cached pages whenever it is opened.
+        let mapped =
+            MAPPED.iter().try_fold(ROOT, |folder, name| tree.lookup(folder, name.as_ref()));
+        let flags = match mapped {
+            Ok(folder) if tree.contains(folder, ino.0) => FopenFlags::empty(),
+            _ => FopenFlags::FOPEN_DIRECT_IO,
+        };
+        match tree.opened(ino.0) {
+            Ok(()) => reply.opened(FileHandle(0), flags),
             Err(refused) => reply.error(errno(refused)),
         }
     }

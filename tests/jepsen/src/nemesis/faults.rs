@@ -84,6 +84,27 @@ impl Fault {
                 fault("pause the leader", vec![leader], End::GoOn)
             }
             Kind::Partition => Self::partition(id, cluster, rng, nodes).await?,
+            Kind::CutOff | Kind::LongPause => {
+                let Some(&one) = cluster.dispensable().await?.choose(rng) else { return Ok(None) };
+                if kind == Kind::LongPause {
+                    cluster.pause(one)?;
+                    return Ok(Some(fault("long pause", vec![one], End::GoOn)));
+                }
+                nodes.retain(|node| *node != one);
+                let mut cuts: Cuts = nodes.iter().map(|&other| (other, [one].into())).collect();
+                cuts.insert(one, nodes.into_iter().collect());
+                cut(id, cluster, &cuts).await?;
+                fault("cut off from its peers", vec![one], End::Join(id))
+            }
+            Kind::LostResponses => {
+                let leader = cluster.leader().await;
+                let Some(at) = nodes.iter().position(|node| Some(*node) != leader) else {
+                    return Ok(None);
+                };
+                let follower = nodes.remove(at);
+                cluster.deafen(id, follower, nodes.into_iter().collect()).await?;
+                fault("lost responses", vec![follower], End::Join(id))
+            }
             Kind::Restart => {
                 let task = tokio::spawn(restart_in_turn(cluster.clone(), nodes.clone()));
                 fault("restart in turn", nodes, End::Done(task))

@@ -12,6 +12,8 @@ pub(crate) use schedule::{Figures, run};
 
 /// How long after a fault's end writes may take to resume on every node.
 pub(crate) const RECOVERY_BOUND: Duration = Duration::from_secs(10);
+/// How long a message may take to reach a client while a fault lasts.
+pub(crate) const DELIVERY_BOUND: Duration = Duration::from_secs(15);
 
 /// What can be done to a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
@@ -28,6 +30,12 @@ pub(crate) enum Kind {
     PauseLeader,
     /// A partition of any shape: one, halves, ring, one-way, bridge, flapping
     Partition,
+    /// A node is cut off from its peers but not from its clients, until idle clients have their messages
+    CutOff,
+    /// SIGSTOP of a node, until idle clients have their messages
+    LongPause,
+    /// A follower receives nothing from its peers, until it resends what it had forwarded
+    LostResponses,
     /// Stopping and starting every node in turn
     Restart,
     /// Delay, loss, reordering and doubling of what a node, or all, say to others
@@ -61,6 +69,11 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
+    /// Whether it lasts until idle clients have their messages, which needs the other nodes to be healthy.
+    pub(crate) fn awaits_delivery(self) -> bool {
+        matches!(self, Self::CutOff | Self::LongPause)
+    }
+
     /// Whether the nodes need disks that can fail.
     pub(crate) fn needs_disks(self) -> bool {
         matches!(

@@ -1,6 +1,7 @@
 //! When faults come and go, and what is measured of it.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use rand::Rng as _;
@@ -10,7 +11,7 @@ use roost_checker::{Answer, Op};
 use tokio::time::Instant;
 
 use super::{Fault, Kind, RECOVERY_BOUND};
-use crate::clients::Clients;
+use crate::clients::{Clients, Idle};
 use crate::options::Options;
 use crate::recorder::Ticket;
 use crate::run::say;
@@ -19,6 +20,10 @@ use crate::run::say;
 const LASTS: std::ops::Range<f64> = 2.0..7.0;
 /// The calm after a recovery, before the next fault.
 const CALM: std::ops::Range<f64> = 0.5..2.5;
+/// How long responses are lost: longer than a node waits before it resends a request, and shorter than the request's deadline.
+const RESPONSES_LOST: std::ops::Range<f64> = 3.0..3.3;
+/// How long before a fault the clients learn that it is near.
+const NOTICE: Duration = Duration::from_millis(150);
 /// Faults at a time, at most.
 const AT_A_TIME: usize = 3;
 
@@ -35,6 +40,10 @@ pub(crate) struct Figures {
     pub(crate) after_end: Vec<Duration>,
     /// Recoveries that took too long, in words.
     pub(crate) too_slow: Vec<String>,
+    /// From a send during a lasting fault until the last idle client had it.
+    pub(crate) during_fault: Vec<Duration>,
+    /// Deliveries during such faults that took too long, in words.
+    pub(crate) undelivered: Vec<String>,
 }
 
 /// A fault under way, with its place in the history.
@@ -58,11 +67,20 @@ pub(crate) async fn run(
         tokio::time::sleep(seconds(rng, CALM)).await;
         let kinds = kinds(options, rng, &mut turn);
         let mut running = Vec::new();
+        let idle = match kinds.iter().any(|kind| kind.awaits_delivery()) {
+            // Older releases do not give this guarantee, and a cluster that has not recovered cannot.
+            true if cluster.is_upgrade_due() || !figures.too_slow.is_empty() => continue,
+            true => Some(Idle::connect(&clients.shared, rng).await?),
+            false => None,
+        };
+        let lasts = if kinds == [Kind::LostResponses] { RESPONSES_LOST } else { LASTS };
         for kind in kinds {
             id += 1;
-            let Some(fault) = Fault::begin(kind, id, cluster, rng, !options.together).await? else {
-                continue;
-            };
+            clients.shared.is_fault_near.store(true, Ordering::Relaxed);
+            tokio::time::sleep(NOTICE).await;
+            let fault = Fault::begin(kind, id, cluster, rng, !options.together).await?;
+            clients.shared.is_fault_near.store(false, Ordering::Relaxed);
+            let Some(fault) = fault else { continue };
             // A probe that began after this cannot have been taken by the node that was killed.
             let begun = Instant::now();
             *figures.faults.entry(fault.name.clone()).or_default() += 1;
@@ -76,11 +94,19 @@ pub(crate) async fn run(
                 figures.after_leader_kill.extend(leader_gap(clients, begun, &killed).await);
             }
             running.push(Running { fault, ticket });
-            if options.together {
+            if options.together && idle.is_none() {
                 tokio::time::sleep(seconds(rng, 0.0..2.0)).await;
             }
         }
-        tokio::time::sleep(seconds(rng, LASTS)).await;
+        if let Some((idle, Running { fault, .. })) = idle.zip(running.first()) {
+            let (name, node) = (&fault.name, fault.nodes[0]);
+            match idle.receive(id, node, options.lasting.delivery_bound()).await {
+                Ok(took) => figures.during_fault.push(took),
+                Err(why) => figures.undelivered.push(format!("{name} (node {node}): {why:#}")),
+            }
+        } else {
+            tokio::time::sleep(seconds(rng, lasts)).await;
+        }
         let names: Vec<String> = running.iter().map(|one| one.fault.name.clone()).collect();
         running.reverse();
         // What goes on by itself may need the nodes that others hold.
@@ -117,7 +143,11 @@ fn kinds(options: &Options, rng: &mut StdRng, turn: &mut usize) -> Vec<Kind> {
     if options.together {
         let count = rng.random_range(1..=AT_A_TIME);
         let kinds = options.kinds();
-        return (0..count).filter_map(|_| kinds.choose(rng).copied()).collect();
+        let drawn: Vec<Kind> = (0..count).filter_map(|_| kinds.choose(rng).copied()).collect();
+        return match drawn.first() {
+            Some(&first) if first.awaits_delivery() => vec![first],
+            _ => drawn.into_iter().filter(|kind| !kind.awaits_delivery()).collect(),
+        };
     }
     *turn += 1;
     let kinds = options.kinds();

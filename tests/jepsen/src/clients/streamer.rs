@@ -1,0 +1,116 @@
+//! A client that streams replies to a listener. It changes nodes midway, and abandons some replies for the leader to interrupt.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
+use roost_client::protocol::added::{AddedAnswer, Append};
+use roost_client::protocol::reply::Sent;
+use roost_client::protocol::request::{Edit, SendMessage};
+use roost_client::protocol::{AnyAnswer, AnyOperation, Body, OkBody, Operation, Target};
+use tokio::time::{Instant, sleep};
+
+use super::session::Session;
+use super::{Shared, listener};
+use crate::recorder::LONGEST_BODY;
+
+const SENDER: &str = "assistant";
+const READER: &str = "reader";
+/// The sender in the history; the reader is the next.
+const PROCESS: u64 = 80_000;
+/// The length of a piece, in bytes.
+const PIECE: usize = 8;
+/// One of this many replies is abandoned.
+const ABANDON_EVERY: u64 = 8;
+/// How long a request is retried.
+const RETRY_FOR: Duration = Duration::from_secs(60);
+const POLL: Duration = Duration::from_millis(100);
+
+pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
+    if !shared.await_features().await {
+        return;
+    }
+    let users = (shared.extra_user(SENDER).await, shared.extra_user(READER).await);
+    // Without them, the report lists these operations as not tried.
+    let (Ok(sender), Ok(reader)) = users else { return };
+    let reading = listener::run(shared.clone(), reader, PROCESS + 1, StdRng::from_rng(&mut rng));
+    let writing = write(Session::new(shared, sender, PROCESS, "streamer", rng));
+    tokio::join!(Box::pin(reading), Box::pin(writing));
+}
+
+async fn write(mut session: Session) {
+    let (mut number, mut abandoned) = (0, Vec::new());
+    while session.shared.goes_on() {
+        sleep(POLL).await;
+        number += 1;
+        // The history holds longer bodies only as a hash.
+        let pieces = session.rng.random_range(2..=LONGEST_BODY / PIECE);
+        let text: String =
+            (0..pieces).map(|_| format!("{:04x}字 ", session.rng.random::<u16>())).collect();
+        let start = Operation::Send(SendMessage {
+            target: Target::User(READER.into()),
+            client_id: format!("s{number}").into(),
+            body: Body::from(&text[..PIECE]).streaming(true),
+            content_type: None,
+            ttl_ms: None,
+        });
+        let Some(OkBody::Sent(sent)) = settle(&mut session, start).await else { continue };
+        // The last piece comes only with the whole text.
+        append(&mut session, &sent, &text[..text.len() - PIECE]).await;
+        let end = Operation::Edit(Edit {
+            conversation: sent.conversation,
+            seq: sent.seq,
+            client_id: format!("e{number}").into(),
+            body: text.into(),
+        });
+        if number % ABANDON_EVERY == 1 {
+            abandoned.push(end);
+        } else {
+            settle(&mut session, end).await;
+        }
+    }
+    // No interruption may change a queue during the last reading.
+    for end in abandoned {
+        if settle(&mut session, end).await.is_none() {
+            return;
+        }
+    }
+}
+
+/// Appends from wherever the current node's text ends, until it has all or refuses.
+async fn append(session: &mut Session, sent: &Sent, text: &str) {
+    let mut offset = PIECE;
+    while let Some(body) = text.get(offset..offset + PIECE).filter(|_| session.shared.goes_on()) {
+        sleep(session.shared.think).await;
+        if session.rng.random_bool(0.1) {
+            session.connection = None;
+        }
+        if !session.connect_anywhere().await {
+            continue;
+        }
+        let mut piece = Append::default();
+        (piece.conversation, piece.seq) = (sent.conversation.clone(), sent.seq);
+        (piece.offset, piece.body) = (offset as u64, body.to_owned());
+        match session.call_any(AnyOperation::Added(piece.into())).await {
+            Ok(AnyAnswer::Added(AddedAnswer::Appended(has))) => offset = has.offset as usize,
+            Err(_) if session.connection.is_none() => {}
+            _ => return,
+        }
+    }
+}
+
+/// Retries a request at any node until it succeeds or is refused, also once clients shall stop.
+async fn settle(session: &mut Session, request: Operation) -> Option<OkBody> {
+    let deadline = Instant::now() + RETRY_FOR;
+    while Instant::now() < deadline {
+        if session.connect_anywhere().await {
+            match session.call(request.clone()).await {
+                Err(_) if session.connection.is_none() => {}
+                settled => return settled.ok(),
+            }
+        }
+        sleep(POLL).await;
+    }
+    None
+}
