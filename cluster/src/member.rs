@@ -8,6 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use roost_raft::{NodeId, ProposeError, host};
 use roost_storage::model::{ConversationId, UserId};
+use roost_storage::store::Thresholds;
 use tokio::time::Instant;
 
 use crate::files::{members, transfer};
@@ -39,6 +40,10 @@ pub(crate) struct Member {
 
 #[async_trait]
 impl Answers for Member {
+    fn thresholds(&self) -> Thresholds {
+        self.own.thresholds
+    }
+
     fn greeted(&self, hello: &Hello) -> Result<Hello, Answer> {
         self.admit(hello)?;
         self.route.transport.peer_restarted(hello);
@@ -69,6 +74,7 @@ impl Answers for Member {
                 self.runs.told(from, &reason);
                 Answer::Heard
             }
+            Call::WithThresholds { .. } => Answer::Refused("the handshake is over".to_owned()),
             Call::Latency => Answer::Latency(latency::report(&self.route)),
             Call::Members => Answer::Members(self.route.replica.members()),
             Call::AuthorityKey { fingerprint } => Answer::AuthorityKey(

@@ -17,7 +17,7 @@ use roost_raft::wire::SNAPSHOT_CHUNK_BYTES;
 use roost_raft::{NodeId, host};
 use roost_storage::Fault;
 use roost_storage::fs::{Disk, OpenMode};
-use roost_storage::store::{OutgoingSnapshot, Store};
+use roost_storage::store::{OutgoingSnapshot, Store, Thresholds};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -155,7 +155,12 @@ pub(crate) fn caller(
         client_addr: options.client_addr.clone(),
         initialized: true,
     };
-    let own = Own { hello: Arc::new(move || hello.clone()), runs: None, timing: options.timing };
+    let own = Own {
+        hello: Arc::new(move || hello.clone()),
+        runs: None,
+        timing: options.timing,
+        thresholds: Thresholds::SHIPPED,
+    };
     Ok(Transport::new(link, own, neighbours.clone()))
 }
 

@@ -23,7 +23,7 @@ use roost_storage::fs::Disk;
 use roost_storage::log::Log;
 use roost_storage::model::ShardId;
 use roost_storage::parts::Parts;
-use roost_storage::store::Store;
+use roost_storage::store::{Store, Thresholds};
 use tokio::time::Instant;
 
 use crate::barrier::Barrier;
@@ -254,7 +254,7 @@ impl Cluster {
             let unreadable =
                 |why| StartError::Replica(format!("cannot read the record of its runs: {why}"));
             let runs = Arc::new(runs.map_err(unreadable)?);
-            let own = own(&options, &log, runs.clone());
+            let own = own(&options, &log, runs.clone(), store.thresholds());
             let mut addresses = options.peers.clone();
             addresses.insert(options.node_id, options.peer_addr.clone());
             let transport = Transport::new(link.clone(), own.clone(), addresses);
@@ -345,7 +345,7 @@ fn life(options: &NodeOptions) -> u64 {
     options.incarnation.wrapping_add(options.node_id.wrapping_mul(ODD))
 }
 
-fn own(options: &NodeOptions, log: &Arc<Log>, runs: Arc<Runs>) -> Own {
+fn own(options: &NodeOptions, log: &Arc<Log>, runs: Arc<Runs>, thresholds: Thresholds) -> Own {
     // Connections may outlive the node, and must not keep its log open.
     let log = Arc::downgrade(log);
     let has_state = move || {
@@ -359,7 +359,7 @@ fn own(options: &NodeOptions, log: &Arc<Log>, runs: Arc<Runs>) -> Own {
         initialized: false,
     };
     let hello = Arc::new(move || Hello { initialized: has_state(), ..hello.clone() });
-    Own { hello, runs: Some(runs), timing: options.replica.timing }
+    Own { hello, runs: Some(runs), timing: options.replica.timing, thresholds }
 }
 
 async fn watch_stop(replica: Replica, observer: Arc<dyn Observer>, fault: Arc<OnceLock<String>>) {

@@ -8,6 +8,7 @@ use roost_raft::{MemberNode, NodeId};
 use roost_storage::command::{Command, Outcome};
 use roost_storage::model::{ConversationId, DeviceId, Part, ShardId, UserId};
 use roost_storage::parts::PartName;
+use roost_storage::store::Thresholds;
 use roost_storage::{Fault, codec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -105,6 +106,8 @@ pub(crate) enum Call {
     Filled { shard: ShardId, index: u64, ttl_ms: u64 },
     /// Tell your clients of these, once you have applied this index. It comes with the tenth rules.
     Live { shard: ShardId, applied: u64, events: Vec<LiveEvent> },
+    /// An encoded greeting of a node whose store has other thresholds than the shipped ones, as in some tests.
+    WithThresholds { thresholds: Thresholds, greeting: Bytes },
 }
 
 /// Why a leader's work was not done.

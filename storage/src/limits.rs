@@ -16,12 +16,12 @@ pub const MAX_MEMBERS_PER_COMMAND: usize = 1_000;
 pub const MAX_MEMBERS: usize = 200_000;
 /// The same before the eighth rules, which have no streams.
 pub const MAX_MEMBERS_WITHOUT_STREAMS: usize = 100_000;
-/// A conversation with more members gets a stream. Builds that look for bugs meet streams with few users.
-pub const STREAM_MEMBERS: usize = if cfg!(feature = "planted") { 3 } else { 5_000 };
+/// A conversation with more members gets a stream.
+pub const STREAM_MEMBERS: usize = 5_000;
 /// Most streams that a user subscribes to. In further large conversations it gets references of its own.
-pub const MAX_SUBSCRIPTIONS: usize = if cfg!(feature = "planted") { 2 } else { 64 };
+pub const MAX_SUBSCRIPTIONS: usize = 64;
 /// Events in one stored block of a new stream.
-pub const STREAM_BLOCK_EVENTS: u64 = if cfg!(feature = "planted") { 4 } else { 64 };
+pub const STREAM_BLOCK_EVENTS: u64 = 64;
 /// Blocks that a stream removes at a time.
 pub const TRIMMED_BLOCKS: usize = 256;
 /// Most members, or notes about them, that one step of a conversion or of a conversation's deletion takes.
@@ -29,9 +29,8 @@ pub const MEMBERS_PER_STEP: u32 = 250;
 /// In conversations of up to this many members, all learn who comes and goes. Before the fourth rules there were none
 /// with more.
 pub const MAX_MEMBERS_TOLD_OF_CHANGES: usize = 5_000;
-/// Members up to which a conversation keeps one list of them; with more, each has a record of its own. Builds that look
-/// for bugs meet both with few users.
-pub const MAX_LISTED_MEMBERS: usize = if cfg!(feature = "planted") { 3 } else { 1_024 };
+/// Members up to which a conversation keeps one list of them; with more, each has a record of its own.
+pub const MAX_LISTED_MEMBERS: usize = 1_024;
 /// Most references that one command may append, over all queues.
 pub const MAX_FAN_OUT: usize = 100_000;
 /// In conversations of up to this many members, all learn how far the others have read. Each reads each message, so
@@ -132,8 +131,8 @@ pub const DROPPED_PARTS: u32 = 2_048;
 pub const MAX_CONVERSATION_KEY_BYTES: usize = 256;
 /// Users or conversations at which one page of a list looks, deleted ones included.
 pub const LISTED_PER_PAGE: usize = 4 * MAX_PAGE;
-/// Names from before the tenth rules that one command indexes. Builds that look for bugs take several steps with few.
-pub const NAMES_PER_STEP: usize = if cfg!(feature = "planted") { 3 } else { 500 };
+/// Names from before the tenth rules that one command indexes.
+pub const NAMES_PER_STEP: usize = 500;
 /// Longest reason of a report, in bytes.
 pub const MAX_REASON_BYTES: usize = 1_024;
 /// Most open reports that one user has made.

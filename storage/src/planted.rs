@@ -1,9 +1,8 @@
 //! Bugs on purpose, to prove that the simulation finds such bugs.
 //!
-//! They exist only with the feature `planted`, which the simulation brings into the builds that have it;
-//! `roost` by itself has it not, so that [`is`] is a constant `false` there, and what depends on it is not
-//! compiled. With it, one of them can be chosen for the whole process. Each place that asks is the one line in which the
-//! promise is kept.
+//! They exist only with the feature `planted`, which the simulation brings into a build of the whole workspace. It changes
+//! nothing else, and a bug is dormant until a test chooses it for its process, which `roost` never does. Without the feature,
+//! [`is`] is a constant `false`. Each place that asks is the one line in which the promise is kept.
 
 macro_rules! bugs {
     ($($(#[$doc:meta])* $bug:ident = $name:literal,)*) => {

@@ -2,6 +2,7 @@
 
 use roost_raft::NodeId;
 use roost_storage::codec;
+use roost_storage::store::Thresholds;
 
 use super::link::LinkConnection;
 use super::{Own, PEER_VERSION};
@@ -21,6 +22,10 @@ pub(super) async fn greet(connection: &dyn LinkConnection, own: &Own) -> Result<
     let call = match own.runs.as_ref().filter(|_| connection.version() >= PEER_VERSION) {
         Some(runs) => Call::Greeting(runs.greeting(hello)),
         None => Call::Hello(hello),
+    };
+    let call = match own.thresholds {
+        Thresholds::SHIPPED => call,
+        thresholds => Call::WithThresholds { thresholds, greeting: codec::encode(&call).into() },
     };
     ask(connection, &call).await
 }

@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use roost_raft::{NodeId, TransportError};
 use roost_storage::codec;
+use roost_storage::store::Thresholds;
 
 use super::{PEER_VERSION, PeerTls, TlsError};
 use crate::runs::Greeting;
@@ -65,6 +66,9 @@ pub trait LinkConnection: Send + Sync + 'static {
 /// Who is behind a [`PeerServer`].
 #[async_trait]
 pub(crate) trait Answers: Send + Sync + 'static {
+    /// Those of this node's store.
+    fn thresholds(&self) -> Thresholds;
+
     /// Takes a peer's greeting, or gives the answer that refuses it.
     fn greeted(&self, hello: &Hello) -> Result<Hello, Answer>;
 
@@ -90,11 +94,20 @@ impl PeerServer {
     /// # Errors
     /// What is wrong with the request; it gets no answer.
     pub async fn greet(&self, from: NodeId, request: &Bytes) -> Result<(Vec<u8>, bool), String> {
-        let answer = match decode(request)? {
+        let (theirs, call) = match decode(request)? {
+            Call::WithThresholds { thresholds, greeting } => (thresholds, decode(&greeting)?),
+            call => (Thresholds::SHIPPED, call),
+        };
+        let answer = match call {
             Call::Hello(hello) | Call::Greeting(Greeting { hello, .. })
                 if hello.node_id != from =>
             {
                 return Err(format!("node {from} identified itself as node {}", hello.node_id));
+            }
+            Call::Hello(_) | Call::Greeting(_) if theirs != self.0.thresholds() => {
+                let why =
+                    "the stores have different thresholds, and would apply the log differently";
+                Err(Answer::Refused(why.to_owned()))
             }
             Call::Hello(hello) => self.0.greeted(&hello).map(Answer::Hello),
             Call::Greeting(greeting) => self.0.greeted_with_runs(&greeting).map(Answer::Greeting),

@@ -25,6 +25,7 @@ use std::sync::Arc;
 
 use roost_raft::{MemberNode, NodeId, Timing};
 use roost_storage::planted::{self, Bug};
+use roost_storage::store::Thresholds;
 
 pub(crate) use client::Transport;
 pub(crate) use link::Answers;
@@ -48,6 +49,7 @@ pub(crate) struct Own {
     /// None for a node whose replica does not run.
     pub(crate) runs: Option<Arc<Runs>>,
     pub(crate) timing: Timing,
+    pub(crate) thresholds: Thresholds,
 }
 
 /// Binds the peer port.

@@ -19,7 +19,7 @@ use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::log::{Log, LogOptions};
 use roost_storage::model::{ClientId, ConversationId, DeviceId, Members, ShardId, UserId};
-use roost_storage::store::{Store, StoreOptions};
+use roost_storage::store::{Store, StoreOptions, Thresholds};
 use tokio::time::Instant;
 
 /// The size of a node's disk.
@@ -56,6 +56,7 @@ pub(crate) struct Place {
     pub(crate) disk: SimDisk,
     pub(crate) engine: Arc<MemoryEngine>,
     pub(crate) store_id: u64,
+    pub(crate) thresholds: Thresholds,
     /// What its disk holds. The store takes what its engine says, if that is more.
     pub(crate) space: Arc<Mutex<DiskUsage>>,
 }
@@ -64,7 +65,13 @@ impl Place {
     pub(crate) fn new(store_id: u64) -> Self {
         let (disk, engine) = (SimDisk::new(), Arc::new(MemoryEngine::new()));
         let space = DiskUsage { capacity: DISK_BYTES, limit: u64::MAX, ..DiskUsage::default() };
-        Self { disk, engine, store_id, space: Arc::new(Mutex::new(space)) }
+        Self {
+            disk,
+            engine,
+            store_id,
+            thresholds: Thresholds::SHIPPED,
+            space: Arc::new(Mutex::new(space)),
+        }
     }
 
     /// Whether the engine has a text anywhere.
@@ -124,8 +131,8 @@ impl Town {
         let disk = Arc::new(place.disk.clone());
         let log = Log::open(disk.clone(), Path::new("log"), LogOptions::default()).unwrap();
         let engine = place.engine.clone();
-        let store =
-            Store::open(disk.clone(), Path::new("state"), engine, StoreOptions::default()).unwrap();
+        let options = StoreOptions { thresholds: place.thresholds, ..StoreOptions::default() };
+        let store = Store::open(disk.clone(), Path::new("state"), engine, options).unwrap();
         let options = ClusterOptions {
             node_id: id,
             shard: ShardId(0),

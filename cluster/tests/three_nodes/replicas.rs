@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use roost_cluster::{Cluster, MAX_NODES, NodeChange, NodeId, Unfit};
 use roost_storage::command::Command;
-use roost_storage::store::NEWEST_RULES;
+use roost_storage::store::{NEWEST_RULES, Thresholds};
 
 use crate::common::{Place, Town, send, soon, until};
 use crate::membership::{End, Net, change};
@@ -182,4 +182,19 @@ async fn a_cluster_of_the_largest_size_takes_a_replacement_but_no_further_node()
     change(site.node(1), NodeChange::Remove { node: 2 }).await.unwrap();
     site.write(new, "m").await;
     assert_eq!(site.node(1).status().nodes.len(), MAX_NODES);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_with_different_thresholds_refuse_each_other() {
+    let place = |thresholds| Place { thresholds, ..Place::new(7) };
+    let (small, shipped) = (Thresholds::SMALL, Thresholds::SHIPPED);
+    for (own, other) in [(small, shipped), (shipped, small)] {
+        let mut site = Site { town: Town::new(1), net: Arc::default(), nodes: Vec::new() };
+        site.start(1, place(own)).await;
+        until("it is ready", || site.node(1).is_ready()).await;
+        let refused = site.join(place(other), None).await.unwrap_err();
+        assert!(refused.contains("different thresholds"), "{refused}");
+        let same = site.join(place(own), None).await.unwrap();
+        site.write(same, "m").await;
+    }
 }

@@ -12,7 +12,6 @@ use super::hot::MEMBER_BYTES;
 use super::writer::{Named, Writer};
 use super::{digest, keys};
 use crate::codec;
-use crate::limits::MAX_LISTED_MEMBERS;
 use crate::model::{Member, Members, MembershipRecord, Role};
 
 /// A conversation's members.
@@ -100,7 +99,7 @@ impl Writer<'_> {
         let count = self.active.conversations[conversation].members.as_ref().map_or(0, Crowd::len);
         self.reach(conversation, named);
         self.set_member(conversation, named, Some(member));
-        if count >= MAX_LISTED_MEMBERS && self.ledger.state.since(4) {
+        if count >= self.thresholds.listed_members && self.ledger.state.since(4) {
             self.note_each(conversation);
         }
     }

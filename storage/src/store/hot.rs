@@ -24,6 +24,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use indexmap::IndexMap;
 
+use super::Thresholds;
 use super::crowd::Crowd;
 use super::digest;
 use super::endings::EndingBlock;
@@ -54,13 +55,14 @@ pub(super) struct Hot {
     pub(super) dropped: u64,
     pub(super) streams: Streams,
     pub(super) journals: Journals,
+    pub(super) thresholds: Thresholds,
 }
 
 impl Hot {
     /// A tier that holds nothing, over a cold tier in this state.
-    pub(super) fn over(state: State, streams: Streams) -> Self {
+    pub(super) fn over(state: State, streams: Streams, thresholds: Thresholds) -> Self {
         let active = Generation::after(&state);
-        Self { state, active, streams, ..Self::default() }
+        Self { state, active, streams, thresholds, ..Self::default() }
     }
 
     /// The generations, newest first.

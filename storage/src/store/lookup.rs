@@ -21,7 +21,7 @@ use super::runs::{self, Span};
 use super::streams::Streams;
 use super::streams::read::Streamed as _;
 use super::streams::user::{StoredUser, Subscriptions};
-use super::{keys, records};
+use super::{Thresholds, keys, records};
 use crate::Fault;
 use crate::Gather as _;
 use crate::cold::Cold;
@@ -30,9 +30,6 @@ use crate::model::{
     Change, ConversationId, ConversationRecord, DeviceId, DeviceRecord, MembershipRecord, Message,
     UserId, UserRecord,
 };
-
-/// Notes that are read from each tier at a time, at least. Tests have few notes, and meet the seams all the same.
-const MIN_STEP: usize = if cfg!(feature = "planted") { 2 } else { 64 };
 
 /// Reads single records from all tiers.
 pub(super) trait Lookup {
@@ -47,6 +44,10 @@ pub(super) trait Lookup {
 
     /// Counts records that were read, from whichever tier.
     fn count_read(&self, records: usize);
+
+    fn thresholds(&self) -> Thresholds {
+        self.in_hot(|hot| hot.thresholds)
+    }
 
     /// A conversation, also a deleted one.
     fn conversation(&self, id: &ConversationId) -> Result<Option<ConversationRecord>, Fault> {
@@ -191,7 +192,7 @@ pub(super) trait Lookup {
     ) -> Result<Vec<(Vec<u8>, Bytes)>, Fault> {
         let mut start = keys::after(after.to_vec()).max(prefix.clone());
         let end = keys::after_prefix(prefix);
-        let step = limit.max(MIN_STEP);
+        let step = limit.max(self.thresholds().scan_step);
         let mut there = Vec::new();
         while there.len() < limit && start < end {
             // From each tier its next ones: all are known up to where the first of them was broken off.
@@ -233,7 +234,7 @@ pub(super) trait Lookup {
         mut end: Vec<u8>,
         limit: usize,
     ) -> Result<Vec<(Vec<u8>, Bytes)>, Fault> {
-        let step = limit.max(MIN_STEP);
+        let step = limit.max(self.thresholds().scan_step);
         let mut there = Vec::new();
         while there.len() < limit && start < end.as_slice() {
             // From each tier its last ones: all are known from where the first of them was broken off.

@@ -277,7 +277,8 @@ impl Store {
             *ledger = Ledger::over(state.clone(), self.options.seen_records);
             *working = Some(Learning::over(&state, self.options.seen_records));
             *self.checkpointed.write() = state.clone();
-            *self.hot.write() = Hot::over(state, Streams::load(&self.cold)?);
+            *self.hot.write() =
+                Hot::over(state, Streams::load(&self.cold)?, self.options.thresholds);
             self.recent.clear();
             self.segments.lock().clear();
             self.summaries.clear();

@@ -26,6 +26,7 @@
 //! take only the last two and never wait for I/O that is not their own, but for an install's.
 
 mod types;
+mod thresholds;
 mod keys;
 mod records;
 mod reference;
@@ -103,6 +104,7 @@ use self::streams::Streams;
 pub use self::streams::jobs::StreamSearch;
 pub use self::summaries::Activity;
 use self::summaries::Summaries;
+pub use self::thresholds::Thresholds;
 pub use self::traces::TraceSearch;
 pub use self::trimming::TrimSearch;
 use self::tx::{Ledger, Tx};
@@ -181,7 +183,7 @@ impl Store {
             room: Condvar::new(),
             pressure: Condvar::new(),
             gate: RwLock::default(),
-            hot: RwLock::new(Hot::over(state, streams)),
+            hot: RwLock::new(Hot::over(state, streams, options.thresholds)),
             recent: Recent::with_room(options.recent_bytes()),
             segments: Mutex::new(SegmentCache::within(options.segment_cache_bytes)),
             summaries: Summaries::with_room(options.summary_bytes()),
@@ -250,6 +252,11 @@ impl Store {
     /// Whether the next [`Store::apply`] would start at once: dirty state is within its bound.
     pub fn has_room(&self) -> bool {
         self.hot.read().dirty_bytes() <= self.options.dirty_bytes
+    }
+
+    /// The thresholds that it was opened with.
+    pub fn thresholds(&self) -> Thresholds {
+        self.options.thresholds
     }
 
     /// What was applied last.

@@ -19,8 +19,6 @@ use crate::model::{
 };
 use crate::{Fault, codec};
 
-/// Bytes that one step of the search reads, about. Builds that look for bugs take several steps with little data.
-const STEP_BYTES: usize = if cfg!(feature = "planted") { 4 * 1024 } else { 32 * 1024 * 1024 };
 /// What looking up a record counts in these.
 const LOOKUP_BYTES: usize = 256;
 
@@ -85,7 +83,8 @@ impl View<'_> {
             return Ok(Vec::new());
         }
         search.bytes = 0;
-        while !search.has_ended() && search.bytes < STEP_BYTES && search.found.len() < MAX_TRACES {
+        let step_bytes = self.thresholds().trace_step_bytes;
+        while !search.has_ended() && search.bytes < step_bytes && search.found.len() < MAX_TRACES {
             search.stage = match std::mem::take(&mut search.stage) {
                 Stage::Begin => Stage::Messages(self.group_numbers(), 0, BTreeSet::new()),
                 Stage::Messages(groups, after, seen) => {

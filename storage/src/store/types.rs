@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use super::Thresholds;
 use crate::command::{Effect, Outcome};
 use crate::limits;
 use crate::model::{
@@ -34,6 +35,8 @@ pub struct StoreOptions {
     pub verify: bool,
     /// Whether positions may leave indexes out. Raft never does; openraft's storage suite does.
     pub index_gaps: bool,
+    /// The shipped ones, except in tests.
+    pub thresholds: Thresholds,
 }
 
 impl StoreOptions {
@@ -66,6 +69,7 @@ impl Default for StoreOptions {
             inline_checkpoints: false,
             verify: false,
             index_gaps: false,
+            thresholds: Thresholds::SHIPPED,
         }
     }
 }

@@ -5,6 +5,7 @@
 
 use bytes::Bytes;
 
+use super::Thresholds;
 use super::crowd::Crowd;
 use super::dedup::{DedupOutcome, DedupRecord};
 use super::hot::{Generation, Hot, TREE_RECORD_BYTES, memory_of, slot};
@@ -28,6 +29,7 @@ pub(super) struct Writer<'a> {
     pub(super) active: &'a mut Generation,
     pub(super) streams: &'a mut Streams,
     pub(super) journals: &'a mut Journals,
+    pub(super) thresholds: &'a Thresholds,
     pub(super) ledger: &'a mut Ledger,
 }
 
@@ -36,8 +38,8 @@ pub(super) type Named<'a> = (&'a UserId, usize);
 
 impl<'a> Writer<'a> {
     pub(super) fn new(hot: &'a mut Hot, ledger: &'a mut Ledger) -> Self {
-        let Hot { active, streams, journals, .. } = hot;
-        Self { active, streams, journals, ledger }
+        let Hot { active, streams, journals, thresholds, .. } = hot;
+        Self { active, streams, journals, thresholds, ledger }
     }
 
     /// Makes a user that was never named.
@@ -122,7 +124,7 @@ impl<'a> Writer<'a> {
         let (id, hash) = self.conversation(conversation);
         let old = self.active.set_ending(&id, seq, ends_ms);
         if seq <= self.active.conversations[conversation].record.tail {
-            self.journals.fewer_unread.push(id);
+            self.journals.fewer_unread.push(id, self.thresholds);
         }
         let digest = &mut self.ledger.state.digest;
         if let Some(old_ms) = old {
@@ -260,7 +262,7 @@ impl<'a> Writer<'a> {
                 state.digest.remove(digest::ending(hash, message.seq, ends_ms));
             }
         }
-        self.journals.fewer_unread.push(id);
+        self.journals.fewer_unread.push(id, self.thresholds);
         self.active.let_go += messages.iter().map(memory_of).sum::<usize>();
     }
 

@@ -1,7 +1,7 @@
 //! The lists of all users and conversations: after an upgrade, across tiers, and past many that were deleted.
 
 use roost_storage::command::{Actor, Command, Description};
-use roost_storage::limits::{LISTED_PER_PAGE, NAMES_PER_STEP};
+use roost_storage::limits::LISTED_PER_PAGE;
 use roost_storage::note::About;
 use roost_storage::store::{Listing, NEWEST_RULES, Prefix};
 
@@ -42,8 +42,9 @@ fn conversations_by(node: &Node, prefix: Prefix<'_>) -> (Vec<String>, Vec<usize>
 
 #[test]
 fn older_names_are_indexed_while_renames_and_deletions_go_on() {
-    let mut node = node_under(9);
-    let count = 4 * NAMES_PER_STEP;
+    let mut node = Node::with_thresholds(SMALL);
+    node.run(Command::Rules { version: 9 }).unwrap();
+    let count = 4 * SMALL.names_per_step;
     let (mut people, mut groups) = (Vec::new(), Vec::new());
     for n in 0..count {
         people.push(format!("u{n:04}"));
@@ -62,7 +63,7 @@ fn older_names_are_indexed_while_renames_and_deletions_go_on() {
     renamed.iter().for_each(|n| name_group(&mut node, &groups[*n], &format!("New {n:04}")));
     deleted.iter().for_each(|n| drop(node.run(delete(&groups[*n])).unwrap()));
     (0..4).for_each(|_| drop(node.run(Command::IndexNames).unwrap()));
-    assert_eq!(users_by(&node, Prefix::Name("")), people[..NAMES_PER_STEP]);
+    assert_eq!(users_by(&node, Prefix::Name("")), people[..SMALL.names_per_step]);
     renamed.iter().for_each(|n| name_user(&mut node, &people[*n], &format!("New {n:04}")));
     deleted.iter().for_each(|n| delete_user(&mut node, &people[*n], true));
     node.store.checkpoint().unwrap();

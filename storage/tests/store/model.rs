@@ -49,6 +49,7 @@ use roost_storage::model::{
     Card, ClientId, ConversationChange, ConversationId, ConversationKind, DeviceId, DeviceKind,
     Extras, MemberChange, Message, Relation, Retention, Role, Terms, UserId, Wishes,
 };
+use roost_storage::store::Thresholds;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Reference {
@@ -155,6 +156,7 @@ impl Conversation {
 #[derive(Debug, Default)]
 pub(crate) struct Model {
     pub(crate) now_ms: u64,
+    thresholds: Thresholds,
     clocks: Clocks,
     feed: Feed,
     notes: Notes,
@@ -192,6 +194,10 @@ pub(crate) struct Listed {
 }
 
 impl Model {
+    pub(crate) fn new(thresholds: Thresholds) -> Self {
+        Self { thresholds, ..Self::default() }
+    }
+
     pub(crate) fn apply(&mut self, batch: Batch) -> Vec<Outcome> {
         self.stamp(batch.at_ms);
         let each = |command| {

@@ -5,16 +5,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use roost_storage::command::{Actor, Command, Effect, Rejection, Reply};
 use roost_storage::engine::memory::MemoryEngine;
-use roost_storage::limits::{
-    MAX_FAN_OUT, MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_SUBSCRIPTIONS, MEMBERS_PER_STEP,
-    STREAM_BLOCK_EVENTS, STREAM_MEMBERS,
-};
+use roost_storage::limits::{MAX_FAN_OUT, MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MEMBERS_PER_STEP};
 use roost_storage::model::{Item, Role};
 use roost_storage::store::{NEWEST_RULES, StreamSearch};
 
 use crate::support::*;
 
-/// More than are told of who comes and goes, and enough for a stream in any build.
+/// More than are told of who comes and goes, and enough for a stream with any thresholds.
 const LARGE: usize = 5_100;
 
 fn member(n: usize) -> String {
@@ -22,7 +19,7 @@ fn member(n: usize) -> String {
 }
 
 fn under(version: u32) -> Node {
-    let mut node = Node::new();
+    let mut node = Node::with_thresholds(SMALL);
     node.run(Command::Rules { version }).unwrap();
     node
 }
@@ -126,7 +123,7 @@ fn a_send_has_one_effect_and_stores_about_what_it_does_for_ten() {
         for n in 0..1_000 {
             let applied = node.apply_at(0, vec![send("alice", &id, &n.to_string(), "hello")]);
             let grew = [Effect::StreamGrew { conversation: conversation(&id) }];
-            assert_eq!(applied.effects == grew, others >= STREAM_MEMBERS);
+            assert_eq!(applied.effects == grew, others >= SMALL.stream_members);
         }
         stored_bytes(&node) - before
     };
@@ -189,7 +186,7 @@ fn a_group_is_full_with_two_hundred_thousand() {
 
 /// So many groups with streams, in all of which are Alice and the first member.
 fn with_streams(node: &mut Node, count: usize) -> Vec<String> {
-    let ids: Vec<String> = (0..count).map(|_| crowded(node, STREAM_MEMBERS)).collect();
+    let ids: Vec<String> = (0..count).map(|_| crowded(node, SMALL.stream_members)).collect();
     settle(node);
     ids
 }
@@ -202,9 +199,9 @@ fn page(node: &Node, after: u64, limit: usize) -> Vec<Item> {
 fn a_long_backlog_is_read_from_any_place_before_and_after_it_is_sealed() {
     let mut node = under(NEWEST_RULES);
     // In builds with few subscriptions, the last group is written.
-    let ids = with_streams(&mut node, 5.min(MAX_SUBSCRIPTIONS + 1));
+    let ids = with_streams(&mut node, 5.min(SMALL.subscriptions + 1));
     let subscribed = node.store.view(|view| view.streams_of(&user(&member(0)))).unwrap();
-    assert_eq!(subscribed.len(), ids.len().min(MAX_SUBSCRIPTIONS));
+    assert_eq!(subscribed.len(), ids.len().min(SMALL.subscriptions));
     let before = node.store.queue_bounds(&user(&member(0))).unwrap().tail;
     // Runs of all lengths, and one write to the last group halfway.
     let place =
@@ -267,7 +264,8 @@ fn a_reader_beside_apply_and_checkpoints_never_sees_an_item_change() {
 fn events_stay_while_any_queue_has_them_and_no_longer() {
     let mut node = under(NEWEST_RULES);
     let id = with_streams(&mut node, 1).remove(0);
-    let sends = (0..10 * STREAM_BLOCK_EVENTS).map(|n| send("alice", &id, &n.to_string(), "x"));
+    let sends =
+        (0..10 * SMALL.stream_block_events).map(|n| send("alice", &id, &n.to_string(), "x"));
     node.apply_at(0, sends.collect());
     node.run(leave(&member(0), &id)).unwrap();
     let former = node.queue(&member(0));
@@ -277,7 +275,7 @@ fn events_stay_while_any_queue_has_them_and_no_longer() {
             node.run(Command::Trim { user: user(who), head: u64::MAX }).unwrap();
         }
     };
-    (1..STREAM_MEMBERS)
+    (1..SMALL.stream_members)
         .map(member)
         .chain(["alice".to_owned()])
         .for_each(|who| trim(&mut node, &who));
@@ -292,14 +290,14 @@ fn events_stay_while_any_queue_has_them_and_no_longer() {
     assert_eq!(due(&node), [trim_stream]);
     let before = stored_bytes(&node);
     settle(&mut node);
-    assert!(stored_bytes(&node) + 40 * STREAM_BLOCK_EVENTS as usize <= before);
+    assert!(stored_bytes(&node) + 40 * SMALL.stream_block_events as usize <= before);
     assert_whole(&node);
 
     assert!(node.run(add(Actor::Admin, &id, &["late"])).is_ok());
     assert!(node.apply_at(0, vec![delete(&id)]).effects.contains(&Effect::AllParted));
     settle(&mut node);
     assert!(node.store.has_streams(), "the last items refer to it");
-    let last = (1..STREAM_MEMBERS).map(member).chain(["alice".to_owned(), "late".to_owned()]);
+    let last = (1..SMALL.stream_members).map(member).chain(["alice".to_owned(), "late".to_owned()]);
     last.for_each(|who| trim(&mut node, &who));
     settle(&mut node);
     assert!(!node.store.has_streams());

@@ -15,9 +15,10 @@ use roost_storage::model::{
     ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, Item, ItemContent,
     LogPosition, MemberChange, Message, Retention, UserId,
 };
-use roost_storage::store::{Applied, Payload, Store, StoreOptions};
+use roost_storage::store::{Applied, Payload, Store, StoreOptions, Thresholds};
 
 pub(crate) const DIR: &str = "store";
+pub(crate) const SMALL: Thresholds = Thresholds::SMALL;
 
 pub(crate) fn user(name: &str) -> UserId {
     name.parse().unwrap()
@@ -163,6 +164,10 @@ pub(crate) struct Node {
 impl Node {
     pub(crate) fn new() -> Self {
         Self::with(Arc::new(MemoryEngine::new()), options())
+    }
+
+    pub(crate) fn with_thresholds(thresholds: Thresholds) -> Self {
+        Self::with(Arc::new(MemoryEngine::new()), StoreOptions { thresholds, ..options() })
     }
 
     pub(crate) fn with(engine: Arc<dyn Engine>, options: StoreOptions) -> Self {

@@ -20,7 +20,7 @@ use roost_storage::fs::Disk;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk, Trouble};
 use roost_storage::log::{Log, LogDriver, LogOptions};
 use roost_storage::model::ShardId;
-use roost_storage::store::{INCOMING_PREFIX, Store, StoreOptions};
+use roost_storage::store::{INCOMING_PREFIX, Store, StoreOptions, Thresholds};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Notify;
 use tokio::time::{Instant, advance, sleep};
@@ -238,6 +238,7 @@ impl Node {
         let options = StoreOptions {
             dirty_bytes: plan.dirty_bytes,
             inline_checkpoints: true,
+            thresholds: Thresholds::SMALL,
             ..StoreOptions::default()
         };
         let store =

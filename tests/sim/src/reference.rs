@@ -15,7 +15,7 @@ use roost_storage::fs::sim::SimDisk;
 use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::log::LogEntry;
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::store::{Payload, Store, StoreOptions};
+use roost_storage::store::{Payload, Store, StoreOptions, Thresholds};
 use roost_storage::{Fault, codec};
 
 use crate::causes::Causes;
@@ -56,7 +56,11 @@ impl Reference {
         coverage: Coverage,
         trace: Trace,
     ) -> Result<Self, Fault> {
-        let options = StoreOptions { inline_checkpoints: true, ..StoreOptions::default() };
+        let options = StoreOptions {
+            inline_checkpoints: true,
+            thresholds: Thresholds::SMALL,
+            ..StoreOptions::default()
+        };
         let (disk, engine) = (Arc::new(SimDisk::new()), Arc::new(MemoryEngine::whole()));
         let store = Arc::new(Store::open(disk, Path::new(STATE_FOLDER), engine, options)?);
         let (users, conversations) = Default::default();

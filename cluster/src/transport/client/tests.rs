@@ -2,10 +2,16 @@
 
 use async_trait::async_trait;
 use roost_raft::Timing;
+use roost_storage::store::Thresholds;
 use tokio::sync::Semaphore;
 
 use super::super::link::PeerServer;
 use super::*;
+
+fn own() -> Own {
+    let (timing, thresholds) = (Timing::default(), Thresholds::SHIPPED);
+    Own { hello: Arc::new(|| hello(1)), runs: None, timing, thresholds }
+}
 
 fn hello(node_id: NodeId) -> Hello {
     let client_addr = "a:1".to_owned();
@@ -41,7 +47,7 @@ impl LinkConnection for Thorough {
 
 #[tokio::test]
 async fn a_long_call_holds_up_no_short_one() {
-    let own = Own { hello: Arc::new(|| hello(1)), runs: None, timing: Timing::default() };
+    let own = own();
     let link = Arc::new(Thorough(tokio::sync::Mutex::default()));
     let transport = Transport::new(link, own, BTreeMap::from([(2, "peer:1".to_owned())]));
     let deadline = Instant::now() + Duration::from_secs(60);
@@ -56,7 +62,7 @@ async fn a_long_call_holds_up_no_short_one() {
 
 #[tokio::test]
 async fn a_connection_that_stands_does_not_reach_a_member_on_another_data_folder() {
-    let own = Own { hello: Arc::new(|| hello(1)), runs: None, timing: Timing::default() };
+    let own = own();
     let link = Arc::new(Thorough(tokio::sync::Mutex::default()));
     let transport = Transport::new(link, own, BTreeMap::from([(2, "peer:1".to_owned())]));
     let deadline = Instant::now() + Duration::from_secs(60);
@@ -107,7 +113,7 @@ impl LinkConnection for Reluctant {
 async fn a_greeting_is_answered_while_this_node_waits_for_its_own() {
     let (answers, asked) = (Arc::new(Semaphore::new(0)), Arc::new(Semaphore::new(0)));
     let link = Reluctant { answers: answers.clone(), asked: asked.clone() };
-    let own = Own { hello: Arc::new(|| hello(1)), runs: None, timing: Timing::default() };
+    let own = own();
     let peers = BTreeMap::from([(2, "peer:1".to_owned())]);
     let transport = Transport::new(Arc::new(link), own, peers);
     let calling = transport.clone();

@@ -99,7 +99,7 @@ pub(super) fn create(
     };
     tx.write(|to| {
         for user in pair.into_iter().filter(|_| !existed) {
-            to.journals.untold_joins.push((user, conversation.clone()));
+            to.journals.untold_joins.push((user, conversation.clone()), to.thresholds);
         }
         let outcome = DedupOutcome::Created { conversation: conversation.clone(), existed };
         to.remember(ticket, outcome);

@@ -4,7 +4,6 @@ use super::streams::step_size;
 use super::{directory, holding, note};
 use crate::Fault;
 use crate::command::{Effect, Reply};
-use crate::limits::STREAM_MEMBERS;
 use crate::model::{ConversationChange, ConversationId, MemberChange, Role, UserId};
 use crate::store::keys;
 use crate::store::lookup::Lookup;
@@ -19,7 +18,7 @@ pub(super) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refu
     holding::set_picture(tx, keys::conversation_picture(id), None)?;
     directory::forget_conversation(tx, id)?;
     let place = tx.conversation_slot(id)?;
-    if tx.load_crowd(place)? > STREAM_MEMBERS && tx.ledger.state.since(8) {
+    if tx.load_crowd(place)? > tx.thresholds().stream_members && tx.ledger.state.since(8) {
         begin_steps(tx, id, place)?;
         return Ok(Reply::Deleted);
     }

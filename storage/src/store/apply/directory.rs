@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{check_size, note};
 use crate::Fault;
 use crate::command::Reply;
-use crate::limits::{MAX_MEMBERS_PER_COMMAND, NAMES_PER_STEP};
+use crate::limits::MAX_MEMBERS_PER_COMMAND;
 use crate::model::{ConversationId, ConversationKind, UserId};
 use crate::store::keys::{self, Names};
 use crate::store::lookup::Lookup as _;
@@ -114,7 +114,7 @@ pub(super) fn index_names(tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
 
 fn index_conversations(tx: &mut Tx<'_>, after: u64) -> Result<Indexed, Fault> {
     let newest = tx.ledger.state.assigned;
-    let last = newest.min(after + NAMES_PER_STEP as u64);
+    let last = newest.min(after + tx.thresholds().names_per_step as u64);
     for number in after + 1..=last {
         for kind in [ConversationKind::Group, ConversationKind::Channel] {
             let id = ConversationId::assigned(kind, tx.shard, number);
@@ -128,11 +128,11 @@ fn index_conversations(tx: &mut Tx<'_>, after: u64) -> Result<Indexed, Fault> {
 
 fn index_users(tx: &mut Tx<'_>, after: &[u8]) -> Result<Option<Indexed>, Fault> {
     let prefix = keys::all_profiles();
-    let mut profiles = tx.notes_after(prefix.clone(), after, NAMES_PER_STEP)?;
+    let mut profiles = tx.notes_after(prefix.clone(), after, tx.thresholds().names_per_step)?;
     for (key, profile) in &profiles {
         rename_user(tx, &keys::id(&key[prefix.len()..])?, None, Some(profile))?;
     }
-    let has_more = profiles.len() == NAMES_PER_STEP;
+    let has_more = profiles.len() == tx.thresholds().names_per_step;
     Ok(profiles.pop().filter(|_| has_more).map(|(key, _)| Indexed::Users(key)))
 }
 

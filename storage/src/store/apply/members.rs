@@ -11,7 +11,7 @@ use crate::Fault;
 use crate::command::{Actor, Effect, Rejection, Reply};
 use crate::limits::{
     MAX_FAN_OUT, MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES,
-    MAX_MEMBERS_WITHOUT_STREAMS, MAX_SUBSCRIPTIONS, STREAM_MEMBERS,
+    MAX_MEMBERS_WITHOUT_STREAMS,
 };
 use crate::model::{
     ConversationChange, ConversationId, ConversationKind, MemberChange, Role, UserId,
@@ -88,7 +88,7 @@ fn admit(
     check_size("members", count, most)?;
     check_crowd(head.retention, count)?;
     let told = check_told(tx, others, new.len())?;
-    if count > STREAM_MEMBERS && tx.ledger.state.since(8) {
+    if count > tx.thresholds().stream_members && tx.ledger.state.since(8) {
         check_written(tx, conversation, new)?;
         tx.write(|to| to.create_stream(conversation));
     }
@@ -105,7 +105,9 @@ fn check_written(
     let mut written = tx.written_count(conversation)?;
     if written + new.len() > MAX_FAN_OUT {
         for user in new {
-            written += usize::from(tx.subscriptions(user)?.as_slice().len() >= MAX_SUBSCRIPTIONS);
+            written += usize::from(
+                tx.subscriptions(user)?.as_slice().len() >= tx.thresholds().subscriptions,
+            );
         }
     }
     let what = "members who are not converted yet or are in too many large conversations";

@@ -2,7 +2,7 @@
 
 use super::note;
 use crate::command::Reply;
-use crate::limits::{MEMBERS_PER_STEP, STREAM_MEMBERS, TRIMMED_BLOCKS};
+use crate::limits::{MEMBERS_PER_STEP, TRIMMED_BLOCKS};
 use crate::model::ConversationId;
 use crate::store::hot::slot;
 use crate::store::keys;
@@ -28,7 +28,7 @@ pub(super) fn convert(
     tx.ledger.state.require(8)?;
     let after = match tx.stage(id) {
         Some(Stage::Converting(after)) => after,
-        None if tx.crowd(id)?.len() > STREAM_MEMBERS => None,
+        None if tx.crowd(id)?.len() > tx.thresholds().stream_members => None,
         _ => return Ok(Reply::Done),
     };
     let next = tx.members_after(id, after.as_ref(), step_size(members))?;

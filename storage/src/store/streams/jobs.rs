@@ -3,7 +3,7 @@
 use super::{Stage, StreamRecord};
 use crate::Fault;
 use crate::command::Command;
-use crate::limits::{MAX_TRIMS, MEMBERS_PER_STEP, STREAM_MEMBERS, TRIM_STEP_USERS};
+use crate::limits::{MAX_TRIMS, MEMBERS_PER_STEP, TRIM_STEP_USERS};
 use crate::model::ConversationId;
 use crate::planted::{self, Bug};
 use crate::store::keys;
@@ -84,7 +84,8 @@ impl View<'_> {
             let conversation: ConversationId = keys::Parts::of_note(&key)?.id()?;
             // No id has this byte.
             search.after = [keys::members_of(&conversation), vec![u8::MAX]].concat();
-            if !self.has_stream(&conversation) && self.crowd(&conversation)?.len() > STREAM_MEMBERS
+            if !self.has_stream(&conversation)
+                && self.crowd(&conversation)?.len() > self.thresholds().stream_members
             {
                 found.push(Command::Convert { conversation, members: MEMBERS_PER_STEP });
             }

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use super::{Event, Stage, Stream, StreamRecord};
 use crate::codec;
 use crate::command::Effect;
-use crate::limits::{MAX_SUBSCRIPTIONS, STREAM_BLOCK_EVENTS};
 use crate::model::{ConversationId, Role, UserId};
 use crate::store::keys;
 use crate::store::reference::SpanContent;
@@ -21,7 +20,7 @@ impl Writer<'_> {
     pub(in crate::store) fn create_stream(&mut self, id: &ConversationId) {
         if self.streams.record(id).is_none() {
             let record = StreamRecord {
-                block_events: STREAM_BLOCK_EVENTS,
+                block_events: self.thresholds.stream_block_events,
                 floor: 0,
                 tail: 0,
                 subscribers: 0,
@@ -130,7 +129,8 @@ impl Writer<'_> {
         if subscriptions.contains(id) {
             return true;
         }
-        if self.streams.record(id).is_none() || subscriptions.as_slice().len() >= MAX_SUBSCRIPTIONS
+        if self.streams.record(id).is_none()
+            || subscriptions.as_slice().len() >= self.thresholds.subscriptions
         {
             return false;
         }

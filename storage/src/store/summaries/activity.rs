@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use super::{FEW_CONVERSATIONS, READ_REFERENCES};
+use super::READ_REFERENCES;
 use crate::Fault;
 use crate::limits::MAX_PAGE;
 use crate::model::{ConversationId, MembershipRecord, UserId};
@@ -133,7 +133,7 @@ impl View<'_> {
         let size = |order: &ActivityOrder| {
             // Nor is a long search for few conversations repeated.
             let has_searched_long = order.tail - order.left.1 > READ_REFERENCES / 4;
-            (order.len() >= FEW_CONVERSATIONS || has_searched_long)
+            (order.len() >= self.thresholds().summary_conversations || has_searched_long)
                 .then(|| order.len() * ENTRY_BYTES)
         };
         let mut places = self.summaries.activity.with(user, work, size)?;

@@ -24,16 +24,13 @@ pub use self::activity::Activity;
 use self::activity::ActivityOrder;
 use self::endings::EndingSummaries;
 use self::unread::UnreadTotal;
+use super::Thresholds;
 use super::lookup::Lookup;
 use super::query::View;
 use super::runs::Span;
 use crate::Fault;
 use crate::model::{ConversationId, UserId};
 
-/// Entries that a journal keeps. Builds that look for bugs overflow it.
-const JOURNAL_ENTRIES: usize = if cfg!(feature = "planted") { 8 } else { 8_192 };
-/// With fewer conversations, a user's summary is not worth its memory.
-const FEW_CONVERSATIONS: usize = if cfg!(feature = "planted") { 2 } else { 8 };
 /// References that are read at a time.
 const READ_REFERENCES: u64 = 1_000;
 /// New references from which on a summary is built again instead of being brought up to date.
@@ -56,8 +53,8 @@ impl<T> Default for Journal<T> {
 }
 
 impl<T> Journal<T> {
-    pub(super) fn push(&mut self, entry: T) {
-        if self.entries.len() == JOURNAL_ENTRIES {
+    pub(super) fn push(&mut self, entry: T, thresholds: &Thresholds) {
+        if self.entries.len() == thresholds.journal_entries {
             self.entries.pop_front();
         }
         self.entries.push_back(entry);

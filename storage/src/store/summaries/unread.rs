@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::FEW_CONVERSATIONS;
 use crate::Fault;
 use crate::limits::MAX_PAGE;
 use crate::model::{ConversationId, UserId};
+use crate::store::Thresholds;
 use crate::store::lookup::Lookup;
 use crate::store::query::View;
 use crate::store::query::ended::Unread;
@@ -55,9 +55,9 @@ impl UnreadTotal {
         early.chain(late).map(|(_, id)| id)
     }
 
-    fn size(&self) -> Option<usize> {
+    fn size(&self, thresholds: Thresholds) -> Option<usize> {
         let entries = self.counts.len() + self.starts.len() + self.ends.len();
-        (self.conversations >= FEW_CONVERSATIONS).then_some(entries * ENTRY_BYTES)
+        (self.conversations >= thresholds.summary_conversations).then_some(entries * ENTRY_BYTES)
     }
 }
 
@@ -73,7 +73,7 @@ impl View<'_> {
             let total = summary.total;
             Ok((summary, total))
         };
-        self.summaries.unread.with(user, work, UnreadTotal::size)
+        self.summaries.unread.with(user, work, |summary| summary.size(self.thresholds()))
     }
 
     /// What a user has not read of a conversation; nothing unless it is a member.

@@ -8,6 +8,7 @@ use std::sync::Once;
 
 use roost_generator::{Rng, seed_from_env};
 use roost_storage::limits::RELEASE_STEP;
+use roost_storage::store::Thresholds;
 
 use super::compare::brief;
 use super::plan::Plan;
@@ -54,8 +55,9 @@ pub(super) fn cases(
         // The tests with many cases have few conversations, and small steps make up for that.
         let release_step = if count > 3 { rng.pick(&[2, 5, RELEASE_STEP]) } else { RELEASE_STEP };
         let asks_often = count > 12 && rng.chance(50);
+        let thresholds = if rng.chance(25) { Thresholds::SHIPPED } else { Thresholds::SMALL };
         let (setup, mut steps) =
-            (Setup { media, dirty_bytes, release_step, asks_often }, Vec::new());
+            (Setup { media, dirty_bytes, release_step, asks_often, thresholds }, Vec::new());
         let failure = failure_of(|| {
             let mut plan = Plan::begin(rng.number(), &setup, &mut steps);
             draw(&mut plan);

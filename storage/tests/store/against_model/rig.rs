@@ -14,7 +14,7 @@ use roost_storage::engine::sled::SledEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::fs::{Disk as _, OpenMode};
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::store::{StoreOptions, check_snapshot_file};
+use roost_storage::store::{StoreOptions, Thresholds, check_snapshot_file};
 use tempfile::TempDir;
 
 use super::compare::{self, Depth, brief, same};
@@ -47,6 +47,7 @@ pub(super) struct Setup {
     pub(super) release_step: usize,
     /// Whether some user's lists are read after each entry.
     pub(super) asks_often: bool,
+    pub(super) thresholds: Thresholds,
 }
 
 /// One step of a run. Any list of steps is a valid run, so a failing one can be shrunk.
@@ -119,7 +120,11 @@ impl Placed {
     fn new(setup: &Setup, n: usize, folder: &TempDir, pause: &Pause) -> Self {
         let medium = setup.media[n % setup.media.len()];
         let path = folder.path().join(n.to_string());
-        let options = StoreOptions { dirty_bytes: setup.dirty_bytes, ..options() };
+        let options = StoreOptions {
+            dirty_bytes: setup.dirty_bytes,
+            thresholds: setup.thresholds,
+            ..options()
+        };
         Self { node: Node::with(open_engine(medium, &path, pause), options), medium, path }
     }
 }
@@ -131,8 +136,8 @@ impl Rig {
             held: None,
             current: Placed::new(setup, 0, &folder, &pause),
             left_behind: None,
-            shadow: Node::new(),
-            model: Model::default(),
+            shadow: Node::with_thresholds(setup.thresholds),
+            model: Model::new(setup.thresholds),
             jobs: Jobs::new(setup.release_step),
             backup: None,
             setup: setup.clone(),

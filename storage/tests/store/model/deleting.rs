@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use roost_storage::command::{Outcome, Reply};
-use roost_storage::limits::{MEMBERS_PER_STEP, STREAM_MEMBERS};
+use roost_storage::limits::MEMBERS_PER_STEP;
 use roost_storage::model::{ConversationChange, ConversationId, MemberChange, UserId};
 
 use super::feed::Event;
@@ -38,7 +38,7 @@ impl Model {
         for member in members.keys() {
             self.tell_member(member, id, member, MemberChange::Removed);
         }
-        let is_large = self.large.is_known && members.len() > STREAM_MEMBERS;
+        let is_large = self.large.is_known && members.len() > self.thresholds.stream_members;
         self.large.unreported.insert(id.clone(), members.into_keys().collect());
         if !is_large {
             self.report_removed(id, usize::MAX);

@@ -1,0 +1,69 @@
+//! The sizes at which a store changes how it keeps something, or takes another step.
+//!
+//! `apply` reads them, so all stores of one log need the same: nodes that differ refuse each other. Every build of the
+//! program has [`Thresholds::SHIPPED`], and no setting changes that. Tests pass in small ones, to reach with a few users
+//! what would take thousands.
+
+use serde::{Deserialize, Serialize};
+
+use crate::limits::{
+    MAX_LISTED_MEMBERS, MAX_SUBSCRIPTIONS, NAMES_PER_STEP, STREAM_BLOCK_EVENTS, STREAM_MEMBERS,
+};
+
+/// A store's thresholds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Thresholds {
+    /// A conversation with more members gets a stream.
+    pub stream_members: usize,
+    /// Most streams that a user subscribes to.
+    pub subscriptions: usize,
+    /// Events in one stored block of a new stream.
+    pub stream_block_events: u64,
+    /// Members up to which a conversation keeps one list of them.
+    pub listed_members: usize,
+    /// Names from before an upgrade that one command indexes.
+    pub names_per_step: usize,
+    /// Metadata records that a scan reads from each tier at a time, at least.
+    pub(super) scan_step: usize,
+    /// Entries that a journal of the summaries keeps.
+    pub(super) journal_entries: usize,
+    /// With fewer conversations, a user's summary is not worth its memory.
+    pub(super) summary_conversations: usize,
+    /// Bytes that one step of the search for traces of users reads, about.
+    pub(super) trace_step_bytes: usize,
+}
+
+impl Thresholds {
+    /// The program's.
+    pub const SHIPPED: Self = Self {
+        stream_members: STREAM_MEMBERS,
+        subscriptions: MAX_SUBSCRIPTIONS,
+        stream_block_events: STREAM_BLOCK_EVENTS,
+        listed_members: MAX_LISTED_MEMBERS,
+        names_per_step: NAMES_PER_STEP,
+        scan_step: 64,
+        journal_entries: 8_192,
+        summary_conversations: 8,
+        trace_step_bytes: 32 * 1024 * 1024,
+    };
+
+    /// For tests: a group of four passes for a large one.
+    pub const SMALL: Self = Self {
+        stream_members: 3,
+        subscriptions: 2,
+        stream_block_events: 4,
+        listed_members: 3,
+        names_per_step: 3,
+        scan_step: 2,
+        journal_entries: 8,
+        summary_conversations: 2,
+        trace_step_bytes: 4 * 1024,
+    };
+}
+
+impl Default for Thresholds {
+    fn default() -> Self {
+        Self::SHIPPED
+    }
+}
