@@ -13,7 +13,7 @@ const MAX_LINES: usize = 500;
 /// Files that are longer, with the most lines that each may have.
 const LONGER: [(&str, usize); 1] = [
     // One enum, whose order is the log's format.
-    ("storage/src/command.rs", 567),
+    ("storage/src/command.rs", 565),
 ];
 /// Most lints that a file may waive.
 const MAX_ALLOWS: usize = 1;

@@ -12,6 +12,8 @@ use crate::linger::{Came, Linger, Wait};
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Size {
     pub(crate) commands: usize,
+    /// Forwarded batches in it, each of which takes one more command to name it.
+    pub(crate) batches: usize,
     pub(crate) bytes: usize,
     pub(crate) references: usize,
     /// Members that it adds to conversations. The store does not know them yet when later commands are weighed.
@@ -36,7 +38,7 @@ impl Size {
             Reach::FullAnswers(answers) => answers.len(),
         };
         let (bytes, references) = (command.encoded_len(), fan_out(replica, command));
-        Self { commands: 1, bytes, references, joining, per_member }
+        Self { commands: 1, batches: 0, bytes, references, joining, per_member }
     }
 
     /// Of commands that follow each other.
@@ -48,6 +50,7 @@ impl Size {
     fn plus(self, other: Self) -> Self {
         Self {
             commands: self.commands + other.commands,
+            batches: self.batches + other.batches,
             bytes: self.bytes + other.bytes,
             references: self.references + other.references + self.joining * other.per_member,
             joining: self.joining + other.joining,
@@ -56,7 +59,7 @@ impl Size {
     }
 
     pub(crate) fn fits(self) -> bool {
-        self.commands <= MAX_BATCH_COMMANDS
+        self.commands + self.batches.max(1) <= MAX_BATCH_COMMANDS
             && self.bytes <= TARGET_BATCH_BYTES
             && self.references <= TARGET_BATCH_REFERENCES
     }

@@ -40,6 +40,10 @@ struct Evictor {
     has_reclaimed: bool,
     /// The last attempt that was blocked: on which version of the state, why, and when it is repeated.
     blocked: Option<(u64, EvictionBlocked, Instant)>,
+    /// The round that ran at the last look, and the bytes that this node got back while it did.
+    running: Option<(u64, u64)>,
+    /// When space is reclaimed for a full replica again, at the earliest.
+    relieves_at: Option<Instant>,
 }
 
 /// Looks again and again, until the node is gone or has stopped.
@@ -68,11 +72,25 @@ impl Evictor {
         let unfinished = u64::from(eviction.is_running() || is_awaited);
         let reclaimed = *self.reclaimed_rounds.get_or_insert(eviction.rounds - unfinished);
         if eviction.is_running() {
-            if is_awaited && gauge.is_relieved() {
+            let early = self.returned_during(eviction);
+            // Only space that came from elsewhere ends a round early.
+            if is_awaited && gauge.with_more_stored(early.unwrap_or(0)).is_relieved() {
                 submit(cluster, eviction, EvictStep::Recovered).await;
+            } else if let Some(early) = early
+                && gauge.usage.room().is_scarce()
+                && gauge.is_progress(cluster.store().letting_go_bytes())
+            {
+                // The round lasts, perhaps for many queues. The space of what it has deleted does not wait for them.
+                let peak = self.reclaim(route, gauge, true).await?;
+                let left =
+                    route.upkeep.measure(cluster.store()).await.map_or(peak, |it| it.usage.store);
+                self.running = Some((eviction.rounds, early + peak.saturating_sub(left)));
+            } else {
+                self.running = Some((eviction.rounds, early.unwrap_or(0)));
             }
             return Ok(None);
         }
+        self.relieve_replicas(route, gauge).await?;
         let is_owed = reclaimed != eviction.rounds;
         let need = if enabled { gauge.need() } else { Need::Nothing };
         if !is_owed && !is_awaited {
@@ -99,10 +117,31 @@ impl Evictor {
         let began = Instant::now();
         let peak = self.reclaim(route, gauge, is_owed || is_awaited && gauge.is_short()).await?;
         self.reclaimed_rounds = Some(eviction.rounds);
+        let peak = peak + self.returned_during(eviction).unwrap_or(0);
         let blocked = decide(cluster, eviction, enabled, peak).await?;
         let until = Instant::now() + RETRY_AFTER.max(REST * began.elapsed());
         self.blocked = blocked.map(|why| (eviction.version, why, until));
         Ok(blocked.filter(|_| enabled))
+    }
+
+    /// The bytes that this node got back while the newest round ran; `None` if no look has met it running.
+    fn returned_during(&self, eviction: Eviction) -> Option<u64> {
+        self.running.filter(|(round, _)| *round == eviction.rounds).map(|(_, bytes)| bytes)
+    }
+
+    /// Returns the space of what was deleted, if the rest would fit on a full replica. A replica waits for the voters to take
+    /// less, and then gets a small snapshot instead of the log that filled it. On the replica itself, this ends the shortage.
+    async fn relieve_replicas(&mut self, route: &Route, gauge: Gauge) -> io::Result<()> {
+        let (store, began) = (route.replica.store(), Instant::now());
+        let Some(replica) = route.upkeep.rooms.largest_full_replica() else { return Ok(()) };
+        let live = gauge.usage.store.saturating_sub(store.letting_go_bytes());
+        let helps = replica.holds(live) && !replica.holds(gauge.usage.own());
+        if helps && self.relieves_at.is_none_or(|at| at <= began) {
+            self.reclaim(route, gauge, live < gauge.usage.store).await?;
+            route.replica.shorten_log().await;
+            self.relieves_at = Some(Instant::now() + RETRY_AFTER.max(REST * began.elapsed()));
+        }
+        Ok(())
     }
 
     /// Returns to the disk whatever needs no deletion; tells the most that the store took on the way.

@@ -56,9 +56,10 @@ impl fmt::Display for Unfit {
 pub(crate) struct Fitness(Mutex<Option<Unfit>>);
 
 /// Whether this replica takes no more of the log: its disk is full, and nobody stops writing for it. If the voters are short
-/// of space too it goes on, or it would never see the deletions that relieve them all.
+/// of space too it goes on, or it would never see the deletions that relieve them all. It also does once what they
+/// hold fits on it again.
 pub(crate) fn refuses_log(route: &Route) -> bool {
-    is_full_replica(route) && !route.upkeep.rooms.is_scarce()
+    is_full_replica(route) && !route.upkeep.rooms.is_scarce() && !route.upkeep.rooms.fits_again()
 }
 
 fn is_full_replica(route: &Route) -> bool {

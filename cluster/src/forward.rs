@@ -7,11 +7,9 @@
 //! of many commands.
 //!
 //! A batch whose outcome is unknown is brought again, under the same number, until its commands'
-//! deadlines. Sends and creations are told from their own repetition by the store (client id and
-//! attempt); cursors and membership changes repeat without harm. A repeated one may be refused for
-//! what its first attempt did, or, where a clock has jumped past the dedup window since, for what
-//! others did: a refusal after an unknown attempt is reported as unknown. The leader turns away a late
-//! copy of an older batch, so that it can't undo a newer one.
+//! deadlines. The log [names](Forwarded) each batch, so the store applies it once and gives a repetition the first replies. It
+//! keeps no reason for a rejection, so a rejection after an unknown attempt is reported as unknown. Before state machine
+//! version 12 only [idempotent](Command::is_idempotent) commands are brought again.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,7 +17,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use roost_raft::{NodeId, ProposeError, Replica, Timing, host};
-use roost_storage::command::{Command, Outcome};
+use roost_storage::command::{Command, Forwarded, Outcome};
 use roost_storage::model::ShardId;
 use roost_storage::planted::{self, Bug};
 use tokio::sync::{mpsc, oneshot};
@@ -29,7 +27,7 @@ use crate::batch::{Batches, Queued, Size};
 use crate::claims::Claims;
 use crate::files::Files;
 use crate::fitness::Fitness;
-use crate::propose::Proposer;
+use crate::propose::{BatchId, Proposer, process_id};
 use crate::traces::Traces;
 use crate::transport::Transport;
 use crate::upkeep::Upkeep;
@@ -135,12 +133,11 @@ async fn run(
     waiting_bytes: Arc<AtomicUsize>,
 ) {
     let mut batches = Batches::of(queue);
-    let mut number = 0;
+    let mut origin = Origin { incarnation: route.incarnation, batch: 0, attempt: 0 };
     let size_of = |waiting: &Waiting| Size::of(&route.replica, &waiting.command);
     while let Some((batch, size)) = batches.next(route.replica.has_peers(), size_of).await {
         waiting_bytes.fetch_sub(size.bytes, Ordering::Relaxed);
-        number += 1;
-        bring(&route, number, batch, size.bytes).await;
+        bring(&route, &mut origin, batch, size.bytes).await;
     }
 }
 
@@ -155,15 +152,24 @@ enum Attempted {
 }
 
 /// Brings one batch to its outcome, or its commands to their deadlines.
-async fn bring(route: &Route, number: u64, mut batch: Vec<Waiting>, bytes: usize) {
-    let mut origin = Origin { incarnation: route.incarnation, batch: number, attempt: 0 };
+async fn bring(route: &Route, origin: &mut Origin, mut batch: Vec<Waiting>, bytes: usize) {
+    let is_applied_once = route.replica.store().rules() >= Forwarded::RULES;
+    let mut numbered = 0;
     let mut unknown = false;
     let mut hint = None;
     loop {
         if route.transport.removal().stops() {
             return settle(batch, &stopped(unknown));
         }
+        if unknown && !is_applied_once {
+            let given_up = batch.extract_if(.., |waiting| !waiting.command.is_idempotent());
+            settle(given_up.collect(), &SubmitError::DeadlineExceeded);
+        }
         expire(&mut batch, unknown);
+        // A number always names the same commands.
+        if batch.len() != numbered {
+            (origin.batch, origin.attempt, numbered) = (origin.batch + 1, 0, batch.len());
+        }
         let Some(latest) = batch.iter().map(|waiting| waiting.deadline).max() else { return };
         let known = route.replica.leader();
         let Some(leader) = hint.take().or(known) else {
@@ -179,7 +185,7 @@ async fn bring(route: &Route, number: u64, mut batch: Vec<Waiting>, bytes: usize
         // The batch crosses a link to the leader, and one from there.
         let deadline = latest.min(route.deadline(ATTEMPT_TIMEOUT) + 2 * Timing::transfer(bytes));
         origin.attempt += 1;
-        match attempt(route, Target { leader, known }, origin, commands, deadline).await {
+        match attempt(route, Target { leader, known }, *origin, commands, deadline).await {
             Attempted::Done(index, outcomes) if outcomes.len() == batch.len() => {
                 return finish(batch, index, outcomes, unknown);
             }
@@ -209,7 +215,7 @@ fn stopped(unknown: bool) -> SubmitError {
 fn expire(batch: &mut Vec<Waiting>, unknown: bool) {
     let now = Instant::now();
     // While an attempt may still be in the log, every command of the batch must stay in it, or a
-    // later attempt would be another batch under the same number.
+    // later attempt would be another batch.
     if unknown && batch.iter().any(|waiting| waiting.deadline > now) {
         return;
     }
@@ -255,7 +261,7 @@ async fn attempt(
     deadline: Instant,
 ) -> Attempted {
     if leader == route.node_id {
-        return match route.proposer.propose(commands, deadline).await {
+        return match route.proposer.propose(Some(batch_id(leader, origin)), commands, deadline).await {
             Ok(proposed) => Attempted::Done(proposed.index, proposed.outcomes),
             Err(ProposeError::NotLeader(other)) => Attempted::Elsewhere(other),
             Err(ProposeError::Unknown) => Attempted::Unknown,
@@ -283,6 +289,10 @@ async fn attempt(
         }
         Ok(_) | Err(_) => Attempted::Unknown,
     }
+}
+
+fn batch_id(from: NodeId, origin: Origin) -> BatchId {
+    BatchId { process: process_id(from, origin.incarnation), number: origin.batch }
 }
 
 /// What an origin's sender had brought before its first attempt: their numbers begin at 1.
@@ -322,7 +332,7 @@ impl Senders {
             return Err(Declined::Stale);
         }
         *newest = origin;
-        match proposer.propose(commands, deadline).await {
+        match proposer.propose(Some(batch_id(from, origin)), commands, deadline).await {
             Ok(proposed) => Ok((proposed.index, proposed.outcomes)),
             Err(ProposeError::NotLeader(other)) => Err(Declined::NotLeader(other)),
             Err(ProposeError::TooLarge) => Err(Declined::TooLarge),

@@ -27,6 +27,8 @@ const TRIM_EVERY: Duration = Duration::from_secs(10);
 const ERASE_EVERY: Duration = Duration::from_secs(1);
 /// Between two steps of one look.
 const STEP_EVERY: Duration = Duration::from_secs(1);
+/// The same while a disk is nearly full.
+const URGENT_STEP_EVERY: Duration = Duration::from_millis(5);
 /// A large store is looked through for a tenth of the time, and what is found is let go of for a tenth: after each comes
 /// a rest so many times as long.
 const REST: u32 = 9;
@@ -41,6 +43,8 @@ const SIMULATED_STEP: usize = 16;
 /// Looks through all that is stored, in steps, again and again.
 struct Search<S> {
     every: Duration,
+    /// After a step that found nothing.
+    pause: Duration,
     /// What it finds, in the log.
     found: &'static str,
     begin: fn() -> S,
@@ -54,6 +58,7 @@ struct Search<S> {
 pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     let expired = Search {
         every: expire_every,
+        pause: STEP_EVERY,
         found: "deleted expired messages",
         begin: || ExpirySearch::default(),
         step: |view, search, now_ms| view.expired(search, now_ms),
@@ -61,6 +66,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     };
     let needless = Search {
         every: expire_every.min(TRIM_EVERY),
+        pause: STEP_EVERY,
         found: "deleted messages that are no longer retained",
         begin: || match host::is_simulated() {
             true => ReleaseSearch::in_steps_of(SIMULATED_STEP),
@@ -71,6 +77,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     };
     let overfull = Search {
         every: expire_every.min(TRIM_EVERY),
+        pause: STEP_EVERY,
         found: "trimmed the oldest queue items",
         begin: || TrimSearch::default(),
         step: |view, search, now_ms| view.overfull(search, now_ms),
@@ -78,6 +85,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     };
     let deleted = Search {
         every: expire_every.min(ERASE_EVERY),
+        pause: STEP_EVERY,
         found: "removed deleted users from their conversations and relations",
         begin: || false,
         step: |view, is_done, _| {
@@ -89,6 +97,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     };
     let evicted = Search {
         every: expire_every.min(STEP_EVERY),
+        pause: URGENT_STEP_EVERY,
         found: "evicted the oldest messages and queue items",
         begin: Sweep::new,
         step: |view, sweep, now_ms| sweep.step(view, now_ms),
@@ -98,6 +107,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     host::spawn(run(node(), evicted));
     let unindexed = Search {
         every: expire_every.min(ERASE_EVERY),
+        pause: STEP_EVERY,
         found: "indexed references to users in data from before the upgrade",
         begin: TraceSearch::default,
         step: |view, search, _| view.unindexed(search),
@@ -105,6 +115,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     };
     let members = Search {
         every: expire_every.min(ERASE_EVERY),
+        pause: STEP_EVERY,
         found: "converted large conversations to streams, or removed the members of deleted ones",
         begin: || false,
         step: |view, is_done, _| {
@@ -116,6 +127,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     };
     let streams = Search {
         every: expire_every.min(TRIM_EVERY),
+        pause: STEP_EVERY,
         found: "created streams for large conversations, or deleted events that no queue has",
         begin: StreamSearch::default,
         step: |view, search, _| view.stream_upkeep(search),
@@ -123,6 +135,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     };
     let files = Search {
         every: expire_every.min(TRIM_EVERY),
+        pause: STEP_EVERY,
         found: "deleted files that nothing holds",
         begin: FileSearch::default,
         step: |view, search, now_ms| view.unheld_files(search, now_ms),
@@ -130,6 +143,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     };
     let reports = Search {
         every: expire_every,
+        pause: STEP_EVERY,
         found: "deleted reports that were open for too long",
         begin: || false,
         step: |view, is_done, now_ms| {
@@ -141,6 +155,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     };
     let names = Search {
         every: expire_every.min(ERASE_EVERY),
+        pause: STEP_EVERY,
         found: "indexed the names of users and conversations from before the upgrade",
         begin: || false,
         step: |view, is_done, _| {
@@ -149,6 +164,19 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
         },
         has_ended: |is_done| *is_done,
     };
+    let garbage = Search {
+        every: expire_every.min(ERASE_EVERY),
+        pause: STEP_EVERY,
+        found: "removed the records that deletions had left",
+        begin: || false,
+        step: |view, is_done, _| {
+            let step = view.garbage_step()?;
+            *is_done = step.is_none();
+            Ok(step.into_iter().collect())
+        },
+        has_ended: |is_done| *is_done,
+    };
+    host::spawn(run(node(), garbage));
     host::spawn(run(node(), reports));
     host::spawn(run(node(), names));
     host::spawn(run(node(), files));
@@ -195,15 +223,15 @@ impl Sweep {
                 return Ok(found);
             }
         }
-        // Then queues: their items still have the exact times of their messages.
-        if !self.queues.has_ended() {
-            found.extend(view.overfull(&mut self.queues, now_ms)?);
-        }
-        if self.queues.has_ended() {
+        // Then messages, which have most of the space: it returns while the queues, however many, are trimmed.
+        if !self.messages.has_ended() {
             found.extend(view.needless(&mut self.messages, now_ms)?);
         }
+        if self.messages.has_ended() {
+            found.extend(view.overfull(&mut self.queues, now_ms)?);
+        }
         self.has_found |= !found.is_empty();
-        self.has_ended = self.messages.has_ended();
+        self.has_ended = self.queues.has_ended();
         if self.has_ended && !self.has_found {
             found.push(Command::Evict { version, step: EvictStep::Finish });
         }
@@ -228,7 +256,7 @@ async fn run<S: Send + 'static>(node: Weak<Inner>, search: Search<S>) {
             }
             // What was found took its own time.
             if found == 0 {
-                sleep(STEP_EVERY.min(search.every)).await;
+                sleep(search.pause.min(search.every)).await;
             }
             match node.upgrade() {
                 Some(again) => inner = again,
@@ -260,27 +288,34 @@ async fn step<S: Send + 'static>(
     let now_ms = route.upkeep.settles_at_ms(&store);
     let take = search.step;
     let look = move || {
-        let found = store.view(|view| take(view, &mut looked, now_ms))?;
+        let found = store.view(|view| view.pack_entries(take(view, &mut looked, now_ms)?))?;
         Ok::<_, Fault>((looked, found))
     };
     // A fault has stopped the store, which says so itself.
     let (looked, found) = host::background(look).await.ok()?;
-    let count = found.len();
+    let count = found.iter().map(Vec::len).sum();
     if count > 0 && cluster.store().rules() >= 2 && !upkeep::tell_clock(route).await {
         return None;
     }
-    for mut command in found {
+    for mut entry in found {
         let began = Instant::now();
         // Under older rules nothing checks the reason later, so only a leader that has just done so proposes.
-        if matches!(command, Command::Release { .. } | Command::Trim { .. }) {
+        if let Some(command) =
+            entry.pop_if(|it| matches!(it, Command::Release { .. } | Command::Trim { .. }))
+        {
             let store = cluster.store().clone();
             let recheck = move || store.view(|view| view.rechecked(command, now_ms));
-            command = host::blocking(recheck).await.ok()?;
+            entry.push(host::blocking(recheck).await.ok()?);
             if route.replica.leader() != Some(route.node_id) {
                 return None;
             }
         }
-        cluster.submit(command, began + cluster.timing().scale(TIMEOUT)).await.ok()?;
+        let deadline = began + cluster.timing().scale(TIMEOUT);
+        let submitted: Vec<_> =
+            entry.into_iter().map(|command| cluster.submit(command, deadline)).collect();
+        for outcome in submitted {
+            outcome.await.ok()?;
+        }
         // Sends come between them.
         sleep((REST * began.elapsed()).min(LONGEST_PAUSE)).await;
     }

@@ -102,6 +102,11 @@ pub enum NodeChangeError {
     /// It can't be, or not now.
     #[error("{0}")]
     Refused(String),
+    /// Not all nodes know the state machine version that it needs. The asked node says so itself, never its leader.
+    #[error(
+        "this requires state machine version {0}: upgrade all nodes first (roost upgrade check)"
+    )]
+    Upgrading(u32),
 }
 
 impl From<MembershipError> for NodeChangeError {
@@ -324,7 +329,7 @@ async fn retire(route: &Route, node: NodeId, deadline: Instant) -> Result<(), No
     if route.replica.store().rules() < RETIRING_RULES {
         return Ok(());
     }
-    let retired = route.proposer.propose(vec![Command::RetireNode { node }], deadline).await;
+    let retired = route.proposer.propose(None, vec![Command::RetireNode { node }], deadline).await;
     let outcomes = retired.map_err(MembershipError::from)?.outcomes;
     match outcomes.into_iter().find_map(Result::err) {
         Some(why) => Err(NodeChangeError::Refused(why.to_string())),

@@ -8,8 +8,10 @@
 //! A batch is weighed here, once the entry before it is applied: its node may have known fewer members, or run an older
 //! build. One that is too much for an entry becomes several.
 
-use roost_raft::{ProposeError, Proposed, Replica, host};
-use roost_storage::command::Command;
+use std::ops::Range;
+
+use roost_raft::{NodeId, ProposeError, Proposed, Replica, host};
+use roost_storage::command::{Command, Forwarded};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
@@ -18,8 +20,31 @@ use crate::batch::{Batches, Queued, Size, fitting};
 /// Batches that may wait: each node has one under way, and a few late copies may be here too.
 const MAX_WAITING: usize = 256;
 
+/// Names a node's batch in the log, so that it is applied once.
+#[derive(Clone, Copy)]
+pub(crate) struct BatchId {
+    pub(crate) process: u64,
+    pub(crate) number: u64,
+}
+
+impl BatchId {
+    /// What precedes these of its commands in an entry, once all nodes understand that.
+    fn heading(self, replica: &Replica, positions: Range<usize>) -> Option<Command> {
+        let run = Forwarded::new(self.process, self.number, positions);
+        (replica.store().rules() >= Forwarded::RULES).then_some(Command::Forwarded(run))
+    }
+}
+
+/// What the log calls a node's process: no other one of the cluster has the same name.
+pub(crate) fn process_id(node: NodeId, incarnation: u64) -> u64 {
+    const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
+    incarnation.wrapping_add(node.wrapping_mul(ODD))
+}
+
 /// One batch, and who waits for its outcomes.
 struct Part {
+/// `None` for what the leader proposes for itself, and does not repeat.
+id: Option<BatchId>,
     commands: Vec<Command>,
     deadline: Instant,
     reply: oneshot::Sender<Result<Proposed, ProposeError>>,
@@ -47,12 +72,12 @@ impl Proposer {
 
     /// Proposes a batch; the index is that of its last entry, the outcomes are its own.
     pub(crate) async fn propose(
-        &self,
+        &self, id: Option<BatchId>,
         commands: Vec<Command>,
         deadline: Instant,
     ) -> Result<Proposed, ProposeError> {
         let (reply, outcome) = oneshot::channel();
-        let part = Part { commands, deadline, reply };
+        let part = Part { id, commands, deadline, reply };
         match tokio::time::timeout_at(deadline, self.queue.send(Queued::now(part))).await {
             Ok(Ok(())) => {}
             Ok(Err(_)) => return Err(ProposeError::Stopped),
@@ -69,7 +94,7 @@ impl Proposer {
 
 async fn run(replica: Replica, life: u64, queue: mpsc::Receiver<Queued<Part>>) {
     let mut batches = Batches::of(queue);
-    let size_of = |part: &Part| Size::of_all(&replica, &part.commands);
+    let size_of = |part: &Part| Size { batches: 1, ..Size::of_all(&replica, &part.commands) };
     while let Some((mut parts, size)) = batches.next(replica.has_peers(), size_of).await {
         // Whoever waited for it has given up: it must not be proposed behind their back.
         parts.retain(|part| !part.reply.is_closed());
@@ -110,13 +135,19 @@ fn refuse(parts: Vec<Part>, error: &ProposeError) {
 /// Proposes parts as one entry, and gives each its own outcomes.
 async fn entry(replica: &Replica, mut parts: Vec<Part>) {
     let Some(deadline) = parts.iter().map(|part| part.deadline).max() else { return };
-    let counts: Vec<usize> = parts.iter().map(|part| part.commands.len()).collect();
-    let commands = parts.iter_mut().flat_map(|part| std::mem::take(&mut part.commands)).collect();
+    let mut commands = Vec::with_capacity(parts.iter().map(|part| 1 + part.commands.len()).sum());
+    let mut counts = Vec::with_capacity(parts.len());
+    for part in &mut parts {
+        let heading = part.id.and_then(|id| id.heading(replica, 0..part.commands.len()));
+        counts.push((usize::from(heading.is_some()), part.commands.len()));
+        commands.extend(heading);
+        commands.append(&mut part.commands);
+    }
     match replica.propose(commands, deadline).await {
         Ok(Proposed { index, outcomes }) => {
             let mut outcomes = outcomes.into_iter();
-            for (part, count) in parts.into_iter().zip(counts) {
-                let outcomes = outcomes.by_ref().take(count).collect();
+            for (part, (headings, count)) in parts.into_iter().zip(counts) {
+                let outcomes = outcomes.by_ref().take(headings + count).skip(headings).collect();
                 // Nobody waits any more if the deadline came.
                 let _ = part.reply.send(Ok(Proposed { index, outcomes }));
             }
@@ -126,14 +157,17 @@ async fn entry(replica: &Replica, mut parts: Vec<Part>) {
 }
 
 /// Proposes a part as entries that each keep to the bounds, one after the other.
-async fn entries(replica: &Replica, Part { mut commands, deadline, reply }: Part) {
+async fn entries(replica: &Replica, Part { id, mut commands, deadline, reply }: Part) {
     let mut done = Proposed { index: 0, outcomes: Vec::with_capacity(commands.len()) };
     while !commands.is_empty() && !reply.is_closed() {
-        let next = commands.drain(..fitting(replica, &commands)).collect();
+        let (first, count) = (done.outcomes.len(), fitting(replica, &commands));
+        let heading = id.and_then(|id| id.heading(replica, first..first + count));
+        let headings = usize::from(heading.is_some());
+        let next = heading.into_iter().chain(commands.drain(..count)).collect();
         match replica.propose(next, deadline).await {
             Ok(Proposed { index, outcomes }) => {
                 done.index = index;
-                done.outcomes.extend(outcomes);
+                done.outcomes.extend(outcomes.into_iter().skip(headings));
             }
             Err(error) => {
                 // Once some of it is applied, no error may say that nothing was done.

@@ -33,9 +33,7 @@ pub(crate) fn check_version(route: &Route) -> Result<(), NodeChangeError> {
     if route.replica.store().rules() >= REPLICA_RULES {
         return Ok(());
     }
-    refused(format!(
-        "this requires state machine version {REPLICA_RULES}: upgrade all nodes first (roost upgrade check)"
-    ))
+    Err(NodeChangeError::Upgrading(REPLICA_RULES))
 }
 
 /// Refuses one more member if there are as many as there may be, not counting the one that it replaces.
@@ -174,7 +172,8 @@ impl Cluster {
     /// Checks, by what this node knows, that one more node may join.
     ///
     /// # Errors
-    /// [`NodeChangeError::Refused`] if the cluster is too large, or has nodes that are too old for a replica.
+    /// [`NodeChangeError::Refused`] if the cluster is too large, and [`NodeChangeError::Upgrading`] if it has nodes that are
+    /// too old for a replica.
     pub fn check_join(
         &self,
         replica: bool,

@@ -33,6 +33,11 @@ impl Room {
         self.used >= self.most
     }
 
+    /// Whether this many bytes, in the place of all that it has, would leave a tenth free.
+    pub(crate) fn holds(self, bytes: u64) -> bool {
+        bytes < self.most - self.most / 10
+    }
+
     /// Whether somebody should see to it: four fifths are taken.
     pub fn is_scarce(self) -> bool {
         self.used >= self.most - self.most / 5
@@ -51,6 +56,8 @@ pub(crate) struct Rooms {
     gauge: Mutex<Option<Gauge>>,
     /// Why this node evicts nothing although it is short of space.
     blocked: Mutex<Option<EvictionBlocked>>,
+    /// While this node is full, and what a voter holds would fit on it: the bytes of its other files when that began.
+    fitting: Mutex<Option<u64>>,
 }
 
 impl Rooms {
@@ -120,6 +127,31 @@ impl Rooms {
     /// Takes what the replicas said.
     pub(crate) fn note_replicas(&self, rooms: BTreeMap<NodeId, Room>) {
         *self.replicas.lock() = rooms;
+    }
+
+    /// The full replica that may hold the most.
+    pub(crate) fn largest_full_replica(&self) -> Option<Room> {
+        self.replicas
+            .lock()
+            .values()
+            .copied()
+            .filter(|room| room.is_full())
+            .max_by_key(|room| room.most)
+    }
+
+    /// Notes whether what the smallest voter holds would fit in the place of this full node's store and log.
+    pub(crate) fn compare(&self, own: DiskUsage, voters: impl Iterator<Item = NodeId>) {
+        let smallest = voters.filter_map(|id| self.of(id)).map(|room| room.used).min();
+        let mut fitting = self.fitting.lock();
+        // The snapshot that it then receives is among its other files.
+        let other = fitting.unwrap_or(own.other);
+        let fits = smallest.is_some_and(|used| own.room().holds(used.saturating_add(other)));
+        *fitting = (fits && own.room().is_full()).then_some(other);
+    }
+
+    /// Whether catching up with the voters would end this node's shortage.
+    pub(crate) fn fits_again(&self) -> bool {
+        self.fitting.lock().is_some()
     }
 
     /// What is known of a node, whatever its role.

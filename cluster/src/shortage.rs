@@ -130,6 +130,12 @@ impl Gauge {
         self.usage.allowance(self.usage.foreign.min(self.usual_foreign))
     }
 
+    /// The same, had the store this many bytes more.
+    pub(crate) fn with_more_stored(mut self, bytes: u64) -> Self {
+        self.usage.store += bytes;
+        self
+    }
+
     /// Whether store and log take no more than eviction aims for.
     pub(crate) fn is_relieved(self) -> bool {
         self.usage.own() <= percent(self.allowance(), EVICT_TO)

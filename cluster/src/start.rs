@@ -34,7 +34,7 @@ use crate::forward::{Forwarder, Route, Senders};
 use crate::letting_go;
 use crate::member::Member;
 use crate::mending::Lent;
-use crate::propose::Proposer;
+use crate::propose::{Proposer, process_id};
 use crate::room::MeasureRoom;
 use crate::runs::{self, Runs};
 use crate::succession::Authority;
@@ -339,10 +339,9 @@ impl Cluster {
     }
 }
 
-/// What the log calls this process if it leads: no other one of the cluster has the same name.
+/// What the log calls this process if it leads.
 fn life(options: &NodeOptions) -> u64 {
-    const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
-    options.incarnation.wrapping_add(options.node_id.wrapping_mul(ODD))
+    process_id(options.node_id, options.incarnation)
 }
 
 fn own(options: &NodeOptions, log: &Arc<Log>, runs: Arc<Runs>, thresholds: Thresholds) -> Own {

@@ -283,7 +283,12 @@ async fn look_at_rooms(route: &Route, standings: &BTreeMap<NodeId, Standing>) ->
     route.replica.note_scarce_disk(is_scarce);
     let (replicas, rooms) = rooms.into_iter().partition(|(id, _)| route.replica.is_replica(*id));
     route.upkeep.rooms.note_replicas(replicas);
-    route.upkeep.rooms.looked(rooms) || is_scarce
+    let is_any_scarce = route.upkeep.rooms.looked(rooms) || is_scarce;
+    if let Some(gauge) = own {
+        let voters = standings.keys().copied().filter(|id| route.replica.has_vote(*id));
+        route.upkeep.rooms.compare(gauge.usage, voters);
+    }
+    is_any_scarce
 }
 
 /// Draws the conclusions from how the others stand; returns when the next look is due.

@@ -337,10 +337,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         };
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
-            // openraft tries again and says nothing.
-            sent = source.send(self, vote) => sent.inspect_err(|error| {
-                tracing::warn!(target = self.target, %error, "failed to send a snapshot");
-            }),
+            sent = source.send_or_back_off(self, vote) => sent,
         }
     }
 

@@ -50,6 +50,9 @@ const ASK_AGAIN_PAUSE: Duration = Duration::from_millis(200);
 /// How long a leader waits before it begins again where there was no room, or the file was refused.
 const REFUSED_PAUSE: Duration = Duration::from_secs(2);
 
+/// The time between the beginnings of two transfers grows by this with each that fails, up to [`REFUSED_PAUSE`].
+const BACKOFF_STEP: Duration = Duration::from_millis(100);
+
 /// What openraft holds of a snapshot.
 #[derive(Debug)]
 pub enum SnapshotData {
@@ -77,6 +80,8 @@ pub struct SnapshotSource {
     /// Transfers begun.
     count: Arc<AtomicU64>,
     transfers: Transfers,
+    /// By follower, how many transfers in a row have failed.
+    failures: Arc<Mutex<BTreeMap<NodeId, u32>>>,
 }
 
 /// By follower, where the log goes on after its snapshot, and when that was installed.
@@ -109,7 +114,13 @@ impl Drop for UnderWay {
 impl SnapshotSource {
     /// A store, and the disk that it keeps its files on.
     pub fn new(store: Arc<Store>, disk: Arc<dyn Disk>) -> Self {
-        Self { store, disk, count: Arc::default(), transfers: Arc::default() }
+        Self {
+            store,
+            disk,
+            count: Arc::default(),
+            transfers: Arc::default(),
+            failures: Arc::default(),
+        }
     }
 
     /// Where the log goes on after each snapshot that is on its way, by follower, or was installed
@@ -185,7 +196,28 @@ impl SnapshotSource {
         Ok(Some(part.into()))
     }
 
-    pub(crate) async fn send(
+    /// Sends the newest checkpoint. After a failure openraft tries again at once and says nothing, so this warns of the first
+    /// one in a row, and takes longer with each.
+    pub(crate) async fn send_or_back_off(
+        &self,
+        peer: &Peer,
+        vote: Vote,
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let (target, began) = (peer.target(), Instant::now());
+        let sent = self.send(peer, vote).await;
+        let before = self.failures.lock().remove(&target).unwrap_or(0);
+        if let Err(error) = &sent {
+            self.failures.lock().insert(target, before.saturating_add(1));
+            match before {
+                0 => tracing::warn!(target, %error, "failed to send a snapshot; retrying"),
+                _ => tracing::debug!(target, %error, "failed to send a snapshot again"),
+            }
+            tokio::time::sleep_until(began + (BACKOFF_STEP * before).min(REFUSED_PAUSE)).await;
+        }
+        sent
+    }
+
+    async fn send(
         &self,
         peer: &Peer,
         vote: Vote,

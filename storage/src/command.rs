@@ -5,6 +5,7 @@
 //! [`Effect`]s that tell the node which queues grew.
 
 mod application;
+mod batch;
 mod condition;
 mod facts;
 mod linking;
@@ -16,6 +17,7 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
 pub use self::application::{Amendment, Creation, Details};
+pub use self::batch::{Batch, Forwarded};
 pub use self::condition::{Condition, Ground, Guarded};
 pub use self::facts::Reach;
 pub use self::linking::{Link, Linking, Relayed};
@@ -33,16 +35,6 @@ use crate::model::{
     Retention, Role, Trace, Upload, UserId, WebhookId,
 };
 use crate::note::About;
-
-/// One log entry's payload.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Batch {
-    /// The leader's clock when it proposed the batch, in milliseconds since the Unix epoch.
-    /// The store never lets its own time go back.
-    pub at_ms: u64,
-    /// The commands, applied in this order.
-    pub commands: Vec<Command>,
-}
 
 /// A request to change the store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -564,4 +556,10 @@ pub enum Command {
     IndexNames,
     /// Changes whose a linked device is, and sends what came from it. Since the eleventh rules.
     Link(Box<Linking>),
+    /// Names the batch of the commands that follow it in its entry. The nodes' own since version 12, like the next two.
+    Forwarded(Forwarded),
+    /// Begins a restored history: conversations, reports and deleted users are numbered so much higher from now on.
+    Restored(u64),
+    /// Removes the next records that a deletion has left for later.
+    CollectGarbage,
 }

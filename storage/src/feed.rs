@@ -24,6 +24,9 @@ impl Default for FeedKept {
     }
 }
 
+/// Why a restore pauses webhooks. `apply` recognizes this text, so it never changes.
+pub const PAUSED_BY_RESTORE: &str = "the cluster was restored from a backup";
+
 /// What an administrator says of a webhook.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebhookSettings {

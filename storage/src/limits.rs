@@ -153,7 +153,11 @@ pub const MAX_ANSWERS: usize = 16;
 pub const MAX_ANSWERED_RANGES: usize = 128;
 /// References that a queue, or the feed, lets go of at a time.
 pub const TRIM_STEP: u64 = 4_096;
-/// Most commands that one step of the search for long queues finds.
+/// Commands at which one step of the search for long queues, or for messages to release, ends.
+pub const STEP_COMMANDS: usize = 1_000;
+/// Records read at which such a step ends.
+pub const STEP_RECORDS: u64 = 100_000;
+/// Most commands that such a step finds for one conversation, and that a step of another search finds in all.
 pub const MAX_TRIMS: usize = 64;
 /// Users at whose queues one such step looks.
 pub const TRIM_STEP_USERS: usize = 1_000;
@@ -175,6 +179,12 @@ pub const ERASE_STEP_WORK: usize = 8;
 pub const MAX_TRACES: usize = 1_000;
 /// Steps in which it lets go of what is too old.
 pub const FEED_MARKS: usize = 32;
+/// Most records that one entry removes because what they belonged to is gone. The rest is left to later entries.
+pub const GARBAGE_PER_ENTRY: usize = 2_048;
+/// Processes whose newest batch the state remembers: four for each node of the largest cluster.
+pub const MAX_ORIGINS: usize = 64;
+/// Most IDs that a restore skips. Reports' numbers stay exact in JavaScript through 500 restores in a row.
+pub const MAX_SKIPPED_IDS: u64 = 1 << 44;
 /// Most commands in one log entry.
 pub const MAX_BATCH_COMMANDS: usize = 1_024;
 /// Largest log entry payload, in bytes.
@@ -253,6 +263,7 @@ const _: () = assert!(
         + 64 * 1024
         <= MAX_VALUE_BYTES
 );
+const _: () = assert!(MAX_BATCH_COMMANDS * (MAX_ID_BYTES + 16 * MAX_ANSWERS) <= MAX_VALUE_BYTES);
 const _: () = assert!(MAX_BANNED * (MAX_ID_BYTES + 2) <= MAX_VALUE_BYTES);
 const _: () = assert!(MAX_NAME_BYTES + MAX_ID_BYTES + 5 <= MAX_KEY_BYTES);
 const _: () = assert!(MAX_CONVERSATION_KEY_BYTES + 3 <= MAX_KEY_BYTES);

@@ -109,6 +109,12 @@ bugs! {
     PartOnOneNode = "part-on-one-node",
     /// The deletion of a file does not check again that nothing holds it.
     HeldFileDropped = "held-file-dropped",
+    /// A node that is cut off from the leader keeps its clients.
+    CutOffServesOn = "cut-off-serves-on",
+    /// A batch that a node forwards again is applied again.
+    BatchAppliedTwice = "batch-applied-twice",
+    /// A restored cluster assigns the IDs that the lost history has used.
+    RestoreReusesIds = "restore-reuses-ids",
 }
 
 #[cfg(feature = "planted")]

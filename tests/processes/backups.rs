@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::harness::{Cluster, Sender, eventually, roost, said};
 
@@ -110,4 +110,62 @@ fn a_restored_cluster_grows_whichever_nodes_the_old_one_had_removed() {
     Sender::new(&cluster, "carol").send(&cluster, "bob", "after");
     assert_eq!(cluster.await_equal_states()["counts"]["messages"], 2);
     assert!(!cluster.printed(0).rsplit("is ready").next().unwrap().contains("does not belong"));
+}
+
+#[test]
+fn what_a_lost_history_handed_out_leads_nowhere_however_often_a_backup_is_restored() {
+    let mut cluster = Cluster::start(1, &[]);
+    let succeeds = |command: &mut Command| {
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{}", said(&output));
+    };
+    let hook = json!({ "url": "http://127.0.0.1:1/", "paused": true });
+    cluster.administer(0, "PUT", "/v1/webhooks/archive", &hook);
+    let saved = cluster.folder().join("saved");
+    succeeds(cluster.command("backup").arg(&saved));
+    let mut lost: Vec<(&str, String, Value)> = Vec::new();
+    for customer in ["ann", "bob", "cat"] {
+        let ask = |method, path, body| cluster.administer(0, method, path, &body);
+        let group = ask(
+            "POST",
+            "/v1/conversations",
+            json!({ "kind": "group", "key": customer, "members": ["shop", customer] }),
+        );
+        ask(
+            "POST",
+            "/v1/users/shop/requests",
+            json!({ "report": { "user": customer, "reason": "rude" } }),
+        );
+        for (method, path, body) in &lost {
+            let (status, answer) = cluster.ask(0, method, path, body).unwrap();
+            assert_eq!(status, 404, "{method} {path}: {answer}");
+        }
+        let (reports, events) =
+            (ask("GET", "/v1/reports", Value::Null), ask("GET", "/v1/events", Value::Null));
+        let messages =
+            format!("/v1/conversations/{}/messages", group["conversation"].as_str().unwrap());
+        lost.extend([
+            (
+                "POST",
+                messages,
+                json!({ "sender": "shop", "client_id": "1", "body": "your door code" }),
+            ),
+            (
+                "DELETE",
+                format!("/v1/reports/{}", reports["reports"][0]["id"].as_u64().unwrap()),
+                Value::Null,
+            ),
+            ("POST", "/v1/webhooks/archive/replay".to_owned(), json!({ "after": events["next"] })),
+        ]);
+        for (method, path, body) in &lost[lost.len() - 3..] {
+            cluster.administer(0, method, path, body);
+        }
+        cluster.kill(0);
+        fs::remove_dir_all(cluster.data(0)).unwrap();
+        let mut restore = roost();
+        restore.arg("restore").arg(&saved).arg("--data").arg(cluster.data(0));
+        succeeds(restore.args(["--peer-listen", &cluster.peer_address(0).to_string()]));
+        cluster.restart(0);
+        cluster.await_ready(0);
+    }
 }

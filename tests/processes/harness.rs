@@ -212,6 +212,13 @@ impl Cluster {
         })
     }
 
+    /// The same for a request that must succeed; gives the answer.
+    pub(crate) fn administer(&self, node: usize, method: &str, path: &str, body: &Value) -> Value {
+        let (status, answer) = self.ask(node, method, path, body).expect("the node answers");
+        assert!(status < 300, "{method} {path}: {status} {answer}");
+        answer
+    }
+
     /// Where peers reach a node.
     pub(crate) fn peer_address(&self, node: usize) -> SocketAddr {
         self.nodes[node].peer

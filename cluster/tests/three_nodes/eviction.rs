@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use roost_cluster::{Cluster, EvictionBlocked, NodeChange, SubmitError};
-use roost_storage::command::Command;
-use roost_storage::eviction::Eviction;
+use roost_storage::command::{Actor, Attempt, Command, Target};
+use roost_storage::eviction::{EvictStep, Eviction};
 use roost_storage::limits::MESSAGE_SEGMENT_BYTES;
+use roost_storage::model::{ConversationId, ConversationKind, Retention};
 use roost_storage::store::NEWEST_RULES;
 
-use crate::common::{DISK_BYTES, Place, Town, send, soon, until};
+use crate::common::{DISK_BYTES, Place, Town, send, soon, until, user};
 
 const MESSAGES: u64 = 25;
 
@@ -121,4 +122,51 @@ async fn neither_a_restart_nor_another_leader_evicts_again_before_the_space_is_b
     places[1].space.lock().store = 0;
     recovered(&two).await;
     assert_eq!(state(&one).await.1, left);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn messages_are_evicted_before_the_queues_of_many_users_are_trimmed() {
+    const MEMBERS: u64 = 6_000;
+    let (town, place) = (Town::new(1), Place::new(1));
+    let (node, _) = town.start(1, &place).await;
+    until("the newest rules hold", || node.store().rules() == NEWEST_RULES).await;
+    let id: ConversationId = "c-0-1".parse().unwrap();
+    let create = Command::CreateConversation {
+        owner: user("ann"),
+        kind: ConversationKind::Channel,
+        members: Vec::new(),
+        name: None,
+        retention: Retention::Forever,
+        client_id: "channel".parse().unwrap(),
+        attempt: Attempt(1),
+    };
+    let members: Vec<_> = (0..MEMBERS).map(|n| user(&format!("m{n:04}"))).collect();
+    let joins = members.chunks(1_000).map(|some| Command::AddMembers {
+        actor: Actor::Admin,
+        conversation: id.clone(),
+        members: some.to_vec(),
+    });
+    let posts = ["1", "2"].map(|name| {
+        let mut post = send("ann", "ann", name);
+        if let Command::Send { target, .. } = &mut post {
+            *target = Target::Conversation(id.clone());
+        }
+        post
+    });
+    for command in [create].into_iter().chain(joins).chain(posts) {
+        node.submit(command, soon()).await.unwrap();
+    }
+    let stamped_ms = node.store().now_ms();
+    until("the posts are old", || node.unix_ms() > stamped_ms).await;
+    set(&node, None).await;
+    let step = EvictStep::Begin { before_ms: u64::MAX, node: 2, held: 0 };
+    let began = node.submit(Command::Evict { version: 1, step }, soon()).await.unwrap().index;
+
+    let is_trimmed = |member| node.store().queue_bounds(member).unwrap().head > 1;
+    until("the first queue is trimmed", || is_trimmed(&members[0])).await;
+    assert_eq!(node.store().counts().messages, 1);
+    until("the round is over", || !node.store().view(|view| view.eviction()).unwrap().is_running())
+        .await;
+    assert!(members.iter().all(is_trimmed));
+    assert!(node.applied() - began < MEMBERS / 10, "{} entries", node.applied() - began);
 }

@@ -11,8 +11,11 @@ use roost_cluster::{
     Cluster, Link, LinkConnection, NodeChange, NodeChangeError, NodeChanged, NodeId, PeerServer,
     TransportError,
 };
+use roost_storage::command::{Actor, Attempt, Command, Reply};
+use roost_storage::model::{ConversationId, ConversationKind, Retention};
+use roost_storage::store::NEWEST_RULES;
 
-use crate::common::{Place, Town, send, soon, until};
+use crate::common::{Place, Town, send, soon, until, user};
 
 /// Nodes that call each other directly.
 #[derive(Default)]
@@ -20,9 +23,14 @@ pub(crate) struct Net {
     pub(crate) servers: Mutex<BTreeMap<NodeId, PeerServer>>,
     /// Pairs that do not hear each other, the lower number first.
     pub(crate) cut: Mutex<BTreeSet<Pair>>,
+    /// A node whose forwarded batches are carried out, but get no response.
+    unanswered: Mutex<Option<NodeId>>,
     /// Pairs that are cut as soon as anybody connects to this node.
     trap: Mutex<Option<(NodeId, Vec<Pair>)>>,
 }
+
+/// How the call that forwards a batch begins.
+const FORWARD: [u8; 2] = [1, 2];
 
 type Pair = (NodeId, NodeId);
 
@@ -71,6 +79,12 @@ impl LinkConnection for Connection {
             Some((server, false)) => server.greet(from, &request).await.map(|(answer, _)| answer),
             Some((server, true)) => server.answer(from, &request).await,
         };
+        let is_unanswered =
+            || request.starts_with(&FORWARD) && *self.net.unanswered.lock() == Some(from);
+        if is_unanswered() {
+            until("the response is given up", || !is_unanswered()).await;
+            return Err(TransportError::Lost("no response".to_owned()));
+        }
         answer.map(Bytes::from).map_err(TransportError::Lost)
     }
 
@@ -103,7 +117,12 @@ async fn three(town: &Town, net: &Arc<Net>) -> [Cluster; 3] {
 pub(crate) async fn change(at: &Cluster, change: NodeChange) -> Result<(), String> {
     let deadline = soon();
     loop {
-        match at.change_nodes(change.clone(), deadline).await {
+        // A transfer of leadership is one election, which a node that lags loses.
+        let ends = match change {
+            NodeChange::Lead { .. } => tokio::time::Instant::now() + Duration::from_secs(3),
+            _ => deadline,
+        };
+        match at.change_nodes(change.clone(), ends).await {
             Ok(NodeChanged::Done) => return Ok(()),
             Err(NodeChangeError::Refused(why)) => return Err(why),
             other => assert!(tokio::time::Instant::now() < deadline, "{change:?}: {other:?}"),
@@ -166,4 +185,41 @@ async fn a_removed_node_without_a_log_hears_it_from_any_configured_peer() {
     two.shutdown(Duration::ZERO).await;
     let wiped = start(&town, &net, 1, 99).await;
     until("it knows that it was removed", || wiped.removed().is_some()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_batch_that_is_forwarded_again_undoes_no_removal_at_the_same_leader_or_the_next() {
+    let (town, net) = (Town::new(3), Arc::default());
+    let [one, _two, three] = three(&town, &net).await;
+    until("the newest rules hold", || three.store().rules() == NEWEST_RULES).await;
+    let create = Command::CreateConversation {
+        owner: user("ann"),
+        kind: ConversationKind::Group,
+        members: Vec::new(),
+        name: None,
+        retention: Retention::Forever,
+        client_id: "group".parse().unwrap(),
+        attempt: Attempt(1),
+    };
+    one.submit(create, soon()).await.unwrap();
+    let id: ConversationId = "g-0-1".parse().unwrap();
+    let count = || one.store().members(&id).unwrap().len();
+    for next_leader in [1, 2, 3] {
+        change(&three, NodeChange::Lead { node: 1 }).await.unwrap();
+        *net.unanswered.lock() = Some(3);
+        let (actor, conversation, members) = (Actor::Admin, id.clone(), vec![user("eve")]);
+        let add = Command::AddMembers {
+            actor: actor.clone(),
+            conversation: id.clone(),
+            members: members.clone(),
+        };
+        let adding = three.submit(add, soon());
+        until("she is a member", || count() == 2).await;
+        one.submit(Command::RemoveMembers { actor, conversation, members }, soon()).await.unwrap();
+        change(&one, NodeChange::Lead { node: next_leader }).await.unwrap();
+        *net.unanswered.lock() = None;
+        assert_eq!(adding.await.unwrap().reply, Reply::Members { count: 2 });
+        one.read_barrier(soon()).await.unwrap();
+        assert_eq!(count(), 1, "led by {next_leader}");
+    }
 }

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use roost_cluster::{Cluster, MAX_NODES, NodeChange, NodeId, Unfit};
 use roost_storage::command::Command;
+use roost_storage::model::ConversationId;
 use roost_storage::store::{NEWEST_RULES, Thresholds};
 
-use crate::common::{Place, Town, send, soon, until};
+use crate::common::{Place, Town, send, soon, until, user};
 use crate::membership::{End, Net, change};
 
 /// Nodes on a network that can be cut. The first ones are voters, and node 1 leads.
@@ -148,6 +149,11 @@ async fn a_leader_and_a_follower_in_a_minority_stop_serving_until_they_have_caug
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_replica_stops_no_send_and_evicts_nothing() {
     let mut site = Site::new(1).await;
+    site.nodes[0].1.space.lock().store = 1_000_000;
+    until("it has measured that", || {
+        site.node(1).status().room.is_some_and(|it| it.used == 1_000_000)
+    })
+    .await;
     let evict = Command::SetEviction { enabled: Some(true), min_age_ms: None };
     site.node(1).submit(evict, soon()).await.unwrap();
     let place = Place::new(7);
@@ -197,4 +203,33 @@ async fn nodes_with_different_thresholds_refuse_each_other() {
         let same = site.join(place(own), None).await.unwrap();
         site.write(same, "m").await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_replica_serves_again_once_what_filled_it_is_deleted() {
+    let mut site = Site::new(1).await;
+    site.add_replica().await;
+    for n in 0..40 {
+        let mut message = send("alice", "bob", &n.to_string());
+        if let Command::Send { body, .. } = &mut message {
+            *body = vec![b'x'; 40_000].into();
+        }
+        site.node(1).submit(message, soon()).await.unwrap();
+    }
+    for (node, _) in &site.nodes {
+        node.read_barrier(soon()).await.unwrap();
+        node.store().checkpoint().unwrap();
+    }
+    until("it has measured that", || {
+        site.node(1).status().room.is_some_and(|it| it.used > 1_000_000)
+    })
+    .await;
+    site.nodes[1].1.space.lock().limit = 1_000_000;
+    until("it is full", || site.node(2).unfit() == Some(Unfit::DiskFull)).await;
+    until("the leader knows", || !site.node(1).awaited_members().contains(&2)).await;
+
+    let conversation = ConversationId::direct(&user("alice"), &user("bob"));
+    site.node(1).submit(Command::DeleteConversation { conversation }, soon()).await.unwrap();
+    until("it has caught up", || site.node(2).store().counts().messages <= 1).await;
+    until("it serves", || site.node(2).is_ready()).await;
 }

@@ -61,7 +61,9 @@ use tokio::task::JoinSet;
 pub use founding::check as check_founding;
 pub use mending::{MetDamage, is_due as is_mending_due};
 pub use quarantine::release as release_quarantine;
-pub use restoring::{Restored, Saved, SavedPart, check_empty, restore, restore_with_files};
+pub use restoring::{
+    Restored, Saved, SavedPart, begin_restored_history, check_empty, restore, restore_with_files,
+};
 pub use stopped::StoppedNode;
 pub use succeeding::Renumbered;
 

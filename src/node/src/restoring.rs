@@ -13,23 +13,25 @@ use anyhow::{Context as _, bail};
 use roost_backups::{
     Outcome, Record, Schedule, Source, Writer, about_schedule, check_backup, check_part, descendant,
 };
-use roost_cluster::{MemberNode, recovery, replay};
+use roost_cluster::{MemberNode, NodeId, recovery, replay};
 use roost_config::disk::remove_folder;
 use roost_config::{LOCK_FILE, NodeConfig};
 use roost_service::authority::about as authority_setting;
 use roost_service::files::url_key_setting;
 use roost_service::signers::valid_in as valid_token_keys;
 use roost_storage::command::Command;
+use roost_storage::feed::PAUSED_BY_RESTORE;
 use roost_storage::fs::Disk;
+use roost_storage::limits::MAX_SKIPPED_IDS;
 use roost_storage::log::{Log, LogOptions, PartEnds, read_part};
 use roost_storage::model::{FileId, Keeping, LogPosition, Part};
 use roost_storage::parts::{self, Found, PartName, Parts};
-use roost_storage::store::{Counts, Lineage, Store};
+use roost_storage::store::{Counts, Lineage, NEWEST_RULES, Store};
 
 use super::{BOOT_FILE, IDENTITY_FILE, lock, open_disk, open_store, shard_folder, write_identity};
 
-/// Why webhooks of a restored cluster are silent: two clusters would tell the same receivers.
-const PAUSED: &str = "the cluster was restored from a backup";
+/// More IDs than the lost history has assigned.
+const MIN_SKIPPED_IDS: u64 = 1 << 36;
 
 /// A backup, and what came after it.
 #[derive(Debug)]
@@ -174,10 +176,29 @@ fn build(
         replica: false,
     };
     let log = Log::open(disk.clone(), &shard_folder().join("log"), LogOptions::default())?;
+    begin_restored_history(config.node_id, own, &log, &store)?;
+    write_identity(disk.as_ref(), config.node_id, store_id)?;
+    Ok(Restored { last, counts, token_keys: valid_token_keys(&store)?, files, missing_files })
+}
+
+/// Makes a store that was filled from a backup, and an empty log, a new cluster of one node.
+///
+/// # Errors
+/// What cannot be read or written.
+pub fn begin_restored_history(
+    node_id: NodeId,
+    own: MemberNode,
+    log: &Log,
+    store: &Store,
+) -> anyhow::Result<()> {
     // From its first entry on, this history differs from every other one that continues the backup.
-    let mut first = vec![Command::Life { id: rand::random() }];
-    first.extend(silence(&store)?);
-    first.extend(new_backup_identity(&store)?);
+    let mut first = vec![
+        Command::Rules { version: NEWEST_RULES },
+        Command::Life { id: rand::random() },
+        Command::Restored(rand::random_range(MIN_SKIPPED_IDS..=MAX_SKIPPED_IDS)),
+    ];
+    first.extend(silence(store)?);
+    first.extend(new_backup_identity(store)?);
     // The key folder says which authority is trusted: it may be from another time than the backup.
     // And the old cluster's signed URLs are not valid here.
     for about in [authority_setting(), url_key_setting()] {
@@ -185,9 +206,8 @@ fn build(
             first.push(Command::Note { about, value: None });
         }
     }
-    recovery::restored(config.node_id, own, (&log, &store), first)?;
-    write_identity(disk.as_ref(), config.node_id, store_id)?;
-    Ok(Restored { last, counts, token_keys: valid_token_keys(&store)?, files, missing_files })
+    recovery::restored(node_id, own, (log, store), first)?;
+    Ok(())
 }
 
 /// Writes the parts of the state's files; returns how many files there are, and those that are incomplete.
@@ -254,23 +274,24 @@ fn new_backup_identity(store: &Store) -> anyhow::Result<Vec<Command>> {
     ])
 }
 
-/// Commands that pause all webhooks, push senders and bridges which are not, and the cluster's own backups.
+/// Commands that pause all webhooks, push senders and bridges which are not, and the cluster's own backups: two clusters would
+/// tell the same receivers.
 fn silence(store: &Store) -> anyhow::Result<Vec<Command>> {
     let hooks = store.feed().webhooks.into_iter();
     let active = hooks.filter(|(_, hook)| hook.settings.paused.is_none());
     let mut commands: Vec<_> = active
         .map(|(id, hook)| {
             let mut settings = hook.settings;
-            settings.paused = Some(PAUSED.to_owned());
+            settings.paused = Some(PAUSED_BY_RESTORE.to_owned());
             Command::SetWebhook { id, settings, after: None }
         })
         .collect();
-    commands.extend(store.view(|view| roost_service::wechat::pause_all(view, PAUSED))?);
+    commands.extend(store.view(|view| roost_service::wechat::pause_all(view, PAUSED_BY_RESTORE))?);
     // Nor may it remove the old one's backups.
     if let Some(note) = store.view(|view| view.note(&about_schedule()))?
         && let Ok(schedule) = serde_json::from_slice::<Schedule>(&note)
     {
-        let paused = Schedule { paused: Some(PAUSED.to_owned()), ..schedule };
+        let paused = Schedule { paused: Some(PAUSED_BY_RESTORE.to_owned()), ..schedule };
         let value = Some(serde_json::to_vec(&paused)?.into());
         commands.push(Command::Note { about: about_schedule(), value });
     }

@@ -4,7 +4,8 @@ use super::{Actor, Command, Condition, Fingerprint, Revision, Target, Wanted};
 use crate::codec;
 use crate::feed::{Answer, FullAnswer};
 use crate::limits::{
-    ERASE_WORK, MAX_FAN_OUT, MAX_MEMBERS_TOLD_OF_READS, MEMBERS_PER_STEP, NAMES_PER_STEP,
+    ERASE_WORK, GARBAGE_PER_ENTRY, MAX_FAN_OUT, MAX_MEMBERS_TOLD_OF_READS, MEMBERS_PER_STEP,
+    NAMES_PER_STEP,
 };
 use crate::model::{ConversationId, FileId, Files, Retention};
 use crate::note::About;
@@ -36,6 +37,7 @@ impl Command {
         match self {
             Self::If { condition: Condition::Grounds { .. }, then } => then.as_ref().rules().max(7),
             Self::If { then, .. } => then.as_ref().rules().max(6),
+            Self::Forwarded(_) | Self::Restored(_) | Self::CollectGarbage => 12,
             Self::Link(_) => 11,
             Self::Create(_)
             | Self::Amend(_)
@@ -151,6 +153,8 @@ impl Command {
             // Each changes a note for each user, at a similar cost.
             Self::Seen(users) => Reach::Users(users.len()),
             Self::IndexNames => Reach::Users(NAMES_PER_STEP),
+            Self::CollectGarbage => Reach::Users(GARBAGE_PER_ENTRY),
+            Self::Forwarded(_) | Self::Restored(_) => Reach::Users(0),
             Self::Send {
                 target: Target::Conversation(conversation) | Target::Announcement(conversation),
                 ..
@@ -237,6 +241,20 @@ impl Command {
                 | Self::Create(_)
                 | Self::Join { .. }
                 | Self::Report { .. }
+        )
+    }
+
+    /// Whether applying it again changes nothing, whatever came in between: it has a client ID, or only moves a position forward.
+    pub fn is_idempotent(&self) -> bool {
+        matches!(
+            self.unguarded(),
+            Self::Send { .. }
+                | Self::Post { .. }
+                | Self::Revise { .. }
+                | Self::Amend(_)
+                | Self::CreateConversation { .. }
+                | Self::Create(_)
+                | Self::Acknowledge { .. }
         )
     }
 

@@ -192,4 +192,9 @@ impl ConversationId {
         };
         Self(CompactString::new(format!("{letter}-{:x}-{n:x}", shard.0)))
     }
+
+    /// The `n` of an [assigned](Self::assigned) ID.
+    pub(crate) fn number(&self) -> Option<u64> {
+        u64::from_str_radix(self.0.split('-').nth(2)?, 16).ok()
+    }
 }

@@ -14,6 +14,7 @@ use super::reference::{Leads, SpanContent};
 use super::runs::Span;
 use super::{ages, keys};
 use crate::Fault;
+use crate::feed::PAUSED_BY_RESTORE;
 use crate::limits::{EXPIRED_KEPT_MS, MAX_FAN_OUT, RELEASED_PER_COMMAND, TRIM_STEP};
 use crate::model::{
     ConversationId, ConversationRecord, DeviceId, Message, Retention, UserId, UserRecord,
@@ -173,8 +174,11 @@ impl<'a, L: Lookup> Due<'a, L> {
     fn cursor(&self, owner: &UserId) -> Result<Option<u64>, Fault> {
         let hooks = self.state.feed.webhooks();
         if owner.is_feed() {
-            let active =
-                hooks.filter(|hook| hook.settings.user.is_none() && hook.settings.paused.is_none());
+            // Nobody has decided that a webhook which a restore paused may miss messages.
+            let holds = |why: &str| why == PAUSED_BY_RESTORE && self.state.since(12);
+            let active = hooks.filter(|hook| {
+                hook.settings.user.is_none() && hook.settings.paused.as_deref().is_none_or(holds)
+            });
             return Ok(active.map(|hook| hook.taken).min());
         }
         let devices = self.store.devices(owner)?.into_iter();

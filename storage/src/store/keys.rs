@@ -10,11 +10,13 @@
 //! of what the newer one promises.
 
 mod application;
+mod bookkeeping;
 mod files;
 mod reach;
 mod streams;
 
 pub(super) use self::application::*;
+pub(super) use self::bookkeeping::*;
 pub(super) use self::files::{
     all_delivered, all_files, all_parts, all_pictures, all_unheld, conversation_picture, delivered,
     delivered_message, delivered_of, file, file_usage, last_file, named_upload, owned, owned_by,

@@ -61,6 +61,7 @@ mod due;
 mod trimming;
 mod releasing;
 mod evicting;
+mod garbage;
 mod traces;
 mod recount;
 mod inspect;

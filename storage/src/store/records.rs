@@ -21,8 +21,10 @@ use crate::{Fault, codec};
 
 /// The version of the tables: which keys there are, and what their values mean. It stands before the
 /// checkpoint's state, so that nobody reads the tables of another one.
-const LAYOUT: u8 = 13;
-/// The layout under the tenth rules: this one, without links.
+const LAYOUT: u8 = 14;
+/// The layout under the eleventh rules: this one, without forwarded batches, skipped IDs and the queue of garbage.
+const LAYOUT_OF_ELEVENTH_RULES: u8 = 13;
+/// The layout under the tenth rules: that one, without links.
 const LAYOUT_OF_TENTH_RULES: u8 = 12;
 /// The layout under the ninth rules: that one, without threads, streaming messages, reports and the indexes of lists.
 const LAYOUT_OF_NINTH_RULES: u8 = 11;
@@ -143,7 +145,8 @@ impl State {
             8 => LAYOUT_OF_EIGHTH_RULES,
             9 => LAYOUT_OF_NINTH_RULES,
             10 => LAYOUT_OF_TENTH_RULES,
-            11.. => LAYOUT,
+            11 => LAYOUT_OF_ELEVENTH_RULES,
+            12.. => LAYOUT,
         };
         let mut bytes = vec![layout];
         codec::encode_into(self, &mut bytes);
@@ -333,7 +336,7 @@ mod tests {
         bytes[0] = LAYOUT + 1;
         let found = State::decode(&bytes);
         assert!(
-            matches!(found, Err(Fault::Version { found: 14, supported: LAYOUT, .. })),
+            matches!(found, Err(Fault::Version { found: 15, supported: LAYOUT, .. })),
             "{found:?}"
         );
     }
@@ -380,6 +383,15 @@ mod tests {
         let mut state = State { settings_version: 300, turn: 9, ..state_with_feed() };
         state.raise_rules(10, 5);
         let golden = "0c0102fb2c0101010001aa05010203040600000000000a05000000000000000106070108090000fb2c0109";
+        assert_eq!(hex(&state.encode()), golden);
+        assert_eq!(State::decode(&state.encode()).unwrap(), state);
+    }
+
+    #[test]
+    fn so_does_the_state_of_version_12() {
+        let mut state = State { settings_version: 300, turn: 9, ..state_with_feed() };
+        state.raise_rules(12, 5);
+        let golden = "0e0102fb2c0101010001aa05010203040600000000000c05000000000000000106070108090000fb2c0109";
         assert_eq!(hex(&state.encode()), golden);
         assert_eq!(State::decode(&state.encode()).unwrap(), state);
     }

@@ -5,7 +5,6 @@
 //! and proposes a command for whatever is [due](super::due).
 
 use super::due::{Backlogs, Due, Reasons};
-use super::keys;
 use super::lasting::Lasting as _;
 use super::lookup::Lookup;
 use super::query::View;
@@ -58,7 +57,7 @@ impl View<'_> {
         let state = self.state();
         let due = Due::new(self, &state, search.reasons, now_ms)?;
         let step = search.step.unwrap_or(RELEASE_STEP);
-        let ids = self.conversations_after(search.after.as_ref(), step)?;
+        let ids = self.stored_conversations(search.after.as_ref(), step)?;
         search.ended = ids.len() < step;
         let mut found = Vec::new();
         for id in ids {
@@ -77,7 +76,7 @@ impl View<'_> {
                 }
             }
             search.after = Some(id);
-            if found.len() >= MAX_TRIMS {
+            if self.is_step_over(&found) {
                 search.ended = false;
                 break;
             }
@@ -148,19 +147,6 @@ impl View<'_> {
         let state = self.state();
         let due = Due::new(self, &state, Reasons::Settings, now_ms)?;
         Ok(Some(due.messages_to(id, &changed, changed.tail, None)? + 1 - first))
-    }
-
-    /// The next conversations, in the order of their ids.
-    fn conversations_after(
-        &self,
-        after: Option<&ConversationId>,
-        limit: usize,
-    ) -> Result<Vec<ConversationId>, Fault> {
-        let known = self.in_hot(|hot| {
-            let known = hot.generations().flat_map(|tier| tier.conversations.keys());
-            known.filter(|id| after.is_none_or(|after| *id > after)).cloned().collect()
-        });
-        self.and_stored(known, keys::Table::Conversation, after.map(keys::conversation), limit)
     }
 }
 

@@ -19,6 +19,7 @@
 //! | 9 | messages, profiles and conversations hold [files](super::files) |
 //! | 10 | threads, streaming messages, reports and open conversations; conversations have keys, and names are indexed |
 //! | 11 | devices may be [linked](crate::command::Link); a step of a deletion counts the bytes that it rewrites |
+//! | 12 | a forwarded batch is applied once; [garbage](super::garbage) goes in steps; a restore skips IDs, and its paused webhooks hold messages |
 
 use std::sync::Arc;
 
@@ -33,7 +34,7 @@ use crate::limits::{MAX_LIVES, MAX_RETIRED_NODES};
 /// The rules of a store that no entry has given others.
 pub const FIRST_RULES: u32 = 1;
 /// The newest rules that this build knows.
-pub const NEWEST_RULES: u32 = 11;
+pub const NEWEST_RULES: u32 = 12;
 
 /// The rules in force, with what the state has since the second ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,7 +7,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::limits::{
-    MAX_LISTED_MEMBERS, MAX_SUBSCRIPTIONS, NAMES_PER_STEP, STREAM_BLOCK_EVENTS, STREAM_MEMBERS,
+    GARBAGE_PER_ENTRY, MAX_LISTED_MEMBERS, MAX_SUBSCRIPTIONS, NAMES_PER_STEP, STREAM_BLOCK_EVENTS,
+    STREAM_MEMBERS,
 };
 
 /// A store's thresholds.
@@ -24,6 +25,8 @@ pub struct Thresholds {
     pub listed_members: usize,
     /// Names from before an upgrade that one command indexes.
     pub names_per_step: usize,
+    /// Most records that one entry removes because what they belonged to is gone.
+    pub garbage_per_entry: usize,
     /// Metadata records that a scan reads from each tier at a time, at least.
     pub(super) scan_step: usize,
     /// Entries that a journal of the summaries keeps.
@@ -42,6 +45,7 @@ impl Thresholds {
         stream_block_events: STREAM_BLOCK_EVENTS,
         listed_members: MAX_LISTED_MEMBERS,
         names_per_step: NAMES_PER_STEP,
+        garbage_per_entry: GARBAGE_PER_ENTRY,
         scan_step: 64,
         journal_entries: 8_192,
         summary_conversations: 8,
@@ -55,6 +59,7 @@ impl Thresholds {
         stream_block_events: 4,
         listed_members: 3,
         names_per_step: 3,
+        garbage_per_entry: 2,
         scan_step: 2,
         journal_entries: 8,
         summary_conversations: 2,

@@ -2,9 +2,6 @@
 //!
 //! The leader looks through all queues in steps, and proposes a command for whatever is [due].
 
-use std::collections::BTreeSet;
-use std::str::FromStr;
-
 use super::ages::{self, SentBy};
 use super::due::{self, Due, Reasons};
 use super::keys;
@@ -14,9 +11,12 @@ use super::query::notes::named;
 use super::reference::SpanContent;
 use crate::Fault;
 use crate::command::Command;
-use crate::limits::{MAX_PAGE, MAX_TRIMS, TRIM_STEP, TRIM_STEP_USERS};
+use crate::limits::{MAX_PAGE, STEP_COMMANDS, TRIM_STEP, TRIM_STEP_USERS};
 use crate::model::UserId;
 use crate::note::{About, Kept};
+
+/// Items in a row that are searched for a message.
+const SCANNED_ITEMS: u64 = 2 * TRIM_STEP;
 
 /// How far one search through all queues has come.
 #[derive(Debug, Default)]
@@ -67,7 +67,7 @@ impl View<'_> {
         for user in users {
             let (first, head) = self.surplus(&due, &user, self.kept(&user)?)?;
             for _ in 0..(head - first).div_ceil(TRIM_STEP) {
-                if found.len() == MAX_TRIMS {
+                if found.len() == STEP_COMMANDS {
                     // The next step goes on with this user.
                     search.ended = false;
                     return Ok(found);
@@ -79,6 +79,10 @@ impl View<'_> {
                 });
             }
             search.after = Some(user);
+            if self.is_step_over(&found) {
+                search.ended = false;
+                break;
+            }
         }
         Ok(found)
     }
@@ -117,28 +121,7 @@ impl View<'_> {
 
     /// The next users, in the order of their ids.
     fn users_after(&self, after: Option<&UserId>, limit: usize) -> Result<Vec<UserId>, Fault> {
-        let known = self.in_hot(|hot| {
-            let known = hot.generations().flat_map(|tier| tier.users.keys());
-            known.filter(|user| after.is_none_or(|after| *user > after)).cloned().collect()
-        });
-        self.and_stored(known, keys::Table::User, after.map(keys::user), limit)
-    }
-
-    /// The first ids of a table whose keys are ids: of those that are known in memory, and those that are stored
-    /// after this key.
-    pub(super) fn and_stored<T: Ord + FromStr>(
-        &self,
-        mut known: BTreeSet<T>,
-        table: keys::Table,
-        after: Option<Vec<u8>>,
-        limit: usize,
-    ) -> Result<Vec<T>, Fault> {
-        let (first, end) = keys::table(table);
-        for key in self.cold().keys(&after.map_or(first, keys::after), &end, limit)? {
-            known.insert(keys::Parts::of(&key)?.last_id()?);
-        }
-        self.count_read(known.len());
-        Ok(known.into_iter().take(limit).collect())
+        self.ids_after(keys::Table::User, after.map(keys::user), limit)
     }
 
     /// The next users of whose queues something else is kept than of all.
@@ -172,7 +155,8 @@ impl View<'_> {
     }
 
     /// The first item in `from..=to` that is a message, and when that was sent. Items without a time of their own, such
-    /// as who joined, go with the next message.
+    /// as who joined, go with the next message. Past [`SCANNED_ITEMS`] of those it only takes samples, and may find a later
+    /// message: then the items stay until that one is old enough.
     fn next_message(
         &self,
         due: &Due<'_, Self>,
@@ -180,14 +164,20 @@ impl View<'_> {
         mut from: u64,
         to: u64,
     ) -> Result<Option<(u64, SentBy)>, Fault> {
+        let (start, mut page) = (from, 8);
         while from <= to {
-            let last = to.min(from + MAX_PAGE as u64 - 1);
+            let last = to.min(from + page - 1);
             for span in due.spans_left(user, from, last)? {
                 if let SpanContent::Messages { conversation, first_seq, .. } = &span.content {
                     return Ok(Some((span.first, ages::sent_by(self, conversation, *first_seq)?)));
                 }
             }
-            from = last + 1;
+            page = (4 * page).min(MAX_PAGE as u64);
+            let passed = last + 1 - start;
+            from = match passed < SCANNED_ITEMS {
+                true => last + 1,
+                false => (last + passed).min(to.saturating_sub(page)).max(last) + 1,
+            };
         }
         Ok(None)
     }

@@ -78,6 +78,8 @@ pub(super) struct Ledger {
     pub(super) seen: Seen,
     /// Whether some user is being deleted, once that was looked up.
     pub(super) is_deleting: Option<bool>,
+    /// How many more records of [garbage](super::garbage) the running batch may remove.
+    pub(super) garbage_budget: usize,
 }
 
 impl Ledger {

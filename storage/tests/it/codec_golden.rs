@@ -12,8 +12,8 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use roost_storage::codec::{decode, encode};
 use roost_storage::command::{
-    Actor, Attempt, Batch, Command, Condition, Description, Ground, Outcome, Rejection, Relating,
-    Reply, Restraint, Revision, Target, Wanted, Wanting,
+    Actor, Attempt, Batch, Command, Condition, Description, Forwarded, Ground, Outcome, Rejection,
+    Relating, Reply, Restraint, Revision, Target, Wanted, Wanting,
 };
 use roost_storage::engine::Change;
 use roost_storage::eviction::{EvictStep, Eviction, Shortage};
@@ -268,6 +268,9 @@ fn commands(vectors: &mut Vectors) {
             Seen: Command::Seen(members()),
             IndexNames: Command::IndexNames,
             Link: application::link(),
+            Forwarded: Command::Forwarded(Forwarded::new(u64::MAX, 300, 2..7)),
+            Restored: Command::Restored(1 << 40),
+            CollectGarbage: Command::CollectGarbage,
         }
     );
     variants!(

@@ -198,7 +198,6 @@ fn so_it_does_with_more_members_than_are_told_of_changes() {
 
 #[test]
 fn so_it_does_with_more_conversations_than_a_step_handles() {
-    // A step ends once it has found so many commands, or else once it has seen many more conversations.
     cases(3, in_turn, |plan| after_a_burst(plan, Burst::Conversations, 4 * MAX_TRIMS));
     cases(
         1,

@@ -95,7 +95,7 @@ fn a_message_sent_between_two_steps_of_a_search_stays() {
     for rules in BOTH_RULES {
         let mut node = node_under(rules);
         let ids: Vec<_> = (0..2 * MAX_TRIMS).map(|_| delivered(&mut node)).collect();
-        let mut search = ReleaseSearch::default();
+        let mut search = ReleaseSearch::in_steps_of(MAX_TRIMS);
         let mut found = node.store.view(|view| view.needless(&mut search, 0)).unwrap();
         for id in &ids {
             node.run(send("alice", id, &format!("new {id}"), "hi")).unwrap();
@@ -197,6 +197,24 @@ fn a_delivered_message_waits_for_active_webhooks() {
         }
         release(&mut node, 0);
         assert_eq!(shown(&node, &id), [0; 0]);
+    }
+}
+
+#[test]
+fn it_waits_for_a_webhook_that_a_restore_paused_since_version_12() {
+    for (rules, left) in [(11, &[][..]), (12, &[1])] {
+        let mut node = node_under(rules);
+        let mut paused = hook("archive", None, true, None);
+        if let Command::SetWebhook { settings, .. } = &mut paused {
+            settings.paused = Some("the cluster was restored from a backup".to_owned());
+        }
+        node.run(paused).unwrap();
+        let id = delivered(&mut node);
+        node.run(Command::ReleaseDue { conversation: conversation(&id), to: 1 }).unwrap();
+        assert_eq!(shown(&node, &id), left);
+        node.run(hook("archive", None, true, None)).unwrap();
+        release(&mut node, 0);
+        assert_eq!(shown(&node, &id), [0; 0], "an administrator's pause holds nothing");
     }
 }
 

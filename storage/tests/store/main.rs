@@ -63,6 +63,12 @@ mod directory;
 #[cfg(test)]
 mod costs;
 #[cfg(test)]
+mod background_costs;
+#[cfg(test)]
+mod forwarded;
+#[cfg(test)]
+mod restored;
+#[cfg(test)]
 mod against_model;
 #[cfg(test)]
 mod crash;

@@ -4,6 +4,7 @@
 //! slow on purpose: each queue holds every reference by itself, and nothing ever expires but by
 //! looking at the time.
 
+mod batches;
 mod causes;
 mod clocks;
 mod conditions;
@@ -180,6 +181,7 @@ pub(crate) struct Model {
     reports: reports::Reports,
     directory: directory::Directory,
     links: links::Links,
+    batches: batches::Batches,
 }
 
 /// One conversation in a list, as the model knows it.
@@ -200,19 +202,31 @@ impl Model {
 
     pub(crate) fn apply(&mut self, batch: Batch) -> Vec<Outcome> {
         self.stamp(batch.at_ms);
-        let each = |command| {
-            let outcome = self.command(command);
-            self.end_events();
-            self.forget_notes();
-            self.forget_reach();
-            self.settle_files();
-            self.settle_threads();
-            self.clocks.begun(self.now_ms);
-            outcome
-        };
-        let outcomes = batch.commands.into_iter().map(each).collect();
+        let (mut outcomes, mut commands) = (Vec::new(), batch.commands.into_iter());
+        while let Some(command) = commands.next() {
+            match command {
+                Command::Forwarded(run) if self.batches.is_known => {
+                    let covered = commands.by_ref().take(run.count as usize).collect();
+                    outcomes.push(Ok(Reply::Done));
+                    outcomes.extend(self.forwarded(run, covered));
+                }
+                command => outcomes.push(self.settled(command)),
+            }
+        }
         self.trim_feed();
         outcomes
+    }
+
+    /// A command with all that follows from it.
+    fn settled(&mut self, command: Command) -> Outcome {
+        let outcome = self.command(command);
+        self.end_events();
+        self.forget_notes();
+        self.forget_reach();
+        self.settle_files();
+        self.settle_threads();
+        self.clocks.begun(self.now_ms);
+        outcome
     }
 
     fn command(&mut self, command: Command) -> Outcome {
@@ -283,6 +297,9 @@ impl Model {
             Command::ExpireReports => self.expire_reports(),
             Command::Seen(users) => self.note_seen(users),
             Command::Link(linking) => self.link(*linking),
+            Command::Forwarded(_) => self.batches.done().and(Err(bad())),
+            Command::Restored(skip) => self.restored(skip),
+            Command::CollectGarbage => self.batches.done(),
             Command::IndexNames => Ok(Reply::Done),
             Command::AddMembers { actor, conversation, members } => {
                 self.add(&actor, &conversation, members)
@@ -318,6 +335,7 @@ impl Model {
                 self.uploads.is_known |= version >= 9;
                 self.threads.is_known |= version >= 10;
                 self.links.is_known |= version >= 11;
+                self.batches.is_known |= version >= 12;
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);
                 if version >= 2 { self.second_rules() } else { Ok(Reply::Done) }

@@ -5,7 +5,7 @@ use roost_storage::command::{
     Actor, Command, Condition, Description, Ground, Relating, Restraint, Revision, Wanted, Wanting,
 };
 use roost_storage::eviction::EvictStep;
-use roost_storage::feed::{FeedKept, WebhookSettings};
+use roost_storage::feed::{FeedKept, PAUSED_BY_RESTORE, WebhookSettings};
 use roost_storage::limits::{
     DEDUP_WINDOW_MS, ERASE_WORK, MAX_EXPIRED_PER_COMMAND, MAX_GREETING_BYTES, MAX_NAME_BYTES,
     MAX_NOTE_BYTES, MAX_PICTURE_BYTES, MAX_REACTION_BYTES, MAX_TRACES, MAX_URL_BYTES,
@@ -108,6 +108,9 @@ impl Generator {
             Kind::ExpireReports => Command::ExpireReports,
             Kind::Seen => self.sighting(),
             Kind::Link => self.linking(),
+            Kind::Forwarded => self.forwarded(),
+            Kind::Restored => Command::Restored(self.number(1 << 40)),
+            Kind::CollectGarbage => Command::CollectGarbage,
             Kind::IndexNames => Command::IndexNames,
             Kind::AddMembers => {
                 let conversation = self.group();
@@ -374,7 +377,10 @@ impl Generator {
             url,
             secrets,
             kinds: if self.rng.chance(50) { kinds } else { Vec::new() },
-            paused: self.maybe(25, |this| this.text(MAX_WEBHOOK_TEXT_BYTES)),
+            paused: self.maybe(25, |this| match this.rng.chance(40) {
+                true => PAUSED_BY_RESTORE.to_owned(),
+                false => this.text(MAX_WEBHOOK_TEXT_BYTES),
+            }),
         }
     }
 

@@ -114,6 +114,9 @@ kinds! {
     Seen: Node, 4;
     IndexNames: Node, 3;
     Link: BackEnd, 14;
+    Forwarded: Node, 16;
+    Restored: Node, 1;
+    CollectGarbage: Node, 4;
 }
 
 impl Kind {

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use roost_storage::Fault;
 use roost_storage::command::{Command, Link, Outcome, Rejection, Reply, Restraint, Target, Wanted};
 use roost_storage::feed::{FeedKept, WebhookSettings};
+use roost_storage::limits::MAX_SKIPPED_IDS;
 use roost_storage::model::{
     ConversationId, ConversationKind, DeviceId, Progress, Role, UserId, WebhookId,
 };
@@ -158,6 +159,7 @@ impl Known {
                     );
                 }
             }
+            (Command::Restored(skip), _) => self.reports += MAX_SKIPPED_IDS.min(*skip),
             (Command::Report { .. }, _) => self.reports += 1,
             (Command::AddMembers { conversation, members, .. }, _) => {
                 self.change(conversation, |chat| chat.members.extend(members.iter().cloned()));

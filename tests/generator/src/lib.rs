@@ -24,7 +24,7 @@ mod burst;
 use std::collections::VecDeque;
 
 use roost_storage::Fault;
-use roost_storage::command::{Command, Outcome};
+use roost_storage::command::{Command, Forwarded, Outcome};
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{NEWEST_RULES, Store};
 
@@ -171,6 +171,13 @@ impl Generator {
     /// The conversations that it has learned of, including deleted ones.
     pub fn conversations(&self) -> impl Iterator<Item = &ConversationId> {
         self.known.all.iter()
+    }
+
+    /// Names a batch for the commands that follow: a new one, a repeated one or a late one, from its start or further on.
+    fn forwarded(&mut self) -> Command {
+        let batch = self.serial / 16 + self.rng.below(2);
+        let (first, count) = (self.rng.pick(&[0, 0, 0, 1, 2]), self.rng.pick(&[0, 1, 2, 3, 9]));
+        Command::Forwarded(Forwarded::new(self.rng.below(2), batch, first..first + count))
     }
 
     /// How often a kind is drawn now: more often when the state calls for it.

@@ -67,7 +67,14 @@ impl Coverage {
 /// The names of all commands and operations, except `search`: its index needs threads, and has a seeded test of its own.
 pub(crate) fn everything() -> BTreeSet<String> {
     let operations = AnyKind::all().filter(|kind| kind.as_str() != "search").map(operation);
-    Kind::ALL.iter().copied().map(command).chain(operations).collect()
+    // A restore writes its command before any node runs.
+    Kind::ALL
+        .iter()
+        .copied()
+        .filter(|kind| *kind != Kind::Restored)
+        .map(command)
+        .chain(operations)
+        .collect()
 }
 
 /// Removes the names that a run printed.

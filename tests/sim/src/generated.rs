@@ -14,8 +14,16 @@ use crate::webhooks::URL;
 
 /// Commands that the generator must not issue here: they would lie to the nodes about their clocks, leaders, members and
 /// disks, and about the bytes of files. The nodes and [`space`](crate::space) issue them, and [`coverage`](crate::coverage) checks that they do.
-const LEFT_TO_OTHERS: [Kind; 6] =
-    [Kind::Clock, Kind::Life, Kind::RetireNode, Kind::SetEviction, Kind::Evict, Kind::AddParts];
+const LEFT_TO_OTHERS: [Kind; 8] = [
+    Kind::Clock,
+    Kind::Life,
+    Kind::RetireNode,
+    Kind::SetEviction,
+    Kind::Evict,
+    Kind::AddParts,
+    Kind::Forwarded,
+    Kind::Restored,
+];
 /// Commands of a burst that are submitted without waiting for each other.
 const IN_FLIGHT: u64 = 80;
 /// The largest burst. Larger ones are left to the model test, which pays for one store and not for six.

@@ -36,6 +36,8 @@ use batch::{Batch, Source, batch};
 /// The longest that a question may wait for something to happen.
 pub const MAX_WAIT: Duration = Duration::from_secs(60);
 
+const RESTORED: &str = "the cluster was restored from a backup that predates this cursor";
+
 /// A place in the feed, as it is handed out: opaque, and known again after a restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Place {
@@ -49,6 +51,14 @@ impl Place {
     pub(crate) fn to_text(self) -> String {
         let numbers = [self.mark.life, self.mark.at, self.seq];
         URL_SAFE_NO_PAD.encode(numbers.map(u64::to_be_bytes).concat())
+    }
+
+    /// The last event before it, unless it is of a history that a restore has lost. Ask after a read barrier.
+    pub(crate) fn seq_in(self, service: &Service) -> Result<u64, ErrorBody> {
+        if service.cluster.store().lineage().gave(self.mark) {
+            return Ok(self.seq);
+        }
+        Err(error(ErrorCode::NotFound, format!("{RESTORED}: omit `after` to replay all events")))
     }
 
     /// Parses a feed cursor.
@@ -196,9 +206,7 @@ async fn read(
         found = look().await?;
     }
     match found {
-        (false, ..) => {
-            Err(gone("the cluster was restored from a backup that predates this cursor"))
-        }
+        (false, ..) => Err(gone(RESTORED)),
         (_, false, _) => Err(gone("the feed was disabled")),
         (.., page) if page.batch.missed => Err(gone("the feed was trimmed past this cursor")),
         (.., page) => Ok(page),

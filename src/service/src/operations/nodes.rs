@@ -165,13 +165,15 @@ async fn change(service: &Service, by: &str, change: NodeChange) -> Result<NodeC
         }
         Err(why) => tracing::warn!(by, "request to {request}: {why}"),
     }
-    changed.map_err(|why| {
-        let code = match why {
-            NodeChangeError::NotAvailable => ErrorCode::NotAvailable,
-            NodeChangeError::DeadlineExceeded => ErrorCode::DeadlineExceeded,
-            NodeChangeError::NotFound(_) => ErrorCode::NotFound,
-            NodeChangeError::Refused(_) => ErrorCode::BadRequest,
-        };
-        error(code, why.to_string())
-    })
+    changed.map_err(|why| change_error(&why))
+}
+
+pub(super) fn change_error(why: &NodeChangeError) -> ErrorBody {
+    let code = match why {
+        NodeChangeError::NotAvailable | NodeChangeError::Upgrading(_) => ErrorCode::NotAvailable,
+        NodeChangeError::DeadlineExceeded => ErrorCode::DeadlineExceeded,
+        NodeChangeError::NotFound(_) => ErrorCode::NotFound,
+        NodeChangeError::Refused(_) => ErrorCode::BadRequest,
+    };
+    error(code, why.to_string())
 }

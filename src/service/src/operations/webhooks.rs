@@ -160,7 +160,7 @@ impl Service {
         change_webhook(self, &webhook_id(&name)?, |known| {
             let settings = known.filter(|it| !is_sender(it)).ok_or_else(missing)?;
             let after = match (&after, &settings.user) {
-                (Some(place), None) => Place::of(place)?.seq,
+                (Some(place), None) => Place::of(place)?.seq_in(self)?,
                 (Some(_), Some(_)) => {
                     let why = "`after` is a feed cursor, but this webhook delivers a user's queue";
                     return Err(bad_request(why));

@@ -7,8 +7,10 @@ use super::erase::check_there;
 use super::{devices, note};
 use crate::access::Access;
 use crate::command::{Effect, Reply};
+use crate::limits::MAX_DEVICES_PER_USER;
 use crate::model::{DeviceId, UserId};
 use crate::note::About;
+use crate::store::garbage::{self, Garbage};
 use crate::store::keys;
 use crate::store::lookup::Lookup;
 use crate::store::query::notes::Noted as _;
@@ -68,7 +70,11 @@ pub(super) fn revoke_everywhere(
     let known = tx.access(user)?;
     let signed_out_ms = known.signed_out_ms.max(known.device_signed_out_ms).max(at_ms);
     put(tx, user, Access { signed_out_ms, device_signed_out_ms: None, ..known })?;
-    note::forget_all(tx, keys::signed_out_of(user))
+    let covered = Garbage::SignOuts(user.clone());
+    match tx.notes_after(keys::signed_out_of(user), &[], MAX_DEVICES_PER_USER)?.len() {
+        ..MAX_DEVICES_PER_USER => garbage::remove_at_once(tx, &covered),
+        _ => garbage::discard(tx, covered),
+    }
 }
 
 pub(super) fn suspend(tx: &mut Tx<'_>, user: &UserId, on: bool) -> Result<Reply, Refusal> {

@@ -5,6 +5,7 @@ use super::describe::check_data;
 use super::erase::check_there;
 use super::relate::{check_welcome, judged};
 use super::release::check_crowd;
+use super::restored::next_number;
 use super::{check_size, check_ttl, directory, holding, note};
 use crate::Fault;
 use crate::Gather as _;
@@ -137,7 +138,7 @@ pub(super) fn detailed(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Ref
         None => {
             check_there(tx, wanted.members.keys())?;
             check_welcome(tx, &owner, wanted.members.keys())?;
-            let (id, file) = (next_id(tx, kind), picture.as_deref().and_then(FileId::of_picture));
+            let (id, file) = (next_id(tx, kind)?, picture.as_deref().and_then(FileId::of_picture));
             let holder = keys::conversation_picture(&id);
             holding::check_picture(tx, (!by_back_end).then_some(&owner), &holder, file)?;
             holding::set_picture(tx, holder, file)?;
@@ -204,13 +205,13 @@ pub(super) fn direct_id(
     if tx.ledger.state.since(6) { tx.current_direct(first, users) } else { Ok(first) }
 }
 
-fn next_id(tx: &Tx<'_>, kind: ConversationKind) -> ConversationId {
-    ConversationId::assigned(kind, tx.shard, tx.ledger.state.assigned + 1)
+fn next_id(tx: &Tx<'_>, kind: ConversationKind) -> Result<ConversationId, Fault> {
+    Ok(ConversationId::assigned(kind, tx.shard, next_number(tx)?))
 }
 
 /// Makes a group or channel under the next id, and tells its members.
 fn assigned(tx: &mut Tx<'_>, wanted: Wanted) -> Result<ConversationId, Fault> {
-    let id = next_id(tx, wanted.kind);
+    let id = next_id(tx, wanted.kind)?;
     directory::rename(tx, (Names::Conversations, id.as_str()), None, wanted.name.as_deref())?;
     let place = make(tx, &id, wanted)?;
     tx.load_members(place)?;

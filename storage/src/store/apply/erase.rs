@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use super::describe::tell;
 use super::members::{self, Told, check_told, part};
 use super::relate::{NO_RELATION, relate};
+use super::restored::next_number;
 use super::{access, bots, devices, disown, holding, links, note, reports, traces, trim};
 use crate::command::{Effect, Link, Rejection, Reply};
 use crate::limits::{ERASE_STEP_WORK, ERASE_WORK, ERASED_RELATIONS, TRIM_STEP};
@@ -78,8 +79,8 @@ pub(super) fn delete(
     }
     tx.user(user)?.ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
     let successor = loop {
+        let successor = UserId::successor(next_number(tx)?);
         tx.ledger.state.assigned += 1;
-        let successor = UserId::successor(tx.ledger.state.assigned);
         if tx.user(&successor)?.is_none() {
             break successor;
         }

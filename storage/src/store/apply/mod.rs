@@ -18,16 +18,18 @@ mod disown;
 pub(super) mod erase;
 mod evict;
 mod expire;
+mod forwarded;
 mod holding;
 mod links;
 mod members;
-mod note;
+pub(super) mod note;
 mod permit;
 mod react;
 mod read;
 mod relate;
 mod release;
 mod reports;
+mod restored;
 mod restrain;
 mod revise;
 mod send;
@@ -38,11 +40,10 @@ pub(super) mod trim;
 mod uploads;
 mod wish;
 
-use super::feed;
 use super::rules::NEWEST_RULES;
 use super::tx::{Refusal, Stamped, Tx};
-use super::{Applied, Payload};
-use crate::command::{Batch, Command, Outcome, Rejection, Reply, Revision, Wanted};
+use super::{Applied, Payload, feed, garbage};
+use crate::command::{Batch, Command, Forwarded, Outcome, Rejection, Reply, Revision, Wanted};
 use crate::limits::MAX_TTL_MS;
 use crate::model::LogPosition;
 use crate::{Fault, codec};
@@ -94,8 +95,21 @@ fn batch(tx: &mut Tx<'_>, batch: Batch) -> Result<Vec<Outcome>, Fault> {
     tx.ledger.state.stamp(batch.at_ms);
     let mut outcomes = Vec::with_capacity(batch.commands.len());
     feed::seat(tx)?;
-    for command in batch.commands {
-        outcomes.push(self::command(tx, command)?);
+    tx.ledger.garbage_budget = tx.hot.thresholds.garbage_per_entry;
+    let mut commands = batch.commands.into_iter();
+    while let Some(command) = commands.next() {
+        match command {
+            Command::Forwarded(run) if tx.ledger.state.since(Forwarded::RULES) => {
+                outcomes.push(Ok(Reply::Done));
+                forwarded::apply(
+                    tx,
+                    run,
+                    commands.by_ref().take(run.count as usize),
+                    &mut outcomes,
+                )?;
+            }
+            command => outcomes.push(self::command(tx, command)?),
+        }
         tx.ledger.stamped.before_ms = tx.ledger.state.now_ms;
     }
     feed::trim(tx)?;
@@ -143,6 +157,12 @@ fn handle(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
         Command::CloseReport(id) => reports::close(tx, id),
         Command::ExpireReports => reports::expire(tx),
         Command::Seen(users) => directory::seen(tx, &users),
+        Command::Forwarded(_) => {
+            tx.ledger.state.require(Forwarded::RULES)?;
+            Err(Rejection::BadRequest("a batch inside another command or batch".to_owned()).into())
+        }
+        Command::Restored(skip) => restored::begin(tx, skip),
+        Command::CollectGarbage => garbage::collect(tx),
         Command::IndexNames => directory::index_names(tx),
         Command::Link(linking) => links::link(tx, *linking),
         Command::AddMembers { actor, conversation, members } => {

@@ -10,6 +10,7 @@ use crate::limits::{MAX_NOTE_BYTES, MAX_SETTINGS};
 use crate::model::{ConversationId, Message, Role, Stay, UserChange, UserId, Wishes};
 use crate::note::About;
 use crate::store::dedup::push_fingerprints;
+use crate::store::garbage::{self, Garbage};
 use crate::store::hot::slot;
 use crate::store::keys;
 use crate::store::lookup::Lookup;
@@ -182,13 +183,17 @@ pub(super) fn forget_conversation(
     }
     put(tx, keys::card(conversation), None)?;
     put(tx, keys::banned(conversation), None)?;
-    forget_all(tx, keys::muted_in(conversation))?;
-    forget_all(tx, keys::cleared_in(conversation))?;
-    forget_all(tx, keys::stays_in(conversation))
+    let former = Garbage::FormerMembers(conversation.clone());
+    // A direct conversation may begin anew.
+    if conversation.is_direct() {
+        garbage::remove_at_once(tx, &former)
+    } else {
+        garbage::discard(tx, former)
+    }
 }
 
-/// Removes all notes whose keys begin so.
-pub(super) fn forget_all(tx: &mut Tx<'_>, prefix: Vec<u8>) -> Result<(), Fault> {
+/// Removes all notes whose keys begin so. They must be few: any number of them is [`garbage`].
+pub(in crate::store) fn forget_all(tx: &mut Tx<'_>, prefix: Vec<u8>) -> Result<(), Fault> {
     let notes = tx.notes_after(prefix, &[], usize::MAX)?;
     notes.into_iter().try_for_each(|(key, _)| put(tx, key, None))
 }
@@ -202,8 +207,7 @@ pub(super) fn forget_reactions(
     if message.more.as_ref().is_none_or(|more| more.reactions.is_empty()) {
         return Ok(());
     }
-    forget_all(tx, keys::introduced_to(conversation, message.seq))?;
-    forget_all(tx, keys::reactions(conversation, message.seq))
+    garbage::discard(tx, Garbage::Reactions(conversation.clone(), message.seq))
 }
 
 pub(super) fn put(tx: &mut Tx<'_>, key: Vec<u8>, new: Option<Bytes>) -> Result<(), Fault> {
@@ -215,7 +219,7 @@ pub(super) fn put(tx: &mut Tx<'_>, key: Vec<u8>, new: Option<Bytes>) -> Result<(
 }
 
 /// [`put`] for a value of the store's own.
-pub(super) fn put_value(
+pub(in crate::store) fn put_value(
     tx: &mut Tx<'_>,
     key: Vec<u8>,
     value: Option<&impl Serialize>,

@@ -83,8 +83,17 @@ impl View<'_> {
         after: Option<&ConversationId>,
         limit: usize,
     ) -> Result<Vec<ConversationId>, Fault> {
-        let after = after.map(keys::conversation).unwrap_or_default();
-        let entries = self.entries(&keys::single(Table::Conversation, ""), &after, limit)?;
+        self.ids_after(Table::Conversation, after.map(keys::conversation), limit)
+    }
+
+    /// The next IDs after a key, in the table of users or of conversations.
+    pub(in crate::store) fn ids_after<T: FromStr>(
+        &self,
+        table: Table,
+        after: Option<Vec<u8>>,
+        limit: usize,
+    ) -> Result<Vec<T>, Fault> {
+        let entries = self.entries(&keys::single(table, ""), &after.unwrap_or_default(), limit)?;
         entries.into_iter().map(|(_, id)| keys::id(id.as_bytes())).collect()
     }
 

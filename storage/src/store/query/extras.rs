@@ -60,6 +60,10 @@ impl View<'_> {
         after: Option<&UserId>,
         limit: usize,
     ) -> Result<(Vec<Reacting>, bool), Fault> {
+        // The records of a message without content may be waiting for their removal.
+        if message.more.as_ref().is_none_or(|more| more.reactions.is_empty()) {
+            return Ok((Vec::new(), false));
+        }
         let prefix = keys::reactions(conversation, message.seq);
         let (reacted, more) = self.noted_page("a member's reactions", prefix, after, limit)?;
         let reactions = reacted.into_iter().map(|(user, reacted)| (user, texts(message, reacted)));

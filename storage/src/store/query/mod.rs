@@ -40,7 +40,8 @@ use super::recent::Recent;
 use super::summaries::Summaries;
 use crate::Fault;
 use crate::cold::Cold;
-use crate::limits::MAX_MEMBERS_TOLD_OF_CHANGES;
+use crate::command::Command;
+use crate::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, STEP_COMMANDS, STEP_RECORDS};
 use crate::model::{ConversationId, ConversationRecord, Member, Members, Message, Role, UserId};
 
 /// The state as one caller sees it: no snapshot install replaces it meanwhile. What is asked may be
@@ -74,6 +75,11 @@ impl Drop for ReadCount<'_> {
 }
 
 impl View<'_> {
+    /// Whether a step of a background search, which has this view to itself, has done enough.
+    pub(super) fn is_step_over(&self, found: &[Command]) -> bool {
+        found.len() >= STEP_COMMANDS || self.read.own.get() >= STEP_RECORDS
+    }
+
     /// The time of the newest applied command, in milliseconds since the Unix epoch.
     pub fn now_ms(&self) -> u64 {
         self.in_hot(|hot| hot.state.now_ms)

@@ -8,8 +8,17 @@ use super::View;
 use crate::Fault;
 use crate::command::{Command, Reach, Target};
 use crate::feed::Answer;
-use crate::limits::{MAX_FAN_OUT, MAX_MEMBERS_TOLD_OF_CHANGES};
+use crate::limits::{MAX_FAN_OUT, MAX_MEMBERS_TOLD_OF_CHANGES, RELEASED_PER_COMMAND, TRIM_STEP};
+use crate::model::{ConversationId, Retention};
+use crate::store::ages;
+use crate::store::evicting::Evictions as _;
+use crate::store::lookup::Lookup;
 use crate::store::streams::read::Streamed as _;
+
+/// The work of one entry of a background job, in references trimmed.
+const ENTRY_WORK: u64 = TRIM_STEP;
+/// What a command counts in that besides.
+const COMMAND_WORK: u64 = 6;
 
 impl View<'_> {
     /// How many references a command would append to queues, about, if it were applied now. Whoever
@@ -35,6 +44,57 @@ impl View<'_> {
             Reach::Answers(answers) => self.recipients(answers.iter())?,
             Reach::FullAnswers(all) => self.recipients(all.iter().map(|full| &full.answer))?,
         })
+    }
+
+    /// Packs what a background search has found into entries, in order. Small deletions share one, up to the work of a
+    /// large one. The others have one each.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn pack_entries(&self, found: Vec<Command>) -> Result<Vec<Vec<Command>>, Fault> {
+        let (mut entries, mut left) = (Vec::<Vec<Command>>::new(), 0);
+        for command in found {
+            let work = (COMMAND_WORK + self.work_of(&command)?).min(ENTRY_WORK);
+            match entries.last_mut().filter(|_| work <= left) {
+                Some(entry) => entry.push(command),
+                None => {
+                    entries.push(vec![command]);
+                    left = ENTRY_WORK;
+                }
+            }
+            left -= work;
+        }
+        Ok(entries)
+    }
+
+    /// What a deletion costs at most, in references trimmed.
+    fn work_of(&self, command: &Command) -> Result<u64, Fault> {
+        Ok(match command {
+            Command::TrimDue { user, head } => head.saturating_sub(self.queue_bounds(user)?.head),
+            Command::ReleaseDue { conversation, to } => {
+                match Lookup::conversation(self, conversation)? {
+                    // It reads what each member and the feed's readers have not acknowledged.
+                    Some(record)
+                        if matches!(record.retention, Retention::UntilDelivered { .. })
+                            && !self.is_evicted(conversation, *to)? =>
+                    {
+                        ENTRY_WORK
+                    }
+                    Some(record) => {
+                        (to + 1).saturating_sub(record.head()) * (ENTRY_WORK / RELEASED_PER_COMMAND)
+                    }
+                    None => 0,
+                }
+            }
+            _ => ENTRY_WORK,
+        })
+    }
+
+    /// Whether the running eviction round covers a message, whoever awaits it.
+    fn is_evicted(&self, id: &ConversationId, seq: u64) -> Result<bool, Fault> {
+        let state = self.state();
+        Ok(Some(ages::sent_by(self, id, seq)?.at_ms)
+            <= self.evicted_to_ms(state.now_ms, state.settled_ms())?)
     }
 
     fn recipients<'a>(&self, answers: impl Iterator<Item = &'a Answer>) -> Result<usize, Fault> {

@@ -102,7 +102,9 @@ impl View<'_> {
         }
         while let Some(id) = self.been_in_after(user, reading.own.as_ref())? {
             reading.own = Some(id.clone());
-            if id.is_direct() || reading.groups.is_none() {
+            // Groups from after a restore have higher numbers than those that were gone through.
+            let numbered = id.number().zip(reading.groups.as_ref());
+            if numbered.is_none_or(|(number, groups)| number >= groups.end) {
                 return Ok(Some(id));
             }
         }

@@ -26,10 +26,12 @@ pub(super) enum Job {
     Names,
     /// Deletes the reports whose time is up.
     Reports,
+    /// Removes the records that deletions have left for later.
+    Garbage,
 }
 
 impl Job {
-    pub(super) const ALL: [Self; 11] = [
+    pub(super) const ALL: [Self; 12] = [
         Self::Release,
         Self::Expiry,
         Self::Trimming,
@@ -41,6 +43,7 @@ impl Job {
         Self::Files,
         Self::Names,
         Self::Reports,
+        Self::Garbage,
     ];
 }
 
@@ -55,6 +58,7 @@ enum Search {
     Files(FileSearch),
     Names,
     Reports,
+    Garbage,
 }
 
 pub(super) struct Jobs {
@@ -81,6 +85,7 @@ impl Jobs {
             Job::Files => Search::Files(FileSearch::default()),
             Job::Names => Search::Names,
             Job::Reports => Search::Reports,
+            Job::Garbage => Search::Garbage,
             Job::Erasure => Search::Deleted,
             Job::QueueEviction => Search::Queues(TrimSearch::for_eviction()),
             Job::MessageEviction => Search::Messages(ReleaseSearch::for_eviction()),
@@ -101,6 +106,10 @@ impl Jobs {
                     false => (Vec::new(), true),
                 },
                 Search::Reports => match view.expired_reports(now_ms)? {
+                    Some(command) => (vec![command], false),
+                    None => (Vec::new(), true),
+                },
+                Search::Garbage => match view.garbage_step()? {
                     Some(command) => (vec![command], false),
                     None => (Vec::new(), true),
                 },

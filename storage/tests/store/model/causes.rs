@@ -75,8 +75,7 @@ impl Model {
             let taken = cursors.chain(bots.map(|hook| hook.taken)).min().unwrap_or(0) as usize;
             untaken.extend(user.queue[taken.max(user.trimmed)..].iter().map(|it| (Some(id), it)));
         }
-        let active =
-            hooks().filter(|it| it.settings.user.is_none() && it.settings.paused.is_none());
+        let active = hooks().filter(|it| self.awaits_feed(&it.settings));
         if let Some(taken) = active.map(|hook| hook.taken as usize).min() {
             let events = self.feed.events[taken.max(self.feed.trimmed)..].iter();
             untaken.extend(events.filter_map(Event::reference).map(|it| (None, it)));

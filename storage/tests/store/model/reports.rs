@@ -13,7 +13,7 @@ use super::{Model, bad, too_large};
 #[derive(Debug, Default)]
 pub(super) struct Reports {
     open: BTreeMap<u64, Report>,
-    made: u64,
+    pub(super) made: u64,
 }
 
 fn subject_of(report: &Report) -> Reported {

@@ -125,8 +125,7 @@ impl Model {
     /// What some active webhook has not taken of the feed.
     pub(super) fn feed_backlog(&self) -> Vec<Option<&Reference>> {
         let all = self.feed.webhooks.values();
-        let active =
-            all.filter(|hook| hook.settings.user.is_none() && hook.settings.paused.is_none());
+        let active = all.filter(|hook| self.awaits_feed(&hook.settings));
         let taken = active.map(|hook| hook.taken).min().unwrap_or(self.feed_tail());
         let untaken = self.feed.events[self.feed.trimmed.max(taken as usize)..].iter();
         untaken.map(Event::reference).collect()

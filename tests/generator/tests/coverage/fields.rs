@@ -226,7 +226,9 @@ impl Seen {
             Command::CloseReport(id) => self.number("id", *id),
             Command::Seen(users) => self.size("users", users.len(), MAX_MEMBERS_PER_COMMAND),
             Command::Link(linking) => self.linking(linking),
-            Command::ExpireReports | Command::IndexNames => {}
+            Command::ExpireReports | Command::IndexNames | Command::CollectGarbage => {}
+            Command::Forwarded(run) => self.flag("begins its batch", run.first == 0),
+            Command::Restored(skip) => self.number("skip", *skip),
             Command::Leave { user, conversation }
             | Command::Join { user, conversation }
             | Command::NotifyOfMentions { user, conversation } => {

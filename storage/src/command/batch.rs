@@ -1,0 +1,41 @@
+//! Commands together: in a log entry, and as a node forwarded them.
+
+use serde::{Deserialize, Serialize};
+
+use super::Command;
+
+/// One log entry's payload.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Batch {
+    /// The leader's clock when it proposed the batch, in milliseconds since the Unix epoch.
+    /// The store never lets its own time go back.
+    pub at_ms: u64,
+    /// The commands, applied in this order.
+    pub commands: Vec<Command>,
+}
+
+/// A run of commands out of one node's batch. Each of them is applied once, however often the log has it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Forwarded {
+    /// The random ID of the process that forwarded the batch.
+    pub origin: u64,
+    /// Counts that process's batches. It has one in flight at a time.
+    pub batch: u64,
+    /// Where in the batch the run begins: a large one takes several entries.
+    pub first: u32,
+    /// How many commands the run has.
+    pub count: u32,
+}
+
+impl Forwarded {
+    /// The state machine version that knows it.
+    pub const RULES: u32 = 12;
+
+    /// The commands at these positions of a batch.
+    pub fn new(origin: u64, batch: u64, positions: std::ops::Range<usize>) -> Self {
+        let [first, count] =
+            [positions.start, positions.len()].map(|n| u32::try_from(n).unwrap_or(u32::MAX));
+        Self { origin, batch, first, count }
+    }
+}

@@ -1,0 +1,144 @@
+//! Metadata records that belonged to something which is gone, and of which there may be any number.
+//!
+//! An entry removes [so many](crate::limits::GARBAGE_PER_ENTRY) of them, whatever its commands are. The rest waits in a queue,
+//! through which the leader goes with [`Command::CollectGarbage`]. Those that wait change no answer.
+
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use super::apply::note::{forget_all, put_value};
+use super::lookup::Lookup;
+use super::query::View;
+use super::query::notes::Noted as _;
+use super::query::reach::Reached as _;
+use super::tx::{Refusal, Tx};
+use super::{keys, records};
+use crate::Fault;
+use crate::command::{Command, Reply};
+use crate::model::{ConversationId, UserId};
+
+/// A set of records that is no longer needed.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Garbage {
+    /// Who reacted to a message that has lost its content, which never comes back.
+    Reactions(ConversationId, u64),
+    /// What is recorded about all who ever were in a deleted group or channel, whose ID is never used again.
+    FormerMembers(ConversationId),
+    /// The sign-outs of a user's single devices, as far as a sign-out of all devices covers them.
+    SignOuts(UserId),
+}
+
+impl Garbage {
+    /// How the keys of its records begin, in their order.
+    fn prefixes(&self) -> Vec<Vec<u8>> {
+        match self {
+            Self::Reactions(id, seq) => {
+                vec![keys::reactions(id, *seq), keys::introduced_to(id, *seq)]
+            }
+            Self::FormerMembers(id) => {
+                vec![keys::muted_in(id), keys::stays_in(id), keys::cleared_in(id)]
+            }
+            Self::SignOuts(user) => vec![keys::signed_out_of(user)],
+        }
+    }
+
+    /// Whether a record with such a key may go now. A device may have been signed out again since.
+    fn includes(&self, tx: &Tx<'_>, value: &[u8]) -> Result<bool, Fault> {
+        let Self::SignOuts(user) = self else { return Ok(true) };
+        let at_ms: Option<u64> = records::record("a device's sign-out", value)?;
+        Ok(at_ms <= tx.access(user)?.signed_out_ms)
+    }
+}
+
+/// An element of the queue.
+#[derive(Debug, Serialize, Deserialize)]
+struct Pending {
+    garbage: Garbage,
+    /// The last key that was looked at.
+    after: Vec<u8>,
+}
+
+/// The numbers of the queue's elements.
+fn queue(store: &impl Lookup) -> Result<Range<u64>, Fault> {
+    store.noted("the queue of garbage", &keys::garbage_queue())
+}
+
+/// Removes as many of the records as the entry still may, and queues the rest.
+pub(super) fn discard(tx: &mut Tx<'_>, garbage: Garbage) -> Result<(), Fault> {
+    if !tx.ledger.state.since(12) {
+        return remove_at_once(tx, &garbage);
+    }
+    let Some(rest) = remove_some(tx, Pending { garbage, after: Vec::new() })? else {
+        return Ok(());
+    };
+    let Range { start, end } = queue(tx)?;
+    put_value(tx, keys::garbage(end), Some(&rest))?;
+    put_value(tx, keys::garbage_queue(), Some(&(start..end + 1)))
+}
+
+/// Removes records that are known to be few.
+pub(super) fn remove_at_once(tx: &mut Tx<'_>, garbage: &Garbage) -> Result<(), Fault> {
+    garbage.prefixes().into_iter().try_for_each(|prefix| forget_all(tx, prefix))
+}
+
+/// Goes on with the queue, as far as the entry still may.
+pub(super) fn collect(tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
+    tx.ledger.state.require(12)?;
+    let mut queue = queue(tx)?;
+    while !queue.is_empty() && tx.ledger.garbage_budget > 0 {
+        let key = keys::garbage(queue.start);
+        let pending = tx.noted_if("garbage", &key)?;
+        let pending = pending.ok_or_else(|| Fault::invariant("the queue of garbage has a gap"))?;
+        let rest = remove_some(tx, pending)?;
+        put_value(tx, key, rest.as_ref())?;
+        queue.start += u64::from(rest.is_none());
+        tx.ledger.garbage_budget = tx.ledger.garbage_budget.saturating_sub(1);
+    }
+    put_value(tx, keys::garbage_queue(), (!queue.is_empty()).then_some(&queue))?;
+    Ok(Reply::Done)
+}
+
+/// Returns what may be left once the entry's budget is spent.
+fn remove_some(tx: &mut Tx<'_>, mut pending: Pending) -> Result<Option<Pending>, Fault> {
+    for prefix in pending.garbage.prefixes() {
+        for (key, value) in tx.notes_after(prefix, &pending.after, tx.ledger.garbage_budget)? {
+            tx.ledger.garbage_budget -= 1;
+            pending.after.clone_from(&key);
+            if pending.garbage.includes(tx, &value)? {
+                tx.write(|to| to.set_note(key, Some(&value), None));
+            }
+        }
+    }
+    Ok((tx.ledger.garbage_budget == 0).then_some(pending))
+}
+
+impl View<'_> {
+    /// The command that removes the next records which a deletion has left, if there are any.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn garbage_step(&self) -> Result<Option<Command>, Fault> {
+        Ok((!queue(self)?.is_empty()).then_some(Command::CollectGarbage))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::codec;
+
+    #[test]
+    fn the_queue_keeps_its_bytes() {
+        let id: ConversationId = "g".parse().unwrap();
+        for (garbage, golden) in [
+            (Garbage::Reactions(id.clone(), 7), &[1, 0, 1, b'g', 7, 1, 9][..]),
+            (Garbage::FormerMembers(id), &[1, 1, 1, b'g', 1, 9]),
+            (Garbage::SignOuts("u".parse().unwrap()), &[1, 2, 1, b'u', 1, 9]),
+        ] {
+            assert!(garbage.prefixes().is_sorted());
+            assert_eq!(codec::encode(&Pending { garbage, after: vec![9] }), golden);
+        }
+        assert_eq!(codec::encode(&(3_u64..5)), [1, 3, 5]);
+    }
+}

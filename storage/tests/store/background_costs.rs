@@ -1,0 +1,237 @@
+//! The cost test of deletions: no log entry, and no step of a background search, grows with what is stored.
+//!
+//! Each scenario runs at a size that fills a step, and at four times that, with the shipped thresholds. All of the leader's
+//! jobs then run to their end. The cost is the number of records read.
+
+use roost_storage::Fault;
+use roost_storage::command::{Actor, Command};
+use roost_storage::eviction::EvictStep;
+use roost_storage::limits::{
+    GARBAGE_PER_ENTRY, MAX_MEMBERS_TOLD_OF_CHANGES, RELEASE_STEP, TRIM_STEP,
+};
+use roost_storage::model::{Retention, Role};
+use roost_storage::note::{About, Kept};
+use roost_storage::store::{
+    ExpirySearch, FileSearch, NEWEST_RULES, ReleaseSearch, StreamSearch, TrimSearch, View,
+};
+
+use crate::due::{head, node_under};
+use crate::support::*;
+
+const LATER_MS: u64 = 3_600_000;
+const GROUP: &str = "g-0-1";
+/// More records than two entries remove.
+const MANY: usize = 2 * GARBAGE_PER_ENTRY + 100;
+
+/// A store, and what its entries and searches have cost.
+struct Measured {
+    node: Node,
+    entries: usize,
+    dearest_entry: u64,
+    dearest_step: u64,
+}
+
+impl Measured {
+    fn apply(&mut self, commands: Vec<Command>) {
+        let before = self.node.store.records_read();
+        assert!(self.node.apply_at(LATER_MS, commands).outcomes.iter().all(Result::is_ok));
+        self.dearest_entry = self.dearest_entry.max(self.node.store.records_read() - before);
+        self.entries += 1;
+    }
+
+    /// One pass of a search, whose step gives what it found, and whether it has ended.
+    fn pass<S>(
+        &mut self,
+        mut search: S,
+        step: impl Fn(&View<'_>, &mut S) -> Result<(Vec<Command>, bool), Fault>,
+    ) {
+        loop {
+            let (store, before) = (&self.node.store, self.node.store.records_read());
+            let (found, has_ended) = store.view(|view| step(view, &mut search)).unwrap();
+            let entries = store.view(|view| view.pack_entries(found)).unwrap();
+            self.dearest_step = self.dearest_step.max(store.records_read() - before);
+            entries.into_iter().for_each(|entry| self.apply(entry));
+            if has_ended {
+                return;
+            }
+        }
+    }
+
+    fn run_jobs(&mut self) {
+        for search in [ReleaseSearch::for_eviction(), ReleaseSearch::default()] {
+            self.pass(search, |view, it| Ok((view.needless(it, LATER_MS)?, it.has_ended())));
+        }
+        for search in [TrimSearch::for_eviction(), TrimSearch::default()] {
+            self.pass(search, |view, it| Ok((view.overfull(it, LATER_MS)?, it.has_ended())));
+        }
+        self.pass(ExpirySearch::default(), |view, it| {
+            Ok((view.expired(it, LATER_MS)?, it.has_ended()))
+        });
+        self.pass(FileSearch::default(), |view, it| {
+            Ok((view.unheld_files(it, LATER_MS)?, it.has_ended()))
+        });
+        self.pass(StreamSearch::default(), |view, it| {
+            Ok((view.stream_upkeep(it)?, it.has_ended()))
+        });
+        self.pass((), |view, ()| {
+            let mut found = [view.erasures()?, view.stream_steps()].concat();
+            found.extend(view.garbage_step()?.into_iter().chain(view.expired_reports(LATER_MS)?));
+            let has_ended = found.is_empty();
+            Ok((found, has_ended))
+        });
+    }
+
+    /// How many metadata records of a kind (`docs/storage.md`) are left.
+    fn records_of_kind(&self, kind: u8) -> usize {
+        self.node.engine.scan(&[0, 0, 13, kind], &[0, 0, 13, kind + 1], usize::MAX).unwrap().len()
+    }
+}
+
+/// Fills a store at both sizes, applies the cause and runs all jobs. Gives the larger one.
+fn bounded(size: usize, fill: impl Fn(&mut Node, usize), cause: &[Command]) -> Measured {
+    let [few, many] = [size, 4 * size].map(|size| {
+        let mut node = node_under(NEWEST_RULES);
+        node.group("ann", &[]);
+        fill(&mut node, size);
+        node.run_at(LATER_MS, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
+        node.store.checkpoint().unwrap();
+        let mut measured = Measured { node, entries: 0, dearest_entry: 0, dearest_step: 0 };
+        measured.apply(cause.to_vec());
+        measured.run_jobs();
+        assert_whole(&measured.node);
+        measured
+    });
+    for (what, few, many) in [
+        ("an entry", few.dearest_entry, many.dearest_entry),
+        ("a step", few.dearest_step, many.dearest_step),
+    ] {
+        assert!(many <= few + few / 4, "{what} reads {few} records, then {many}, after {cause:?}");
+    }
+    many
+}
+
+fn apply_all(node: &mut Node, commands: impl Iterator<Item = Command>) {
+    for some in commands.collect::<Vec<_>>().chunks(1_000) {
+        assert!(node.apply_at(1, some.to_vec()).outcomes.iter().all(Result::is_ok));
+    }
+}
+
+fn member(n: usize) -> String {
+    format!("m{n:06}")
+}
+
+/// Gives the group so many more members, and a stream.
+fn crowd(node: &mut Node, count: usize) {
+    for members in (0..count).map(|n| user(&member(n))).collect::<Vec<_>>().chunks(1_000) {
+        let (conversation, members) = (conversation(GROUP), members.to_vec());
+        node.run(Command::AddMembers { actor: Actor::Admin, conversation, members }).unwrap();
+    }
+    while let Some(step) = node.store.view(|view| Ok(view.stream_steps().pop())).unwrap() {
+        node.run(step).unwrap();
+    }
+}
+
+fn eviction() -> Vec<Command> {
+    let step = EvictStep::Begin { before_ms: LATER_MS, node: 1, held: 1 };
+    vec![
+        Command::SetEviction { enabled: Some(true), min_age_ms: None },
+        Command::Evict { version: 1, step },
+    ]
+}
+
+#[test]
+fn reactions_go_in_steps_whatever_ends_their_message() {
+    let retain = Command::Retain {
+        actor: Actor::Admin,
+        conversation: conversation(GROUP),
+        retention: Retention::Ttl { ttl_ms: 1 },
+    };
+    for (lifetime, cause) in [
+        (None, vec![recall("ann", GROUP, 1, "recall")]),
+        (None, vec![delete(GROUP)]),
+        (None, vec![retain]),
+        (None, vec![Command::DeleteUser { user: user("ann"), keeps_messages: false }]),
+        (None, eviction()),
+        (Some(5), Vec::new()),
+    ] {
+        let fill = |node: &mut Node, size: usize| {
+            crowd(node, size);
+            let role = Role::Owner;
+            node.run(Command::SetRole {
+                actor: Actor::Admin,
+                conversation: conversation(GROUP),
+                user: user(&member(0)),
+                role,
+            })
+            .unwrap();
+            let mut post = send("ann", GROUP, "post", "news");
+            if let Command::Send { ttl_ms, .. } = &mut post {
+                *ttl_ms = lifetime;
+            }
+            let react = |n| Command::React {
+                user: user(&member(n)),
+                conversation: conversation(GROUP),
+                seq: 1,
+                reaction: "+1".into(),
+                on: true,
+            };
+            apply_all(node, [post].into_iter().chain((0..size).map(react)));
+            // Ann was told of each. A long queue is another scenario's subject.
+            let trim = Command::Trim { user: user("ann"), head: u64::MAX };
+            apply_all(node, std::iter::repeat_n(trim, size / 1_000));
+        };
+        let after = bounded(MAX_MEMBERS_TOLD_OF_CHANGES + 1_000, fill, &cause);
+        assert_eq!([3, 33, 86, 87].map(|kind| after.records_of_kind(kind)), [0; 4], "{cause:?}");
+    }
+}
+
+#[test]
+fn so_do_the_former_members_of_a_small_group() {
+    let fill = |node: &mut Node, size: usize| {
+        let visit = |n| [add(Actor::Admin, GROUP, &[&member(n)]), leave(&member(n), GROUP)];
+        apply_all(node, (0..size).flat_map(visit));
+    };
+    assert_eq!(bounded(MANY, fill, &[delete(GROUP)]).records_of_kind(10), 0);
+}
+
+#[test]
+fn so_do_the_sign_outs_of_single_devices_but_for_a_later_one() {
+    let sign_out = |name: Option<&str>, at_ms| Command::SignOut {
+        user: user("ann"),
+        device: name.map(device),
+        at_ms,
+    };
+    let fill =
+        |node: &mut Node, size| apply_all(node, (0..size).map(|n| sign_out(Some(&member(n)), 5)));
+    let after = bounded(MANY, fill, &[sign_out(None, 6), sign_out(Some("tablet"), 7)]);
+    assert_eq!(after.records_of_kind(41), 1);
+}
+
+#[test]
+fn an_entry_of_an_eviction_has_many_queues_or_conversations() {
+    let fill = |node: &mut Node, size: usize| {
+        let chat = |n| ["1", "2"].map(|id| send_to(&member(n), &format!("peer of {n}"), id, "hi"));
+        apply_all(node, (0..size).flat_map(chat));
+    };
+    let after = bounded(RELEASE_STEP, fill, &eviction());
+    let counts = after.node.store.counts();
+    assert_eq!((counts.references, counts.messages), (1, 4 * RELEASE_STEP as u64));
+    assert!(after.entries < counts.users as usize / 100, "{} entries", after.entries);
+}
+
+#[test]
+fn a_queue_is_not_read_to_its_end_for_the_age_of_its_head() {
+    let fill = |node: &mut Node, size: usize| {
+        let visit = [add(Actor::Admin, GROUP, &["bob"]), leave("bob", GROUP)];
+        apply_all(
+            node,
+            visit.into_iter().cycle().take(size).chain([send("ann", GROUP, "1", "hi")]),
+        );
+    };
+    let limit = Command::Note {
+        about: About::Queues,
+        value: Some(Kept { items: None, ms: Some(5) }.note()),
+    };
+    let after = bounded(4 * TRIM_STEP as usize, fill, &[limit]);
+    assert_eq!([head(&after.node, "ann"), head(&after.node, "bob")], [16 * TRIM_STEP + 3, 1]);
+}

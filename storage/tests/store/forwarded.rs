@@ -1,0 +1,85 @@
+//! A batch that is in the log twice is applied once.
+
+use std::ops::Range;
+
+use roost_storage::command::{Command, Forwarded, Outcome};
+use roost_storage::limits::MAX_ORIGINS;
+use roost_storage::store::NEWEST_RULES;
+
+use crate::due::node_under;
+use crate::support::*;
+
+/// Applies a run of an origin's batch as one entry.
+fn forward(
+    node: &mut Node,
+    (origin, batch): (u64, u64),
+    all: &[Command],
+    run: Range<usize>,
+) -> Vec<Outcome> {
+    let heading = Command::Forwarded(Forwarded::new(origin, batch, run.clone()));
+    node.apply_at(0, [&[heading], &all[run]].concat()).outcomes.split_off(1)
+}
+
+fn has_eve(node: &Node, id: &str) -> bool {
+    node.store.members(&conversation(id)).unwrap().contains_key(&user("eve"))
+}
+
+#[test]
+fn a_repetition_gets_the_first_replies_and_undoes_nothing_after_a_restart_or_a_snapshot() {
+    on_each_engine(|engine| {
+        let mut node = Node::with(engine(), options());
+        node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+        let id = node.group("ann", &[]);
+        let batch = [add(by("ann"), &id, &["eve"]), send("bob", &id, "1", "no member yet")];
+        let first = forward(&mut node, (7, 1), &batch, 0..2);
+        assert!(first[0].is_ok() && first[1].is_err());
+        forward(
+            &mut node,
+            (8, 1),
+            &[remove(by("ann"), &id, &["eve"]), add(by("ann"), &id, &["bob"])],
+            0..2,
+        );
+        node.store.checkpoint().unwrap();
+        node.reopen();
+        for mut node in [node.clone_by_snapshot(engine()), node] {
+            let again = forward(&mut node, (7, 1), &batch, 0..2);
+            assert!(again[0] == first[0] && again[1].is_err(), "{again:?}");
+            forward(&mut node, (7, 2), &[register("ann", "phone")], 0..1)[0].as_ref().unwrap();
+            assert!(
+                forward(&mut node, (7, 1), &batch, 0..2).iter().all(Result::is_err),
+                "a late copy"
+            );
+            assert!(!has_eve(&node, &id) && node.store.counts().messages == 0);
+            assert_whole(&node);
+        }
+    });
+}
+
+#[test]
+fn another_leader_goes_on_with_a_batch_of_which_a_part_was_applied() {
+    let mut node = node_under(NEWEST_RULES);
+    let id = node.group("ann", &[]);
+    let batch =
+        [add(by("ann"), &id, &["eve"]), send("ann", &id, "1", "a"), send("ann", &id, "2", "b")];
+    forward(&mut node, (7, 1), &batch, 0..1);
+    node.run(remove(by("ann"), &id, &["eve"])).unwrap();
+    for run in [0..2, 2..3] {
+        assert!(forward(&mut node, (7, 1), &batch, run).iter().all(Result::is_ok));
+    }
+    assert!(!has_eve(&node, &id) && node.store.counts().messages == 2);
+}
+
+#[test]
+fn only_the_process_that_was_silent_for_longest_is_forgotten() {
+    let mut node = node_under(NEWEST_RULES);
+    let id = node.group("ann", &[]);
+    let (batch, oldest) = ([add(by("ann"), &id, &["eve"])], MAX_ORIGINS as u64);
+    for origin in (0..=oldest).rev() {
+        forward(&mut node, (origin, 1), &batch, 0..1);
+    }
+    node.run(remove(by("ann"), &id, &["eve"])).unwrap();
+    for origin in 0..=oldest {
+        forward(&mut node, (origin, 1), &batch, 0..1);
+        assert_eq!(has_eve(&node, &id), origin == oldest);
+    }
+}
