@@ -100,3 +100,29 @@ fn what_cargo_run_hands_on_looks_like_no_setting() {
         include_str!("../src/config/build.rs").split("rustc-env=").skip(1).collect();
     assert!(!named.is_empty() && named.iter().all(|name| !name.starts_with("ROOST_")), "{named:?}");
 }
+
+/// The machine's clock may be wrong. It is for certificates, and for calls to outside services, which only a leader makes.
+#[test]
+fn the_service_and_the_edge_read_the_clusters_time() {
+    let exempt = [
+        "src/edge/src/session/spans.rs",
+        "src/service/src/acme/order.rs",
+        "src/service/src/events/call.rs",
+        "src/service/src/events/senders/apns.rs",
+        "src/service/src/events/senders/fcm.rs",
+        "src/service/src/events/senders/web.rs",
+        "src/service/src/tls.rs",
+        "src/service/src/vendor.rs",
+        "src/service/src/warnings.rs",
+    ];
+    let mut found: Vec<String> = Vec::new();
+    for file in rust_files() {
+        let code = code_only(&file.text).replace(".unix_ms()", "");
+        let serves = ["src/service/", "src/edge/"].iter().any(|it| file.path.starts_with(it));
+        if serves && (code.contains("unix_ms()") || code.contains("SystemTime::now")) {
+            found.push(file.path);
+        }
+    }
+    found.sort_unstable();
+    assert_eq!(found, exempt, "use Cluster::unix_ms");
+}

@@ -261,7 +261,11 @@ async fn attempt(
     deadline: Instant,
 ) -> Attempted {
     if leader == route.node_id {
-        return match route.proposer.propose(Some(batch_id(leader, origin)), commands, deadline).await {
+        return match route
+            .proposer
+            .propose(Some(batch_id(leader, origin)), commands, deadline)
+            .await
+        {
             Ok(proposed) => Attempted::Done(proposed.index, proposed.outcomes),
             Err(ProposeError::NotLeader(other)) => Attempted::Elsewhere(other),
             Err(ProposeError::Unknown) => Attempted::Unknown,

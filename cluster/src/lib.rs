@@ -11,7 +11,7 @@
 //! | [`propose`], [`batch`], [`linger`] | the leader makes entries of them: how many go into one, and how long one waits for more (adaptive batching) |
 //! | [`barrier`] | fresh reads (Raft's read index) |
 //! | [`member`], [`claims`], [`presence`] | answering peers; who is connected where |
-//! | [`agreement`], [`upkeep`] | whose clock and state are right, and what the leader does for all |
+//! | [`agreement`], [`upkeep`], [`clock`] | whose clock and state are right, and what the leader does for all |
 //! | [`scrub`], [`mending`], [`succession`] | finding damage on the disk; taking a neighbour's state, or a new number |
 //! | [`runs`] | noticing a node that starts from an older copy of its folder |
 //! | [`authority`] | sharing the key of the certificate authority; new certificates |
@@ -37,6 +37,7 @@ mod authority;
 mod barrier;
 mod batch;
 mod claims;
+mod clock;
 mod letting_go;
 mod shortage;
 mod eviction;
@@ -464,10 +465,9 @@ impl Cluster {
         TimeStatus { clock, ahead_ms, stamped_ms, settled_ms }
     }
 
-    /// This node's clock, set right by the majority's if that has another time, in milliseconds since the Unix
-    /// epoch.
+    /// The cluster's time, in milliseconds since the Unix epoch: the leader's clock, unless a majority contradicts it.
     pub fn unix_ms(&self) -> u64 {
-        self.inner.route.upkeep.unix_ms()
+        self.inner.route.upkeep.clock.unix_ms()
     }
 
     /// Why this node stopped, if it did.

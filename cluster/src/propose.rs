@@ -43,8 +43,8 @@ pub(crate) fn process_id(node: NodeId, incarnation: u64) -> u64 {
 
 /// One batch, and who waits for its outcomes.
 struct Part {
-/// `None` for what the leader proposes for itself, and does not repeat.
-id: Option<BatchId>,
+    /// `None` for what the leader proposes for itself, and does not repeat.
+    id: Option<BatchId>,
     commands: Vec<Command>,
     deadline: Instant,
     reply: oneshot::Sender<Result<Proposed, ProposeError>>,
@@ -72,7 +72,8 @@ impl Proposer {
 
     /// Proposes a batch; the index is that of its last entry, the outcomes are its own.
     pub(crate) async fn propose(
-        &self, id: Option<BatchId>,
+        &self,
+        id: Option<BatchId>,
         commands: Vec<Command>,
         deadline: Instant,
     ) -> Result<Proposed, ProposeError> {

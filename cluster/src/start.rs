@@ -42,7 +42,7 @@ use crate::traces::Traces;
 use crate::transport::{self, Link, Own, PeerServer, PeerTls, TlsError, Transport};
 use crate::upkeep::{self, Upkeep};
 use crate::wire::{self, Answer, Hello};
-use crate::{Cluster, Inner, Observer, handover, latency, news, removal, scrub};
+use crate::{Cluster, Inner, Observer, clock, handover, latency, news, removal, scrub};
 
 /// How often the forming node looks for the others.
 const FORM_EVERY: Duration = Duration::from_millis(200);
@@ -324,6 +324,7 @@ impl Cluster {
             host::spawn(watch_stop(replica.clone(), observer, fault));
             letting_go::start(node, options.expire_every);
             host::spawn(upkeep::run(node()));
+            host::spawn(clock::follow_leaders(node()));
             host::spawn(runs::keep(node(), runs));
             host::spawn(scrub::run(node()));
             host::spawn(files::fill::run(node()));

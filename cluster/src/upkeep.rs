@@ -14,7 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -29,6 +29,7 @@ use roost_storage::store::{FIRST_RULES, NEWEST_RULES, Store, Times};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::agreement::{self, ClockTrust, Clocks, Histories, Point, Standing};
+use crate::clock::{ClusterClock, Reading};
 use crate::forward::Route;
 use crate::latency::Latencies;
 use crate::news::Peers;
@@ -67,8 +68,7 @@ const DIGESTS_KEPT: usize = 64;
 #[derive(Default)]
 pub(crate) struct Upkeep {
     digests: Mutex<VecDeque<Point>>,
-    /// By how many milliseconds this node's clock is ahead of the majority's, for all who read by it.
-    ahead_ms: AtomicI64,
+    pub(crate) clock: ClusterClock,
     seen: Mutex<Seen>,
     /// Whether the first rules are no sign of a cluster that is only just forming.
     formed: AtomicBool,
@@ -167,12 +167,6 @@ impl Upkeep {
         (seen.clocks.trust, seen.clocks.ahead_ms)
     }
 
-    /// This node's clock, set right by the majority's, in milliseconds since the Unix epoch.
-    pub(crate) fn unix_ms(&self) -> u64 {
-        let ahead_ms = self.ahead_ms.load(Ordering::Relaxed);
-        host::unix_ms().saturating_add_signed(ahead_ms.saturating_neg())
-    }
-
     /// How the other members look from here.
     pub(crate) fn peers(&self) -> BTreeMap<NodeId, PeerStatus> {
         let seen = self.seen.lock();
@@ -250,7 +244,10 @@ async fn look(route: &Route) -> Duration {
     route.transport.note_members(&status.members);
     // Before the first answer: the clock may jump while a later one is waited for.
     let began = (Instant::now(), host::unix_ms());
-    let (greeted, (answers, ahead_ms)) = join(greet_old(route), ask_all(route)).await;
+    let (greeted, (answers, ahead_ms, readings)) = join(greet_old(route), ask_all(route)).await;
+    let clocks = agreement::clocks(route.node_id, &voters, &ahead_ms);
+    route.upkeep.clock.compared(clocks.clone(), readings);
+    route.upkeep.clock.follow(route.node_id, route.replica.leader());
     // The others answer it no more, and that is said already.
     if route.transport.removal().stops() {
         return LOOK_EVERY;
@@ -269,7 +266,7 @@ async fn look(route: &Route) -> Duration {
     // The first release does not say how it stands, nor does it know that nodes move.
     nodes::announce(route, standings.keys().copied()).await;
     let scarce = look_at_rooms(route, &standings).await;
-    let pause = agree(route, &status, &voters, &standings, (&ahead_ms, began)).await;
+    let pause = agree(route, &status, &voters, &standings, (clocks, began)).await;
     if in_doubt || scarce { pause.min(LOOK_SOON) } else { pause }
 }
 
@@ -297,10 +294,10 @@ async fn agree(
     status: &ReplicaStatus,
     voters: &BTreeSet<NodeId>,
     standings: &BTreeMap<NodeId, Standing>,
-    (ahead_ms, began): (&BTreeMap<NodeId, i64>, (Instant, u64)),
+    (clocks, began): (Clocks, (Instant, u64)),
 ) -> Duration {
     compare_histories(route, voters, standings);
-    let clocks = agreement::clocks(route.node_id, voters, ahead_ms);
+
     note_clocks(route, clocks.clone(), began);
     let contradicted = clocks.trust == ClockTrust::Contradicted;
     route.replica.stand_aside(contradicted);
@@ -340,7 +337,7 @@ async fn agree(
 type Answers = BTreeMap<NodeId, Result<Standing, String>>;
 
 /// Asks all other members how they stand, and by how much their clocks are ahead of this node's.
-async fn ask_all(route: &Route) -> (Answers, BTreeMap<NodeId, i64>) {
+async fn ask_all(route: &Route) -> (Answers, BTreeMap<NodeId, i64>, BTreeMap<NodeId, Reading>) {
     let asked = others(route).map(|(id, member)| async move {
         let call = Call::Standing { shard: route.shard };
         let began = Instant::now();
@@ -354,12 +351,14 @@ async fn ask_all(route: &Route) -> (Answers, BTreeMap<NodeId, i64>) {
         // Its clock was read in the middle of the exchange, about.
         let then_ms = host::unix_ms().saturating_sub(millis(began.elapsed() / 2));
         let ahead_ms = i64::try_from(i128::from(standing.unix_ms) - i128::from(then_ms));
-        (id, Ok(standing), Some(ahead_ms.unwrap_or(i64::MAX)))
+        let reading = Reading::of(standing.unix_ms, began.elapsed());
+        (id, Ok(standing), Some((ahead_ms.unwrap_or(i64::MAX), reading)))
     });
     let answers = join_all(asked).await;
-    let ahead_ms =
-        answers.iter().filter_map(|(id, _, ahead_ms)| Some((*id, (*ahead_ms)?))).gather();
-    (answers.into_iter().map(|(id, standing, _)| (id, standing)).gather(), ahead_ms)
+    let clocks = || answers.iter().filter_map(|(id, _, clock)| Some((*id, (*clock)?)));
+    let ahead_ms = clocks().map(|(id, (ahead_ms, _))| (id, ahead_ms)).gather();
+    let readings = clocks().map(|(id, (_, reading))| (id, reading)).gather();
+    (answers.into_iter().map(|(id, standing, _)| (id, standing)).gather(), ahead_ms, readings)
 }
 
 /// Who answers a greeting, while the first rules are in force and a member may run the first release. Such a node
@@ -442,7 +441,7 @@ fn note_clocks(route: &Route, clocks: Clocks, began: (Instant, u64)) {
             ),
         }
     }
-    route.upkeep.ahead_ms.store(clocks.ahead_ms, Ordering::Relaxed);
+
     seen.clocks = clocks;
     seen.compared = Some(began);
 }

@@ -19,6 +19,7 @@ mod backups;
 mod refusals;
 mod reconnect;
 mod catch_up;
+mod clocks;
 mod mending;
 mod replicas;
 mod lost_nodes;

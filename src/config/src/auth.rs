@@ -319,7 +319,7 @@ impl Verifier {
     }
 
     /// [`Verifier::verify`] at a given time, in milliseconds since the Unix epoch.
-    fn verify_at(&self, token: &str, now_ms: u64) -> Result<Identity, AuthError> {
+    pub fn verify_at(&self, token: &str, now_ms: u64) -> Result<Identity, AuthError> {
         if token.len() > MAX_TOKEN_BYTES {
             return Err(AuthError::Malformed);
         }

@@ -273,6 +273,11 @@ impl Service {
         status.leader == Some(status.node)
     }
 
+    /// The cluster's time, in milliseconds since the Unix epoch.
+    pub fn unix_ms(&self) -> u64 {
+        self.cluster.unix_ms()
+    }
+
     /// This node's ID.
     pub fn node_id(&self) -> NodeId {
         self.cluster.node_id()

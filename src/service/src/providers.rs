@@ -142,20 +142,34 @@ pub(crate) async fn verify(service: &Service, token: &str) -> Result<Identity, E
     let has_all_sets = service.providers.has_all_sets();
     let verifier = &service.auth.verifier;
     let unauthorized = |why: AuthError| error(ErrorCode::Unauthorized, why.to_string());
+    let may_need_key = |why| {
+        verifier.may_need_provider_key_at(token, why, has_all_sets, service.cluster.unix_ms())
+    };
     let sources = &service.providers.0;
-    match verifier.verify(token) {
-        Err(why)
-            if !sources.is_empty() && verifier.may_need_provider_key(token, why, has_all_sets) => {}
+    match verify_now(service, token) {
+        Err(why) if !sources.is_empty() && may_need_key(why) => {}
         settled => return settled.map_err(unauthorized),
     }
     let is_current = join_all(sources.iter().map(Source::refresh)).await.iter().all(|it| *it);
-    verifier.verify(token).map_err(|why| {
-        if is_current || !verifier.may_need_provider_key(token, why, has_all_sets) {
+    verify_now(service, token).map_err(|why| {
+        if is_current || !may_need_key(why) {
             return unauthorized(why);
         }
         let message =
             "the token cannot be checked now: this node cannot fetch the identity provider's keys";
         error(ErrorCode::NotAvailable, message).after_ms(RETRY_AFTER_MS)
+    })
+}
+
+/// Checks a token by the cluster's time. The command line signs its own by this machine's clock, and must reach the node
+/// to tell that this clock is wrong.
+fn verify_now(service: &Service, token: &str) -> Result<Identity, AuthError> {
+    let verifier = &service.auth.verifier;
+    verifier.verify_at(token, service.cluster.unix_ms()).or_else(|why| match why {
+        AuthError::Expired => {
+            verifier.verify(token).ok().filter(Identity::is_command_line).ok_or(why)
+        }
+        _ => Err(why),
     })
 }
 

@@ -42,6 +42,17 @@ impl Verifier {
     ///
     /// The claims are read without a signature, only to choose between a final and a retryable refusal.
     pub fn may_need_provider_key(&self, token: &str, why: AuthError, has_all_sets: bool) -> bool {
+        self.may_need_provider_key_at(token, why, has_all_sets, unix_ms())
+    }
+
+    /// The same at a given time, in milliseconds since the Unix epoch.
+    pub fn may_need_provider_key_at(
+        &self,
+        token: &str,
+        why: AuthError,
+        has_all_sets: bool,
+        now_ms: u64,
+    ) -> bool {
         if !matches!(why, AuthError::UnknownKey | AuthError::Signature) {
             return false;
         }
@@ -61,6 +72,6 @@ impl Verifier {
         let claims = data.claims;
         self.providers.most_rights(&claims).is_ok()
             && claims.aud.as_ref().is_none_or(|audience| audience.includes(&self.audiences))
-            && identity(&Proven { claims, rights: Rights::User }, unix_ms()).is_ok()
+            && identity(&Proven { claims, rights: Rights::User }, now_ms).is_ok()
     }
 }

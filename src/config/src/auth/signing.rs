@@ -65,7 +65,7 @@ impl SigningKey {
     }
 
     /// [`SigningKey::mint`] at a given time, in milliseconds since the Unix epoch.
-    pub(super) fn mint_at(&self, grant: &Grant, now_ms: u64) -> Result<String, KeyError> {
+    pub fn mint_at(&self, grant: &Grant, now_ms: u64) -> Result<String, KeyError> {
         let now_s = now_ms / 1_000;
         let claims = Claims {
             sub: Some(grant.user.as_str().to_owned()),

@@ -20,7 +20,6 @@ use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use roost_cluster::SubmitError;
-use roost_cluster::host::unix_ms;
 use roost_protocol::{CloseCode, Framing};
 use roost_service::Caller;
 use roost_service::devices::admit::{Admitted, admit};
@@ -223,7 +222,7 @@ impl<L: Link> Driver<L> {
         while let Some(event) = next {
             self.spans.end(&self.context, &event);
             self.session.set_room(self.unsent.room());
-            self.session.step(unix_ms(), event, &mut actions);
+            self.session.step(self.context.unix_ms(), event, &mut actions);
             flow = actions.drain(..).try_for_each(|action| {
                 self.carry_out(action).map_continue(|event| {
                     following.extend(event);

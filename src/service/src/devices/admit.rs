@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roost_cluster::host::unix_ms;
 use roost_cluster::{ClaimTime, SubmitError, host};
 use roost_config::auth::Identity;
 use roost_protocol::limits::{Limits, window_size};
@@ -105,7 +104,8 @@ pub async fn admit(
     };
     terminal.register(service, deadline).await?;
 
-    let seat = service.hub.register(&user, (&device, kind), (arrival, since), signal);
+    let now_ms = service.cluster.unix_ms();
+    let seat = service.hub.register(&user, (&device, kind), (arrival, since), now_ms, signal);
     match since {
         Some(since) => service.cluster.claim_device(&user, &device, since),
         None => claim_later(service, seat.undated(), &user, &device),
@@ -152,7 +152,7 @@ pub async fn admit(
         restored,
         applied,
         mark,
-        server_time_ms: unix_ms(),
+        server_time_ms: now_ms,
         limits: Limits { window, ..Limits::default() },
     };
     let admission = Admission { id, user, device, connected, start, cursor, window, numbers };

@@ -18,7 +18,6 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use roost_api::events::EventsPage;
-use roost_cluster::host::unix_ms;
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::Fault;
 use roost_storage::command::{Command, Condition};
@@ -31,6 +30,7 @@ use tokio::time::{Instant, timeout_at};
 use super::Service;
 use super::errors::{bad_request, error, submit_error};
 use super::settings::change::update;
+use crate::reads::shown_ms;
 use batch::{Batch, Source, batch};
 
 /// The longest that a question may wait for something to happen.
@@ -192,11 +192,11 @@ async fn read(
     limit: usize,
 ) -> Result<Page, ErrorBody> {
     let look = || {
-        let filter = filter.clone();
+        let (filter, clock_ms) = (filter.clone(), service.cluster.unix_ms());
         service.reads.view(move |view| {
             let status = view.feed();
             let (gave, is_kept) = (view.gave(after.mark), status.kept.is_some());
-            Ok((gave, is_kept, page(view, &Source::Feed(status), after, &filter, limit)?))
+            Ok((gave, is_kept, page(view, &Source::Feed(status), after, &filter, limit, clock_ms)?))
         })
     };
     let mut found = look().await?;
@@ -225,8 +225,9 @@ fn page(
     after: Place,
     filter: &Filter,
     limit: usize,
+    clock_ms: u64,
 ) -> Result<Page, Fault> {
-    let batch = batch(view, feed, after.seq, u64::MAX, limit, filter, unix_ms())?;
+    let batch = batch(view, feed, after.seq, u64::MAX, limit, filter, shown_ms(view, clock_ms))?;
     // A place that was given in the middle of an entry has the mark of the entry before. A node that has applied only
     // that one accepts the mark, and must not lead back to the end of its own feed.
     let place = Place { mark: mark(view), seq: batch.last.max(after.seq) };

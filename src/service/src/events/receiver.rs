@@ -1,7 +1,6 @@
 //! One webhook's receiver: calling it, and recording for the operator what it took and what was dropped.
 
 use roost_api::webhooks::WebhookDrops;
-use roost_cluster::host::unix_ms;
 use roost_config::quote::remote_error;
 use roost_protocol::ErrorBody;
 use roost_storage::feed::WebhookSettings;
@@ -100,7 +99,7 @@ impl Receiver<'_> {
         });
         let Ok(known) = drops(service, id).await else { return };
         let count = count + known.map_or(0, |known| known.count);
-        let drops = WebhookDrops { count, last, at_ms: unix_ms() };
+        let drops = WebhookDrops { count, last, at_ms: service.cluster.unix_ms() };
         if let Ok(note) = commands::note(About::WebhookDrops((*id).clone()), Some(&drops))
             && self.is_upgraded()
         {

@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roost_cluster::host::unix_ms;
 use roost_cluster::{Committed, SubmitError, host};
 use roost_storage::command::{Command, Condition, Rejection, Reply};
 use roost_storage::feed::{FeedStatus, FullAnswer, Webhook, WebhookSettings};
@@ -124,7 +123,8 @@ async fn serve(service: Arc<Service>, caller: Caller, id: WebhookId) {
                     Failure::Other { retry_after, .. } => backoff.max(retry_after),
                     _ => backoff,
                 };
-                let next_try_ms = unix_ms() + u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
+                let next_try_ms = service.cluster.unix_ms()
+                    + u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
                 service.metrics.webhook_called(&id, "failed");
                 service.webhooks.note(&id, |standing| {
                     standing.failed += 1;

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use roost_api::Freshness;
 use roost_api::access::{SignedOut, Suspension};
-use roost_cluster::host::unix_ms;
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
 use roost_storage::model::{DeviceId, UserId};
@@ -22,9 +21,9 @@ impl Service {
         user: UserId,
         device: Option<DeviceId>,
     ) -> Result<(u64, u64), ErrorBody> {
-        let at_ms = unix_ms();
+        let at_ms = self.cluster.unix_ms();
         let done = self.commit(Command::SignOut { user, device, at_ms }).await?;
-        let left_ms = (at_ms / 1_000 * 1_000 + 1_000).saturating_sub(unix_ms());
+        let left_ms = (at_ms / 1_000 * 1_000 + 1_000).saturating_sub(self.cluster.unix_ms());
         sleep(Duration::from_millis(left_ms.min(1_000))).await;
         Ok((at_ms, done.index))
     }

@@ -7,7 +7,6 @@ use roost_api::Freshness;
 use roost_api::accounts::{DeletedMessages, Deletion, DeletionQuery, ExportLine, Restored};
 use roost_api::reports::Report;
 use roost_api::users::PushRegistration;
-use roost_cluster::host::unix_ms;
 use roost_protocol::request::{Conversations, Relations};
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::command::Command;
@@ -20,6 +19,7 @@ use crate::convert::{device_kind_out, message_out, report_out, user_id};
 use crate::errors::error;
 use crate::events::push::PushToken;
 use crate::notes::decode_profile;
+use crate::reads::shown_ms;
 use crate::settings::{active, decode};
 use crate::wechat::account::Account;
 use crate::{Backend, Service};
@@ -143,8 +143,9 @@ async fn read(
             (lines.collect(), Some(next))
         }
         Part::Written(mut reading) => {
+            let clock_ms = service.cluster.unix_ms();
             let look = service.reads.view(move |view| {
-                let found = view.writings(&user, &mut reading, unix_ms())?;
+                let found = view.writings(&user, &mut reading, shown_ms(view, clock_ms))?;
                 Ok((found, reading))
             });
             match look.await? {

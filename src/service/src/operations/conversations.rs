@@ -5,7 +5,6 @@ use roost_api::conversations::{
     NewConversation, NewMessage, NewMute, NotificationsChange, RetentionChange, RoleChange,
 };
 use roost_api::{Deleted, Freshness};
-use roost_cluster::host::unix_ms;
 use roost_protocol::operation::AddMembers;
 use roost_protocol::reply::{
     Created, Described, HistoryPage, MembersCount, MembersPage, Noted, Sent,
@@ -26,6 +25,7 @@ use crate::convert::{
     user_id, whole_terms_out,
 };
 use crate::errors::{bad_request, error};
+use crate::reads::shown_ms;
 use crate::{Backend, Service, commands};
 
 /// Members that a conversation is shown with; all are in pages.
@@ -315,10 +315,10 @@ impl Service {
     ) -> Result<Deleted, ErrorBody> {
         let conversation = conversation_id(id)?;
         self.refreshed(false).await?;
-        let place = conversation.clone();
+        let (place, clock_ms) = (conversation.clone(), self.cluster.unix_ms());
         let found = self.reads.view(move |view| {
             let range = HistoryRange::Before(seq.saturating_add(1));
-            let page = view.history(&place, None, range, 1, unix_ms())?;
+            let page = view.history(&place, None, range, 1, shown_ms(view, clock_ms))?;
             let Some(message) = page.messages.into_iter().find(|message| message.seq == seq) else {
                 return Ok(None);
             };

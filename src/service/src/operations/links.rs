@@ -12,7 +12,6 @@ use parking_lot::Mutex;
 use roost_api::pages::{
     ChatSession, ConsoleSession, DemoUser, Link, NewLink, NewSession, Session, WebPage,
 };
-use roost_cluster::host::unix_ms;
 use roost_config::auth::{Grant, LEEWAY_MS, Rights};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::UserId;
@@ -128,12 +127,12 @@ impl Service {
                 "this link was already used or has expired; run `roost open` for a new one";
             error(ErrorCode::Unauthorized, message)
         })?;
-        let now = unix_ms();
+        let now = self.cluster.unix_ms();
         let ends = now + u64::try_from(SESSION_TTL.as_millis()).unwrap_or(u64::MAX);
         let sign = |user: &UserId, rights, until: u64| {
             let ttl_s = until.saturating_sub(now) / 1_000;
             let grant = Grant { user: user.clone(), device: None, rights, ttl_s };
-            self.auth.signer().mint(&grant).map_err(|why| {
+            self.auth.signer().mint_at(&grant, now).map_err(|why| {
                 tracing::error!(%why, "cannot sign a token");
                 error(ErrorCode::Internal, "cannot sign a token")
             })

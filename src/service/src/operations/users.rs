@@ -8,7 +8,6 @@ use roost_api::users::{
     MAX_TOKEN_TTL_S, NewToken, PushRegistration, QueueQuery, Token, UserRequest, UserResponse,
 };
 use roost_api::{Deleted, Freshness};
-use roost_cluster::host::unix_ms;
 use roost_config::auth::{Grant, Rights};
 use roost_protocol::limits::{MAX_ID_BYTES, MAX_PLACE_BYTES, MAX_PUSH_TOKEN_BYTES};
 use roost_protocol::reply::{Noted, Page};
@@ -40,10 +39,12 @@ impl Service {
         }
         let user = field("user", user_id(&wanted.user))?;
         let device = field("device", wanted.device.as_deref().map(device_id).transpose())?;
-        let token = self.auth.signer().mint(&Grant { user, device, rights: Rights::User, ttl_s });
+        let (grant, now_ms) =
+            (Grant { user, device, rights: Rights::User, ttl_s }, self.cluster.unix_ms());
+        let token = self.auth.signer().mint_at(&grant, now_ms);
         let token =
             token.map_err(|_| error(ErrorCode::Internal, "the token could not be signed"))?;
-        Ok(Token { token, expires_at_ms: unix_ms() + ttl_s * 1_000 })
+        Ok(Token { token, expires_at_ms: now_ms + ttl_s * 1_000 })
     }
 
     /// A page of a user's queue.

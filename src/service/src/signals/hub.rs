@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roost_cluster::host::{is_simulated, unix_ms};
+use roost_cluster::host::is_simulated;
 use roost_cluster::{ClaimTime, Gap, LiveEvent, NodeId, Observer, OnlineDevice, OnlineUser};
 use roost_search::Index;
 use roost_storage::Fault;
@@ -218,6 +218,7 @@ impl Hub {
         user: &UserId,
         device: (&DeviceId, DeviceKind),
         (arrival, since): (Arrival, Option<ClaimTime>),
+        since_ms: u64,
         signal: Arc<Signal>,
     ) -> Registration {
         let (device, kind) = device;
@@ -237,7 +238,7 @@ impl Hub {
             let (device, signal) = (device.clone(), Arc::clone(&signal));
             // Most users have one seat, and a vector would make room for four.
             seats.reserve_exact(1);
-            seats.push(Seat { device, kind, since_ms: unix_ms(), arrival, since, signal });
+            seats.push(Seat { device, kind, since_ms, arrival, since, signal });
         }
         drop(users);
         if self.stopped.borrow().is_some() {

@@ -125,8 +125,10 @@ impl Service {
     /// # Errors
     /// `not_found` for an unknown account, and `forbidden` for a wrong signature or timestamp.
     pub async fn echo_wechat(&self, name: &str, query: &WeChatQuery) -> Result<String, ErrorBody> {
-        self.verified(name, |account| envelope::verify_query(account, query, host::unix_ms()))
-            .await?;
+        self.verified(name, |account| {
+            envelope::verify_query(account, query, self.cluster.unix_ms())
+        })
+        .await?;
         query.echostr.clone().ok_or_else(|| bad_request("`echostr` is missing"))
     }
 
@@ -143,7 +145,7 @@ impl Service {
     ) -> Result<(), ErrorBody> {
         let (began, counts) = (Instant::now(), &self.metrics.outlets.callbacks);
         let open = |account: &Account| {
-            Callback::of(account, envelope::open(account, query, body, host::unix_ms())?)
+            Callback::of(account, envelope::open(account, query, body, self.cluster.unix_ms())?)
         };
         let result = match self.verified(name, open).await {
             Ok(callback) => {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::task::{Context as TaskContext, Poll};
 use std::time::Duration;
 
-use roost_cluster::host::unix_ms;
 use roost_protocol::CloseCode;
 use roost_storage::planted::{self, Bug};
 
@@ -106,7 +105,7 @@ impl<L: Link> Driver<L> {
             self.due.alarm = self.now + self.context.options.connect_timeout;
             return Event::ConnectTimeout;
         }
-        if self.expires_at_ms <= unix_ms() {
+        if self.expires_at_ms <= self.context.unix_ms() {
             return Event::End(CloseCode::Unauthorized);
         }
         self.set_token_alarm();
@@ -114,7 +113,7 @@ impl<L: Link> Driver<L> {
     }
 
     pub(super) fn set_token_alarm(&mut self) {
-        let left = Duration::from_millis(self.expires_at_ms.saturating_sub(unix_ms()));
+        let left = Duration::from_millis(self.expires_at_ms.saturating_sub(self.context.unix_ms()));
         self.due.alarm = self.now + left.min(LONGEST_TIMER);
     }
 }

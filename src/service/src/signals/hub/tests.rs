@@ -19,7 +19,7 @@ fn sit(hub: &Arc<Hub>, name: &str, device: &str) -> (Arc<Signal>, Registration) 
     let device = DeviceId::new(device).unwrap();
     let device = (&device, DeviceKind::App);
     let when = (hub.arrival(), Some(SINCE));
-    let registration = hub.register(&user(name), device, when, Arc::clone(&signal));
+    let registration = hub.register(&user(name), device, when, 0, Arc::clone(&signal));
     (signal, registration)
 }
 
@@ -65,7 +65,7 @@ fn who_came_earlier_and_was_let_in_later_leaves_the_seat_to_the_other() {
     let (gave_up, signal) = ((hub.arrival(), Some(SINCE)), Arc::new(Signal::default()));
     let (living, _seat) = sit(&hub, "alice", "phone");
     let sits = (&device, DeviceKind::App);
-    let late = hub.register(&user("alice"), sits, gave_up, Arc::clone(&signal));
+    let late = hub.register(&user("alice"), sits, gave_up, 0, Arc::clone(&signal));
     assert_eq!(signal.take().end, Some(CloseCode::Replaced));
     drop(late);
     assert_eq!((living.take().end, hub.devices()), (None, 1));
@@ -93,7 +93,7 @@ fn a_seat_taken_without_a_leader_yields_to_a_later_claim_only() {
         let signal = Arc::new(Signal::default());
         let sits = (&device, DeviceKind::App);
         let when = (hub.arrival(), None);
-        let seat = hub.register(&user("alice"), sits, when, Arc::clone(&signal));
+        let seat = hub.register(&user("alice"), sits, when, 0, Arc::clone(&signal));
         let undated = seat.undated();
         hub.device_claimed(&user("alice"), &device, ClaimTime { term: 1, count: claimed });
         assert_eq!(signal.take().end, None, "nobody knows yet who came later");

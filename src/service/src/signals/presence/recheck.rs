@@ -132,8 +132,13 @@ mod tests {
     #[test]
     fn the_deletion_of_a_large_conversation_puts_all_watches_in_doubt() {
         let (hub, user, device) = (Hub::new(), "ann".parse().unwrap(), "phone".parse().unwrap());
-        let _seat =
-            hub.register(&user, (&device, DeviceKind::App), (hub.arrival(), None), Arc::default());
+        let _seat = hub.register(
+            &user,
+            (&device, DeviceKind::App),
+            (hub.arrival(), None),
+            0,
+            Arc::default(),
+        );
         hub.applied(1, &[Effect::AllParted]);
         assert!(hub.presence.doubts.take().all);
     }

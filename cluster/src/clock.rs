@@ -1,0 +1,150 @@
+//! The cluster's time, by which every node ends lifetimes and checks tokens.
+//!
+//! It is the leader's clock, since that stamps the messages; or the majority's, if that contradicts the leader. A node reads
+//! it when it [compares clocks](crate::upkeep), and lets it run on by its monotonic clock. So neither skew nor a jump of its
+//! own wall clock shows.
+
+use std::collections::BTreeMap;
+use std::sync::Weak;
+use std::time::Duration;
+
+use parking_lot::{Mutex, RwLock};
+use roost_raft::{NodeId, host};
+use tokio::time::Instant;
+
+use crate::Inner;
+use crate::agreement::{ClockTrust, Clocks};
+use crate::wire::millis;
+
+/// A wall clock this close to the cluster's time counts as that, in milliseconds: synchronized machines agree exactly.
+const SAME_MS: u64 = 20;
+/// How long the task that follows leaders may outlast its node.
+const LINGER: Duration = Duration::from_secs(1);
+
+/// What a peer's clock said at a moment.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Reading {
+    at: Instant,
+    unix_ms: u64,
+}
+
+impl Reading {
+    /// Of a peer whose answer has just arrived. It read its clock at some moment of the round trip: of the times that it
+    /// may have now, this is the closest to this node's.
+    pub(crate) fn of(said_ms: u64, round_trip: Duration) -> Self {
+        let latest_ms = said_ms.saturating_add(millis(round_trip));
+        Self { at: Instant::now(), unix_ms: host::unix_ms().clamp(said_ms, latest_ms) }
+    }
+
+    fn now_ms(self) -> u64 {
+        self.unix_ms.saturating_add(millis(self.at.elapsed()))
+    }
+}
+
+/// The cluster's time on this node.
+#[derive(Default)]
+pub(crate) struct ClusterClock {
+    /// The last comparison, and the peers that answered.
+    compared: Mutex<(Clocks, BTreeMap<NodeId, Reading>)>,
+    /// The clock that counts; `None` for this node's own.
+    followed: RwLock<Option<Reading>>,
+}
+
+impl ClusterClock {
+    /// In milliseconds since the Unix epoch.
+    pub(crate) fn unix_ms(&self) -> u64 {
+        let own_ms = host::unix_ms();
+        let followed_ms = self.followed.read().map(Reading::now_ms);
+        followed_ms.filter(|it| it.abs_diff(own_ms) > SAME_MS).unwrap_or(own_ms)
+    }
+
+    /// Takes in a comparison, for the next [`Self::follow`].
+    pub(crate) fn compared(&self, clocks: Clocks, readings: BTreeMap<NodeId, Reading>) {
+        *self.compared.lock() = (clocks, readings);
+    }
+
+    /// Chooses the clock that counts. Without a reading of it, the last one runs on.
+    pub(crate) fn follow(&self, own: NodeId, leader: Option<NodeId>) {
+        let (clocks, readings) = &*self.compared.lock();
+        let is_silent = leader.is_none_or(|id| id != own && !readings.contains_key(&id));
+        let source = match clocks.trust {
+            _ if leader.is_some_and(|id| clocks.majority.contains(&id)) => leader,
+            ClockTrust::Contradicted => clocks.majority.first().copied(),
+            ClockTrust::Shared if !is_silent => Some(own),
+            ClockTrust::Shared | ClockTrust::Unknown => leader,
+        };
+        let reading = source.and_then(|id| readings.get(&id)).copied();
+        if reading.is_some() || source == Some(own) {
+            *self.followed.write() = reading;
+        }
+    }
+}
+
+/// Follows each new leader's clock at once, until the node is gone.
+pub(crate) async fn follow_leaders(node: Weak<Inner>) {
+    while let Some(route) = node.upgrade().map(|inner| inner.route.clone()) {
+        let known = route.replica.leader();
+        route.upkeep.clock.follow(route.node_id, known);
+        route.replica.wait_leader(|leader| Some(leader) != known, Instant::now() + LINGER).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::agreement;
+
+    const NOW_MS: u64 = 1_800_000_000_000;
+    const DAYS: i64 = 2 * 86_400_000;
+
+    /// The clock of node 1, where the voters' wall clocks are off by so much.
+    fn clock(errors_ms: &[i64], leader: NodeId) -> ClusterClock {
+        let wall = |error_ms| NOW_MS.saturating_add_signed(error_ms);
+        host::simulate(wall(errors_ms[0]));
+        let peers = || (2..).zip(errors_ms[1..].iter().copied());
+        let ahead_ms = peers().map(|(id, error_ms)| (id, error_ms - errors_ms[0])).collect();
+        let readings =
+            peers().map(|(id, error_ms)| (id, Reading::of(wall(error_ms), Duration::ZERO)));
+        let (clock, voters) = (ClusterClock::default(), (1..=errors_ms.len() as u64).collect());
+        clock.compared(agreement::clocks(1, &voters, &ahead_ms), readings.collect());
+        clock.follow(1, Some(leader));
+        clock
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_leaders_clock_counts_unless_a_majority_contradicts_it() {
+        for (errors_ms, leader) in [
+            (&[40_000, 0, 5_000][..], 2),
+            (&[-40_000, 5_000, 0], 3),
+            (&[0, 40_000, 40_000], 1),
+            (&[DAYS, 5_000, 0], 3),
+            (&[DAYS, 0, 0], 1),
+            (&[0, DAYS, 0], 2),
+            (&[DAYS, 0], 2),
+            (&[0], 1),
+        ] {
+            assert_eq!(
+                clock(errors_ms, leader).unix_ms(),
+                NOW_MS,
+                "{errors_ms:?}, led by {leader}"
+            );
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn it_runs_on_through_a_jump_of_the_wall_clock_and_an_election() {
+        let clock = clock(&[40_000, 0, 3_000], 2);
+        tokio::time::advance(Duration::from_secs(5)).await;
+        host::simulate(2 * NOW_MS);
+        clock.follow(1, None);
+        assert_eq!(clock.unix_ms(), NOW_MS + 5_000);
+        clock.follow(1, Some(3));
+        assert_eq!(clock.unix_ms(), NOW_MS + 8_000);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_answer_is_not_taken_for_skew() {
+        host::simulate(NOW_MS);
+        assert_eq!(Reading::of(NOW_MS - 800, Duration::from_millis(900)).now_ms(), NOW_MS);
+    }
+}

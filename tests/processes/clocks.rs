@@ -1,0 +1,85 @@
+//! A follower whose wall clock is wrong serves what the others serve.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use serde_json::{Value, json};
+
+use crate::harness::{Cluster, connected, eventually};
+
+const WRONG: usize = 2;
+
+/// Starts that follower again, with its wall clock ahead by so many seconds.
+fn skew(cluster: &mut Cluster, ahead_s: i64) {
+    let script = cluster.folder().join(format!("roost{ahead_s}"));
+    let text = format!(
+        "#!/bin/sh\nexport LD_PRELOAD=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)\n\
+         FAKETIME={ahead_s:+} FAKETIME_DONT_FAKE_MONOTONIC=1 exec '{}' \"$@\" --avoid-leading true\n",
+        env!("CARGO_BIN_EXE_roost")
+    );
+    fs::write(&script, text).unwrap();
+    fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
+    cluster.stop(WRONG);
+    cluster.leader();
+    cluster.restart_program(WRONG, Some(&script));
+    cluster.await_ready(WRONG);
+    eventually("it has compared the clocks", || {
+        let status = cluster.status(WRONG)?;
+        let behind_ms = status["peers"][status["leader"].to_string()]["clock_ahead_ms"].as_i64()?;
+        ((behind_ms + ahead_s * 1_000).abs() < 5_000).then_some(())
+    });
+}
+
+#[test]
+#[ignore = "needs Debian's libfaketime: just clocks"]
+fn lifetimes_and_tokens_end_by_the_clusters_time() {
+    let mut cluster = Cluster::start(3, &[]);
+    let group = json!({ "kind": "group", "key": "codes", "members": ["ann", "bob"] });
+    let group = cluster.administer(0, "POST", "/v1/conversations", &group);
+    let messages =
+        format!("/v1/conversations/{}/messages", group["conversation"].as_str().unwrap());
+    let start = cluster.administer(0, "GET", "/v1/events", &Value::Null);
+    let feed = format!("/v1/events?after={}", start["next"].as_str().unwrap());
+    let token = cluster.token(&["--admin"]);
+
+    for ahead_s in [50, 2 * 86_400, -50, -2 * 86_400] {
+        skew(&mut cluster, ahead_s);
+        let (lasting, brief) = (format!("lasting {ahead_s}"), format!("brief {ahead_s}"));
+        for (body, ttl_ms) in [(&lasting, 40_000), (&brief, 500)] {
+            let message =
+                json!({ "sender": "ann", "client_id": body, "body": body, "ttl_ms": ttl_ms });
+            cluster.administer(WRONG, "POST", &messages, &message);
+        }
+        let text_at = |node, path: &str| {
+            let request =
+                reqwest::Client::new().get(format!("http://{}{path}", cluster.address(node)));
+            cluster.run(async { request.bearer_auth(&token).send().await?.text().await }).unwrap()
+        };
+        eventually("the brief one has ended", || {
+            (!text_at(WRONG, &messages).contains(&brief)).then_some(())
+        });
+        assert!(text_at(0, &messages).contains(&lasting), "the brief one ended late");
+        for path in [&messages, &feed, "/v1/users/bob/queue", "/v1/users/ann/export"] {
+            let text = text_at(WRONG, path);
+            assert!(
+                text.contains(&lasting) && !text.contains(&brief),
+                "{ahead_s} s ahead, {path}: {text}"
+            );
+        }
+
+        for (issuer, node) in [(WRONG, 0), (0, WRONG)] {
+            let issued = cluster.administer(
+                issuer,
+                "POST",
+                "/v1/tokens",
+                &json!({ "user": "bob", "ttl_s": 30 }),
+            );
+            let mut options = cluster.options(node, "bob", "phone");
+            options.token = issued["token"].as_str().unwrap().into();
+            let (bob, _pushes) = cluster.run(connected(&options));
+            let left_ms =
+                issued["expires_at_ms"].as_u64().unwrap().abs_diff(bob.connected().server_time_ms);
+            assert!(left_ms < 35_000, "{ahead_s} s ahead: {left_ms} ms");
+        }
+    }
+}
