@@ -16,6 +16,8 @@ use crate::links::{self, Weather};
 
 /// Clients, as somebody whom a node may not hear.
 const CLIENTS: u64 = 0;
+/// How long a node that has stopped at a fault may take to exit: it first gives clients and peers a few seconds to leave.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Who does not hear whom.
 type Cuts = BTreeMap<u64, BTreeSet<u64>>;
@@ -267,6 +269,7 @@ impl Fault {
             End::MustHaveEnded { alone } => {
                 for node in self.nodes {
                     if alone {
+                        await_exit(cluster, node).await;
                         cluster.must_have_ended(node);
                     }
                     cluster.hold_down(node).await?;
@@ -279,6 +282,14 @@ impl Fault {
             }
         }
         Ok(())
+    }
+}
+
+async fn await_exit(cluster: &Cluster, node: u64) {
+    let deadline = tokio::time::Instant::now() + EXIT_TIMEOUT;
+    while cluster.is_up(node) && tokio::time::Instant::now() < deadline {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        cluster.look_for_ends();
     }
 }
 
