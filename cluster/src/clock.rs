@@ -29,11 +29,12 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
-    /// Of a peer whose answer has just arrived. It read its clock at some moment of the round trip: of the times that it
-    /// may have now, this is the closest to this node's.
+    /// Of a peer whose answer has just arrived. It read its clock at some moment of the round trip. If this node's time is not
+    /// among those that it may have now, the earliest counts, so that nothing ends too soon.
     pub(crate) fn of(said_ms: u64, round_trip: Duration) -> Self {
-        let latest_ms = said_ms.saturating_add(millis(round_trip));
-        Self { at: Instant::now(), unix_ms: host::unix_ms().clamp(said_ms, latest_ms) }
+        let possible = said_ms..=said_ms.saturating_add(millis(round_trip));
+        let own_ms = Some(host::unix_ms()).filter(|own_ms| possible.contains(own_ms));
+        Self { at: Instant::now(), unix_ms: own_ms.unwrap_or(said_ms) }
     }
 
     fn now_ms(self) -> u64 {
@@ -145,6 +146,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_slow_answer_is_not_taken_for_skew() {
         host::simulate(NOW_MS);
-        assert_eq!(Reading::of(NOW_MS - 800, Duration::from_millis(900)).now_ms(), NOW_MS);
+        let read = |ago_ms| Reading::of(NOW_MS - ago_ms, Duration::from_millis(900)).now_ms();
+        assert_eq!([read(800), read(5_000)], [NOW_MS, NOW_MS - 5_000]);
     }
 }

@@ -22,7 +22,10 @@ impl World {
         let shown = self.nodes.iter().map(|node| {
             let own_ms = node.clock.unix_ms(self.now_ms);
             host::simulate(own_ms);
-            own_ms.max(node.running.as_ref().map_or(0, |running| running.cluster.unix_ms()))
+            let Some(running) = &node.running else { return own_ms };
+            // The cluster's time runs on by the node's monotonic clock, through a pause and through this turn.
+            let _monotonic = running.runtime.enter();
+            own_ms.max(running.cluster.unix_ms() + node.missed_ms + self.plan.tick_ms)
         });
         let latest_ms = shown.fold(self.clocks.latest_ms, u64::max);
         if latest_ms > self.clocks.recorded_ms + RECORD_EVERY_MS {

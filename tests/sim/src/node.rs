@@ -135,7 +135,7 @@ pub(crate) struct Node {
     /// Until when it stands still.
     pub(crate) paused_until: Option<u64>,
     /// Turns that it missed, in milliseconds.
-    missed_ms: u64,
+    pub(crate) missed_ms: u64,
     /// When it is started again.
     pub(crate) start_at: Option<u64>,
     /// Whether its disk was damaged so that it need not start.
