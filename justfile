@@ -169,16 +169,16 @@ fuzz TIME="60s" *TARGETS:
 # The benchmarks of the hot pieces, then every phase of `roost bench` against three nodes here.
 bench:
     cargo bench --locked -p roost-storage -p roost-protocol --bench store --bench log --bench frames
-    cargo build --release --locked --example measure --bin roost
-    target/release/examples/measure compare --rounds 1 --pull-seconds 2 --out target/bench.jsonl roost-3,roost-1
-    target/release/examples/measure report target/bench.jsonl
+    cargo build --release --locked -p roost -p roost-bench
+    target/release/measure compare --rounds 1 --pull-seconds 2 --out target/bench.jsonl roost-3,roost-1
+    target/release/measure report target/bench.jsonl
 
 # Deliveries, sends and large channels beside ejabberd, NATS JetStream and Redis, as tables (`docs/performance.md`).
 # Unpacks those into `target/peers`, which needs Debian and micromamba. `just compare --help` lists the options.
 compare *ARGS:
-    examples/measure/install-peers target/peers
-    cargo build --release --locked --example measure --bin roost
-    target/release/examples/measure targets {{ ARGS }}
+    bench/install-peers target/peers
+    cargo build --release --locked -p roost -p roost-bench
+    target/release/measure targets {{ ARGS }}
 
 # Search beside SQLite FTS5, at a million messages (`docs/search.md`). ARGS may name traces; `--help` lists the options.
 search-bench *ARGS:

@@ -22,7 +22,7 @@ struct Package {
     must_not_use: &'static [&'static str],
 }
 
-const PACKAGES: [Package; 20] = [
+const PACKAGES: [Package; 21] = [
     Package {
         name: "roost-storage",
         folder: "storage/",
@@ -189,6 +189,12 @@ const PACKAGES: [Package; 20] = [
             "roost-generator",
         ],
         must_not_use: &["quinn"],
+    },
+    Package {
+        name: "roost-bench",
+        folder: "bench/",
+        may_import: &["roost", "roost-protocol", "roost-tools"],
+        must_not_use: &[],
     },
     Package {
         name: "roost",

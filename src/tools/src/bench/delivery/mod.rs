@@ -1,6 +1,6 @@
 //! The delivery workload, independent of the server: devices that send, receive and acknowledge.
 //!
-//! `roost bench --phase deliver` runs it through the Rust client. `examples/measure` runs it against Roost and other
+//! `roost bench --phase deliver` runs it through the Rust client. `bench/` runs it against Roost and other
 //! systems, with a [`Device`] for each protocol. A [`Plan`] says who writes to whom, and [`run`] measures it.
 //!
 //! A delivery is a message's arrival at a user other than its sender. A run fails unless every message reaches each of

@@ -2,7 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -92,7 +92,7 @@ impl Roost {
 /// The program that was built with this one.
 pub(crate) fn beside_this_program() -> anyhow::Result<PathBuf> {
     let own = std::env::current_exe()?;
-    let target = own.parent().and_then(Path::parent).context("this program has no folder")?;
+    let target = own.parent().context("this program has no folder")?;
     Ok(target.join("roost"))
 }
 

@@ -1,18 +1,18 @@
 //! Measurements that take a while: Roost beside other systems, and its cost as work grows.
 //!
 //! ```sh
-//! cargo build --release && cargo build --release --example measure
-//! examples/measure/install-peers target/peers
-//! target/release/examples/measure targets
-//! target/release/examples/measure compare --out runs.jsonl
-//! target/release/examples/measure report runs.jsonl
-//! target/release/examples/measure sweep --out costs.jsonl
-//! target/release/examples/measure plot costs.jsonl target/costs
-//! target/release/examples/measure upkeep mend
-//! target/release/examples/measure connections
-//! target/release/examples/measure growth
-//! target/release/examples/measure lists
-//! target/release/examples/measure files
+//! cargo build --release -p roost -p roost-bench
+//! bench/install-peers target/peers
+//! target/release/measure targets
+//! target/release/measure compare --out runs.jsonl
+//! target/release/measure report runs.jsonl
+//! target/release/measure sweep --out costs.jsonl
+//! target/release/measure plot costs.jsonl target/costs
+//! target/release/measure upkeep mend
+//! target/release/measure connections
+//! target/release/measure growth
+//! target/release/measure lists
+//! target/release/measure files
 //! ```
 //!
 //! [`targets`] compares deliveries, sends and large channels with the [`peers`] and an earlier build, and prints tables.

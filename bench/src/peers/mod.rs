@@ -15,7 +15,7 @@ pub(crate) mod redis;
 /// Where the other systems are installed.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Peers {
-    /// The folder that `examples/measure/install-peers` filled; what it lacks is looked for on this system
+    /// The folder that `bench/install-peers` filled; what it lacks is looked for on this system
     #[arg(long, value_name = "DIR", default_value = "target/peers")]
     peers: PathBuf,
 }
@@ -31,7 +31,7 @@ impl Peers {
 
     fn missing(&self, name: &str) -> String {
         let folder = self.peers.display();
-        format!("{name} is not installed: run `examples/measure/install-peers {folder}`")
+        format!("{name} is not installed: run `bench/install-peers {folder}`")
     }
 }
 
