@@ -56,7 +56,7 @@ fn header(cluster: &Cluster, request: RequestBuilder, name: &str) -> Option<Stri
     Some(response.headers().get(name)?.to_str().ok()?.to_owned())
 }
 
-fn download(cluster: &Cluster, node: usize, id: &str) -> Option<Vec<u8>> {
+pub(crate) fn download(cluster: &Cluster, node: usize, id: &str) -> Option<Vec<u8>> {
     let request = request(cluster, node, Method::GET, &format!("/v1/files/{id}"));
     cluster
         .run(async { request.send().await?.error_for_status()?.bytes().await })

@@ -459,7 +459,8 @@ pub(crate) fn roost() -> Command {
     command(Path::new(env!("CARGO_BIN_EXE_roost")))
 }
 
-fn command(program: &Path) -> Command {
+/// The same for any build.
+pub(crate) fn command(program: &Path) -> Command {
     let mut command = Command::new(program);
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("ROOST_") {

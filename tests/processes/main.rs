@@ -38,5 +38,6 @@ mod providers;
 mod quick_start;
 mod upgrade;
 mod released_data;
+mod released_features;
 mod replay_chaos;
 mod full_size;

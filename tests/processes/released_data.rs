@@ -11,22 +11,23 @@ use tempfile::TempDir;
 use crate::harness::{Cluster, eventually, roost};
 use crate::programs::{restored, succeeds};
 
-const ENGINES: [&str; 2] = ["fjall", "sled"];
+const RELEASE: &str = "ffa86b3";
+pub(crate) const ENGINES: [&str; 2] = ["fjall", "sled"];
 /// Whom ann wrote to in the first backup, and how many messages.
 const CHECKPOINTED: [(&str, u64); 2] = [("bob", 60), ("cat", 480)];
 /// The same with what came after it.
 const ALL: [(&str, u64); 3] = [CHECKPOINTED[0], CHECKPOINTED[1], ("dan", 600)];
 
-fn unpack(engine: &str) -> TempDir {
+pub(crate) fn unpack(release: &str, engine: &str) -> TempDir {
     let folder = TempDir::new().unwrap();
     let archive =
-        format!("{}/tests/released/data/ffa86b3-{engine}.tar.gz", env!("CARGO_MANIFEST_DIR"));
+        format!("{}/tests/released/data/{release}-{engine}.tar.gz", env!("CARGO_MANIFEST_DIR"));
     succeeds(Command::new("tar").args(["-xzf", &archive, "-C"]).arg(folder.path()));
     folder
 }
 
 /// Starts today's build on these data folders.
-fn start_on(folders: &[&Path]) -> Cluster {
+pub(crate) fn start_on(folders: &[&Path]) -> Cluster {
     let cluster = Cluster::stopped(folders.len(), &[]);
     for (node, folder) in folders.iter().enumerate() {
         fs::rename(folder, cluster.data(node)).unwrap();
@@ -35,7 +36,7 @@ fn start_on(folders: &[&Path]) -> Cluster {
 }
 
 /// The messages in a user's queue, as one node has them.
-fn messages(cluster: &Cluster, node: usize, user: &str) -> Vec<Value> {
+pub(crate) fn messages(cluster: &Cluster, node: usize, user: &str) -> Vec<Value> {
     let (mut after, mut all) = (json!(0), Vec::new());
     loop {
         let path = format!("/v1/users/{user}/queue?after={after}");
@@ -75,7 +76,7 @@ fn assert_whole(cluster: &Cluster, sent: &[(&str, u64)]) {
 }
 
 /// Has every node write a checkpoint, and start from it.
-fn restart_all(cluster: &mut Cluster) {
+pub(crate) fn restart_all(cluster: &mut Cluster) {
     (0..cluster.len()).for_each(|node| cluster.stop(node));
     (0..cluster.len()).for_each(|node| cluster.restart(node));
     (0..cluster.len()).for_each(|node| cluster.await_ready(node));
@@ -84,7 +85,7 @@ fn restart_all(cluster: &mut Cluster) {
 #[test]
 fn oversized_segments_are_read_and_the_reaction_in_the_log_is_applied() {
     for engine in ENGINES {
-        let mut cluster = start_on(&[&unpack(engine).path().join("node")]);
+        let mut cluster = start_on(&[&unpack(RELEASE, engine).path().join("node")]);
         let reactions = |cluster: &Cluster| messages(cluster, 0, "bob")[0]["reactions"].clone();
         assert_whole(&cluster, &ALL);
         assert_eq!(reactions(&cluster), json!([{ "text": "yes", "count": 1 }]), "{engine}");
@@ -97,7 +98,7 @@ fn oversized_segments_are_read_and_the_reaction_in_the_log_is_applied() {
 #[test]
 fn three_nodes_that_stopped_at_a_checkpoint_start_again_with_nothing_lost() {
     for engine in ENGINES {
-        let stored = unpack(engine);
+        let stored = unpack(RELEASE, engine);
         let folders = [1, 2, 3].map(|node| stored.path().join(format!("stopped/node-{node}")));
         let mut cluster = start_on(&folders.each_ref().map(|folder| folder.as_path()));
         assert_whole(&cluster, &[("bob", 600)]);
@@ -109,7 +110,7 @@ fn three_nodes_that_stopped_at_a_checkpoint_start_again_with_nothing_lost() {
 #[test]
 fn a_backup_with_oversized_segments_is_restored_alone_and_with_the_log_after_it() {
     for engine in ENGINES {
-        let stored = unpack(engine);
+        let stored = unpack(RELEASE, engine);
         let backups = stored.path().join("backups");
         let files: Vec<_> = fs::read_dir(&backups).unwrap().map(|it| it.unwrap().path()).collect();
         assert_eq!(files.len(), 2, "a backup, and a part of the log");

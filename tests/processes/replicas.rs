@@ -1,6 +1,7 @@
 //! Replicas, as `docs/operations/replicas.md` has an operator use them.
 
 use std::fs;
+use std::path::Path;
 
 use roost_client::protocol::request::SendMessage;
 use roost_client::protocol::{ErrorCode, Operation, Push, Target};
@@ -8,7 +9,7 @@ use roost_client::{Calls as _, Connection};
 use serde_json::Value;
 
 use crate::harness::{
-    Cluster, Sender, body_of, connected, eventually, roost, said, within_deadline,
+    Cluster, Sender, body_of, command, connected, eventually, roost, said, within_deadline,
 };
 
 /// What a command printed that must succeed.
@@ -20,16 +21,26 @@ fn run(cluster: &Cluster, command: &str) -> String {
 
 /// Has a new machine join with the invitation that a command prints; gives its place.
 fn join(cluster: &mut Cluster, invite: &str, flags: &[&str]) -> usize {
+    join_program(cluster, None, invite, flags)
+}
+
+/// The same with another build.
+pub(crate) fn join_program(
+    cluster: &mut Cluster,
+    program: Option<&Path>,
+    invite: &str,
+    flags: &[&str],
+) -> usize {
     let printed = run(cluster, invite);
     let invitation = printed.split_whitespace().skip_while(|word| *word != "join").nth(1).unwrap();
     let node = cluster.add_stopped();
-    let mut command = roost();
+    let mut command = program.map_or_else(roost, command);
     command.args(["join", invitation, "--no-start", "--data"]).arg(cluster.data(node)).args(flags);
     command.arg(format!("--listen={}", cluster.address(node)));
     let output = command.arg(format!("--peer-listen={}", cluster.peer_address(node))).output();
     let output = output.unwrap();
     assert!(output.status.success(), "{}", said(&output));
-    cluster.restart(node);
+    cluster.restart_program(node, program);
     cluster.await_ready(node);
     eventually("it has joined", || {
         let joined = fs::read_to_string(cluster.data(node).join("joined.toml")).unwrap();
@@ -39,7 +50,7 @@ fn join(cluster: &mut Cluster, invite: &str, flags: &[&str]) -> usize {
 }
 
 /// Waits until a node knows exactly these voters and replicas.
-fn await_roles(cluster: &Cluster, node: usize, voters: &[u64], replicas: &[u64]) {
+pub(crate) fn await_roles(cluster: &Cluster, node: usize, voters: &[u64], replicas: &[u64]) {
     eventually(&format!("voters {voters:?} and replicas {replicas:?}"), || {
         let status = cluster.status(node)?;
         let nodes = status["nodes"].as_object()?;

@@ -1,6 +1,7 @@
 //! A release beside today's build: nodes are upgraded one after the other while people talk, and go back as long
 //! as one of the others is old.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -8,9 +9,14 @@ use std::time::{Duration, Instant};
 
 use roost_client::Calls as _;
 use roost_storage::store::NEWEST_RULES;
-use serde_json::Value;
+use serde_json::{Value, json};
+use tokio::runtime::Runtime;
 
+use crate::files::content;
 use crate::harness::{Cluster, DEADLINE, Ends, Sender, body_of, connected, eventually, said};
+use crate::programs::succeeds;
+use crate::released_data::messages;
+use crate::replicas::{await_roles, join_program};
 
 /// How long `upgrade check` is asked again with one node upgraded.
 const OPERATOR_TAKES: Duration = Duration::from_secs(7);
@@ -49,6 +55,13 @@ fn exchange(cluster: &mut Cluster, node: usize, program: Option<&Path>, sent: &A
     cluster.await_ready(node);
 }
 
+fn await_newest_version(cluster: &Cluster) {
+    eventually("the newest state machine version is active everywhere", || {
+        let is_active = |node| cluster.status(node).is_some_and(|it| it["rules"] == NEWEST_RULES);
+        (0..cluster.len()).all(is_active).then_some(())
+    });
+}
+
 /// All that bob got, as one node has it.
 async fn bobs_messages(options: &roost_client::ConnectOptions) -> Vec<String> {
     let (bob, _pushes) = connected(options).await;
@@ -70,7 +83,7 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
     let mut cluster = Cluster::start_program(Some(&old), 3, &[]);
     let mut alice = Sender::new(&cluster, "alice");
     let (goes_on, sent) = (AtomicBool::new(true), AtomicUsize::new(0));
-    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let runtime = Runtime::new().unwrap();
     let mut times = Vec::new();
     std::thread::scope(|scope| {
         let talk = scope.spawn(|| {
@@ -102,11 +115,7 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
         let advice = await_next(&cluster);
         assert!(advice.contains(&format!("Next is node {}", leader + 1)), "{advice}");
         exchange(&mut cluster, leader, None, &sent);
-        eventually("newer rules are in force everywhere", || {
-            let in_force =
-                |node| cluster.status(node).is_some_and(|it| it["rules"] == NEWEST_RULES);
-            (0..3).all(in_force).then_some(())
-        });
+        await_newest_version(&cluster);
         let advice = await_next(&cluster);
         assert!(advice.contains("can no longer join"), "{advice}");
         drop(ends);
@@ -136,4 +145,130 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
     cluster.restart_program(0, None);
     cluster.await_ready(0);
     assert_eq!(cluster.status(0).unwrap()["alarm"], Value::Null);
+}
+
+/// A backend that uses all nodes in turn, and retries at the next one.
+struct Backend {
+    nodes: Vec<SocketAddr>,
+    token: String,
+    http: reqwest::Client,
+    runtime: Runtime,
+}
+
+impl Backend {
+    fn new(cluster: &Cluster) -> Self {
+        Self {
+            nodes: (0..cluster.len()).map(|node| cluster.address(node)).collect(),
+            token: cluster.token(&["shop", "--backend"]),
+            http: reqwest::Client::builder().timeout(DEADLINE / 3).build().unwrap(),
+            runtime: Runtime::new().unwrap(),
+        }
+    }
+
+    fn post(&mut self, path: &str, body: &[u8]) -> Value {
+        eventually(path, || {
+            self.nodes.rotate_left(1);
+            let request = self.http.post(format!("http://{}{path}", self.nodes[0]));
+            let request =
+                request.bearer_auth(&self.token).header("content-type", "application/json");
+            let response = async { request.body(body.to_vec()).send().await?.json().await };
+            let response: Value = self.runtime.block_on(response).ok()?;
+            assert_ne!(response["error"]["retry"], false, "{path}: {response}");
+            response["error"].is_null().then_some(response)
+        })
+    }
+
+    fn download(&self, node: SocketAddr, id: &str) -> Vec<u8> {
+        let request =
+            self.http.get(format!("http://{node}/v1/files/{id}")).bearer_auth(&self.token);
+        let bytes = async { request.send().await?.error_for_status()?.bytes().await };
+        self.runtime.block_on(bytes).unwrap().into()
+    }
+
+    fn act(&mut self, user: &str, request: &Value) -> Value {
+        self.post(&format!("/v1/users/{user}/requests"), request.to_string().as_bytes())
+    }
+
+    /// Uploads a file, and sends it in the thread of a group's first message.
+    fn send_file(&mut self, group: &Value, number: usize) {
+        let id = number.to_string();
+        let uploaded = self.post(&format!("/v1/files?user=alice&client_id={id}"), &file(number));
+        let files = [&uploaded["file"]["id"]];
+        let send = json!({ "conversation": group, "client_id": id, "thread": 1, "files": files });
+        self.act("alice", &json!({ "send": send }));
+        // The next upload goes to another node, also with an even number of nodes.
+        self.nodes.rotate_right(1);
+    }
+}
+
+/// Every fifth file has two parts.
+fn file(number: usize) -> Vec<u8> {
+    content(number + if number.is_multiple_of(5) { (1 << 20) + 1 } else { 1_000 })
+}
+
+#[test]
+#[ignore = "needs the program of 40f098e or a later release, which ROOST_RELEASED names"]
+fn voters_and_a_replica_are_upgraded_under_uploads() {
+    let old = released();
+    let mut cluster = Cluster::start_program(Some(&old), 3, &[]);
+    let mut backend = Backend::new(&cluster);
+    // The builds would store this group differently if either had the simulation's small thresholds.
+    let create =
+        json!({ "kind": "group", "client_id": "g", "members": ["bob", "cat", "dan", "eve"] });
+    let group =
+        backend.act("alice", &json!({ "create_conversation": create }))["conversation"].take();
+    let first = json!({ "conversation": group, "client_id": "first", "body": "files" });
+    backend.act("alice", &json!({ "send": first }));
+    // Retried until the release has activated its own version, which replicas need too.
+    backend.act("bob", &json!({ "report": { "user": "eve", "reason": "spam" } }));
+    let replica = join_program(&mut cluster, Some(&old), "node invite", &["--replica"]);
+    backend.nodes.push(cluster.address(replica));
+
+    let (goes_on, sent) = (AtomicBool::new(true), AtomicUsize::new(0));
+    let mut under_uploads = |steps: &mut dyn FnMut()| {
+        goes_on.store(true, Ordering::Relaxed);
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                while goes_on.load(Ordering::Relaxed) {
+                    backend.send_file(&group, sent.load(Ordering::Relaxed));
+                    sent.fetch_add(1, Ordering::Relaxed);
+                }
+            });
+            let _ends = Ends(&goes_on);
+            steps();
+        });
+    };
+    let leader = cluster.leader();
+    let [one, other] = [1, 2].map(|step| (leader + step) % 3);
+    let back = Some(old.as_path());
+    let steps = [(replica, None), (one, None), (replica, back), (replica, None), (other, None)];
+    under_uploads(&mut || {
+        for (node, program) in steps {
+            exchange(&mut cluster, node, program, &sent);
+            await_next(&cluster);
+        }
+    });
+    cluster.await_equal_states();
+    under_uploads(&mut || {
+        exchange(&mut cluster, leader, None, &sent);
+        await_newest_version(&cluster);
+    });
+
+    cluster.await_equal_states();
+    await_roles(&cluster, replica, &[1, 2, 3], &[4]);
+    let sent = sent.into_inner();
+    for node in 0..cluster.len() {
+        let messages = messages(&cluster, node, "bob");
+        assert_eq!(messages.len(), 1 + sent);
+        assert_eq!(messages[0]["reply_count"], sent);
+        for (number, message) in messages[1..].iter().enumerate() {
+            let found = backend
+                .download(cluster.address(node), message["files"][0]["id"].as_str().unwrap());
+            assert!(found == file(number), "file {number} at node {}", node + 1);
+        }
+        let (_, open) = cluster.ask(node, "GET", "/v1/reports", &Value::Null).unwrap();
+        assert_eq!(open["reports"][0]["reason"], "spam");
+    }
+    succeeds(&mut cluster.command("check"));
+    println!("{sent} files");
 }

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import { appendFileSync } from 'node:fs'
 import { after, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Calls } from '../src/calls.js'
@@ -249,32 +250,36 @@ test('a database connection that the browser closes is opened again, and removed
   await shows(page, 'jon', ['before', 'after the event', 'without one'])
 })
 
-test('the history and outbox that release ffa86b3 stored show without a network, and go on', async (test) => {
-  const context = await person(test)
-  const archive = fileURLToPath(new URL('../../../tests/released/roost-ffa86b3.tar.xz', import.meta.url))
-  execFileSync('tar', ['-xf', archive, '-C', cluster.folder, 'sdk/js/src'])
-  await context.route('**/src/*.js', (route, request) =>
-    route.fulfill({ path: `${cluster.folder}/sdk/js${new URL(request.url()).pathname}` }),
-  )
-  const old = await open(context, 'olga')
-  assert.equal(await old.evaluate("'files' in roost"), false)
-  await send(old, 'pete', ['one'])
-  await shows(old, 'pete', ['one'])
-  network.cut()
-  test.after(() => network.mend())
-  await old.evaluate("void roost.send({ to: 'pete', body: 'two', reply_to: 1 })")
-  await until('it is in the outbox', async () => (await shown(old, 'pete')).length === 2)
-  await old.close()
-  await context.unrouteAll()
-  await cluster.act('pete', 'send', { to: 'olga', body: 'meanwhile' })
+for (const release of ['ffa86b3', '40f098e']) {
+  test(`the history and outbox that release ${release} stored show without a network, and go on`, async (test) => {
+    const [olga, pete] = [`olga-${release}`, `pete-${release}`]
+    const context = await person(test)
+    const archive = fileURLToPath(new URL(`../../../tests/released/roost-${release}.tar.xz`, import.meta.url))
+    execFileSync('tar', ['-xf', archive, '-C', cluster.folder, 'sdk/js/src'])
+    appendFileSync(`${cluster.folder}/sdk/js/src/index.js`, `globalThis.release = '${release}'`)
+    await context.route('**/src/*.js', (route, request) =>
+      route.fulfill({ path: `${cluster.folder}/sdk/js${new URL(request.url()).pathname}` }),
+    )
+    const old = await open(context, olga)
+    assert.equal(await old.evaluate('globalThis.release'), release)
+    await send(old, pete, ['one'])
+    await shows(old, pete, ['one'])
+    network.cut()
+    test.after(() => network.mend())
+    await old.evaluate(`void roost.send({ to: '${pete}', body: 'two', reply_to: 1 })`)
+    await until('it is in the outbox', async () => (await shown(old, pete)).length === 2)
+    await old.close()
+    await context.unrouteAll()
+    await cluster.act(pete, 'send', { to: olga, body: 'meanwhile' })
 
-  const page = await open(context, 'olga')
-  assert.equal(await page.evaluate("'files' in roost"), true)
-  await until('what was stored', async () => (await shown(page, 'pete')).join() === 'one,two …')
-  network.mend()
-  await shows(page, 'pete', ['one', 'meanwhile', 'two'])
-  assert.equal((await cluster.call('GET', '/v1/users/olga/devices')).devices.length, 1)
-})
+    const page = await open(context, olga)
+    assert.equal(await page.evaluate('globalThis.release'), undefined)
+    await until('what was stored', async () => (await shown(page, pete)).join() === 'one,two …')
+    network.mend()
+    await shows(page, pete, ['one', 'meanwhile', 'two'])
+    assert.equal((await cluster.call('GET', `/v1/users/${olga}/devices`)).devices.length, 1)
+  })
+}
 
 const MANY = ALL ? 50_000 : 2_000
 test(`${MANY} messages arrive in order, and are all there without a network`, async (test) => {
