@@ -79,6 +79,10 @@ buckets:
 as-root:
     cargo test --workspace --locked --test cli -- --ignored owner
 
+# Nodes whose clocks are wrong. Needs Debian's `libfaketime`.
+clocks:
+    cargo test --workspace --locked --test processes -- --ignored clocks
+
 # The alert rules, and that each fires where it should. Needs Debian's `prometheus`, for its `promtool`.
 alerts:
     promtool check rules monitoring/alerts.yml
