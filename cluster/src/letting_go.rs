@@ -103,7 +103,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
         step: |view, sweep, now_ms| sweep.step(view, now_ms),
         has_ended: |sweep| sweep.has_ended,
     };
-    host::spawn(eviction::run(node()));
+    host::spawn(host::job(eviction::run(node())));
     host::spawn(run(node(), evicted));
     let unindexed = Search {
         every: expire_every.min(ERASE_EVERY),

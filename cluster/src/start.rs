@@ -327,7 +327,7 @@ impl Cluster {
             host::spawn(clock::follow_leaders(node()));
             host::spawn(runs::keep(node(), runs));
             host::spawn(scrub::run(node()));
-            host::spawn(files::fill::run(node()));
+            host::spawn(host::job(files::fill::run(node())));
             host::spawn(removal::watch(node()));
             host::spawn(news::leaders(node()));
             host::spawn(latency::run(node()));

@@ -78,6 +78,8 @@ async fn on_thread(work: Box<dyn FnOnce() -> Anything + Send>) -> io::Result<Any
     if is_simulated() {
         return Ok(work());
     }
+    let is_job = background::is_job();
+    let work = move || if is_job { background::as_job(work) } else { work() };
     tokio::task::spawn_blocking(work).await.map_err(io::Error::other)
 }
 
@@ -100,6 +102,12 @@ where
 /// Starts a task of which there are few. Boxed, all of them are one kind of task, which is compiled once.
 pub fn spawn(task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
     spawn_boxed(Box::pin(task))
+}
+
+/// Marks a task that runs by the clock as a [background job](background::is_job), with the work that it runs [`apart`].
+pub fn job<T>(task: impl Future<Output = T>) -> impl Future<Output = T> {
+    let mut task = Box::pin(task);
+    std::future::poll_fn(move |cx| background::as_job(|| task.as_mut().poll(cx)))
 }
 
 fn spawn_boxed(task: BoxFuture<'static, ()>) -> JoinHandle<()> {

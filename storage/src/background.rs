@@ -26,6 +26,27 @@ const PIECES: u32 = 16;
 
 thread_local! {
     static IN_BACKGROUND: Cell<bool> = const { Cell::new(false) };
+    static IN_JOB: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Whether this thread now works for a background job, not for a request.
+pub fn is_job() -> bool {
+    IN_BACKGROUND.get() || IN_JOB.get()
+}
+
+/// Runs a step of a background job on this thread, at its usual priority.
+pub fn as_job<T>(step: impl FnOnce() -> T) -> T {
+    /// Restores the mark, also after a panic.
+    struct Restore(bool);
+
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            IN_JOB.set(self.0);
+        }
+    }
+
+    let _restore = Restore(IN_JOB.replace(true));
+    step()
 }
 
 /// Runs work on a thread of lower priority and waits for it. Threads that the work starts have that

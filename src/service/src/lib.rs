@@ -170,15 +170,15 @@ impl Service {
         let trusted = Vec::new();
         let in_use =
             authority::InUse { certificate, trusted, https: Arc::clone(&https), on_renewal };
-        host::spawn(authority::follow(Arc::clone(&service), in_use));
-        host::spawn(settings::follow(Arc::clone(&service)));
-        host::spawn(search::follow(Arc::clone(&service)));
+        host::spawn(host::job(authority::follow(Arc::clone(&service), in_use)));
+        host::spawn(host::job(settings::follow(Arc::clone(&service))));
+        host::spawn(host::job(search::follow(Arc::clone(&service))));
         host::spawn(providers::follow(Arc::clone(&service)));
-        host::spawn(acme::follow(Arc::clone(&service), https));
-        host::spawn(backups::follow(Arc::clone(&service)));
+        host::spawn(host::job(acme::follow(Arc::clone(&service), https)));
+        host::spawn(host::job(backups::follow(Arc::clone(&service))));
         host::spawn(webhooks::run(Arc::clone(&service), client));
-        host::spawn(events::senders::run(Arc::clone(&service)));
-        host::spawn(wechat::replies::run(Arc::clone(&service)));
+        host::spawn(host::job(events::senders::run(Arc::clone(&service))));
+        host::spawn(host::job(wechat::replies::run(Arc::clone(&service))));
         host::spawn(presence::run(Arc::clone(&service)));
         Ok(service)
     }
@@ -242,8 +242,8 @@ impl Service {
                 () = waking.hub.run_waves() => {}
                 () = signals::subscribers::run(&waking) => {}
                 () = signals::profiles::run(&waking) => {}
-                () = signals::last_seen::run(&waking) => {}
-                () = signals::live::streaming::run(&waking) => {}
+                () = host::job(signals::last_seen::run(&waking)) => {}
+                () = host::job(signals::live::streaming::run(&waking)) => {}
             }
         });
         service

@@ -148,6 +148,8 @@ pub struct Store {
     summaries: Summaries,
     /// Records that entries and queries have read.
     records_read: AtomicU64,
+    /// What the queries of background jobs have read, which `records_read` leaves out.
+    records_read_by_jobs: AtomicU64,
     /// Bytes that checkpoints took out of the cold tier since its engine last made room.
     let_go: AtomicU64,
     /// Those among them that its engine gives back right now.
@@ -189,6 +191,7 @@ impl Store {
             segments: Mutex::new(SegmentCache::within(options.segment_cache_bytes)),
             summaries: Summaries::with_room(options.summary_bytes()),
             records_read: AtomicU64::new(0),
+            records_read_by_jobs: AtomicU64::new(0),
             let_go: AtomicU64::new(0),
             reclaiming: AtomicU64::new(0),
             reports_messages: AtomicBool::new(false),
@@ -460,7 +463,9 @@ impl Store {
 
     fn behind<'a>(&'a self, gate: RwLockReadGuard<'a, ()>) -> View<'a> {
         let Self { hot, recent, cold, segments, summaries, records_read, .. } = self;
-        let read = query::ReadCount::of(records_read);
+        let is_job = crate::background::is_job();
+        let read =
+            query::ReadCount::of(if is_job { &self.records_read_by_jobs } else { records_read });
         View { _gate: gate, hot, recent, cold, segments, summaries, read }
     }
 

@@ -28,6 +28,11 @@ impl Store {
 
     /// How many records entries and queries have read since the store was opened, from memory or from disk.
     pub fn records_read(&self) -> u64 {
+        self.records_read_in_foreground() + self.records_read_by_jobs.load(Ordering::Relaxed)
+    }
+
+    /// The same without the queries of [background jobs](crate::background::is_job).
+    pub fn records_read_in_foreground(&self) -> u64 {
         self.records_read.load(Ordering::Relaxed)
     }
 

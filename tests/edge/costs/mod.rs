@@ -5,8 +5,8 @@
 //! ten times as much in one [`Dimension`]. Each request is measured at all of them, before and after a checkpoint.
 //!
 //! The first request after a start builds a summary, and may read everything once (`docs/decisions/0009-summaries.md`).
-//! That one does not count. What counts is a request right after a change, and its repetition. Background jobs read records
-//! too, so a request whose costs differ is measured again, and the least cost counts.
+//! That one does not count. What counts is a request right after a change, and its repetition. Queries of background jobs are
+//! not counted. Their rare log entries are, so a request whose costs differ is measured again, and the least cost counts.
 
 mod case;
 mod data;
@@ -22,7 +22,7 @@ use self::case::{Case, Dimension, Request};
 use self::operations::{SHARED_POLICIES, of_operation, of_policy};
 use self::world::{Cost, World};
 use crate::described::fits;
-use crate::support::TestNode;
+use crate::support::{TestNode, eventually};
 
 /// Measurements of a request whose costs differ.
 const MOST_ROUNDS: usize = 8;
@@ -88,7 +88,7 @@ impl Row<'_> {
         self.growth().filter(|(dimension, _)| !self.subject.may_grow_with(*dimension))
     }
 
-    /// Whether the costs that should be equal are. If not, a background job may have run at either size.
+    /// Whether the costs that should be equal are. If not, another entry may have been applied at either size.
     fn is_even(&self) -> bool {
         let tolerance = self.subject.tolerance();
         self.undeclared().flat_map(|(_, growth)| growth).all(|by| by.abs() <= tolerance)
@@ -210,5 +210,19 @@ async fn the_metrics_count_the_records_read() {
     let before = store.records_read();
     let shown = node.metric("roost_records_read_total").await as u64;
     assert!(0 < before && (before..=store.records_read()).contains(&shown), "{before}, {shown}");
+    node.node.shutdown().await;
+}
+
+/// Otherwise the cost of a long request, such as an export, would depend on the machine's speed.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_an_idle_node_reads_counts_for_no_request() {
+    let node = TestNode::start().await;
+    let store = node.node.cluster().store();
+    eventually("jobs read for two seconds, and none of it counts", async || {
+        let (all, counted) = (store.records_read(), store.records_read_in_foreground());
+        tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+        store.records_read() > all && store.records_read_in_foreground() == counted
+    })
+    .await;
     node.node.shutdown().await;
 }

@@ -101,7 +101,7 @@ impl World {
     }
 
     fn records_read(&self) -> u64 {
-        self.node.node.cluster().store().records_read()
+        self.node.node.cluster().store().records_read_in_foreground()
     }
 
     pub(super) async fn checkpoint(&self) {
