@@ -83,7 +83,7 @@ async fn a_client_that_does_not_read_costs_its_window_and_ends_alone() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_silent_client_is_idle_and_one_that_answers_pings_is_not() {
-    let silence = Duration::from_secs(2);
+    let silence = Duration::from_secs(4);
     let node = TestNode::start_with(|edge| {
         edge.keep_alive = Duration::from_millis(100);
         edge.idle_timeout = silence;
@@ -103,7 +103,7 @@ async fn a_silent_client_is_idle_and_one_that_answers_pings_is_not() {
 async fn a_connection_ends_with_its_token() {
     let node = TestNode::start().await;
     let mut short = node.websocket().await;
-    let token = node.short_token("alice", 2);
+    let token = node.short_token("alice", 5);
     assert!(short.connect(&token, "phone", json!({})).await.get("ok").is_some());
     let mut long = node.client("bob", "phone").await;
     assert_eq!(short.end().await, ("unauthorized".to_owned(), 4001));

@@ -1,25 +1,30 @@
 //! What clients are told while their node takes in a snapshot.
 
 use std::fs;
-use std::sync::mpsc;
+use std::path::Path;
+use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::Instant;
 
+use axum::body::Bytes;
+use roost::auth::Auth;
+use roost::edge::{EdgeOptions, Hub, LocalEdge};
 use roost_cluster::Observer as _;
-use serde_json::json;
+use roost_protocol::Encoding;
+use serde_json::{Value, json};
+use tokio::sync::mpsc::{Receiver, Sender, channel};
+use tokio::time::timeout;
 
+use crate::concurrent::own_token;
 use crate::support::{PATIENCE, TestNode, bodies, code};
 
-#[tokio::test(flavor = "multi_thread")]
-async fn reads_are_refused_at_once_while_a_snapshot_is_installed() {
-    let node = TestNode::start().await;
-    let mut alice = node.client("alice", "app").await;
-    let said = json!({ "to": "bob", "client_id": "1", "body": "before" });
-    let sent = alice.ask(2, "send", said).await;
-    let conversation = sent["ok"]["conversation"].as_str().unwrap().to_owned();
-
-    // The node's own state, which the log goes on from.
+/// Begins to install a node's own state, and returns what lets that finish.
+///
+/// `None` if the node applied an entry of its own after the export. It is then of no further use: its store is behind its
+/// log, which no real snapshot causes, and the next entry stops it.
+fn begin_install(node: &TestNode) -> Option<impl FnOnce() + use<>> {
     let store = node.node.cluster().store().clone();
+    store.checkpoint().unwrap();
     let snapshot = store.export_snapshot().unwrap();
     let received = store.incoming_snapshot_path();
     fs::copy(node.data().join(&snapshot.path), node.data().join(&received)).unwrap();
@@ -43,6 +48,34 @@ async fn reads_are_refused_at_once_while_a_snapshot_is_installed() {
         assert!(Instant::now() < deadline, "the install does not begin");
         thread::yield_now();
     }
+    let finish = move || {
+        go_on.send(()).unwrap();
+        query.join().unwrap().unwrap();
+        install.join().unwrap().unwrap();
+    };
+    if store.applied_state().applied == snapshot.state.applied {
+        return Some(finish);
+    }
+    finish();
+    None
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reads_are_refused_at_once_while_a_snapshot_is_installed() {
+    let deadline = Instant::now() + 3 * PATIENCE;
+    let (node, mut alice, sent, finish) = loop {
+        let node = TestNode::start().await;
+        // A new node publishes its keys in entries of its own.
+        own_token(&node).await;
+        let mut alice = node.client("alice", "app").await;
+        let said = json!({ "to": "bob", "client_id": "1", "body": "before" });
+        let sent = alice.ask(2, "send", said).await;
+        if let Some(finish) = begin_install(&node) {
+            break (node, alice, sent, finish);
+        }
+        assert!(Instant::now() < deadline, "the node never rests");
+    };
+    let conversation = sent["ok"]["conversation"].as_str().unwrap().to_owned();
 
     let admin = node.admin();
     for path in [
@@ -71,9 +104,7 @@ async fn reads_are_refused_at_once_while_a_snapshot_is_installed() {
         assert_eq!(node.http("GET", path, Some(&admin), None).await.0, status, "{path}");
     }
 
-    go_on.send(()).unwrap();
-    query.join().unwrap().unwrap();
-    install.join().unwrap().unwrap();
+    finish();
     for (id, (operation, fields)) in (20..).zip(&reads) {
         let answer = alice.ask(id, operation, fields.clone()).await;
         assert!(answer.get("ok").is_some(), "{answer}");
@@ -82,17 +113,64 @@ async fn reads_are_refused_at_once_while_a_snapshot_is_installed() {
     assert_eq!(bodies(page["items"].as_array().unwrap()), ["before"]);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_device_that_the_installed_state_does_not_have_is_disconnected() {
+/// Sessions on a node's store that are told of no entry. To them, every change arrives as it does in a snapshot.
+fn unobserved(node: &TestNode) -> (LocalEdge, Arc<Hub>) {
+    let auth = Auth::load(&node.keys.token, &[] as &[&Path], &[] as &[&Path]).unwrap();
+    let (hub, options) = (Hub::new(), EdgeOptions::on(node.address()));
+    (LocalEdge::new(node.node.cluster().clone(), Arc::clone(&hub), auth, options), hub)
+}
+
+/// A client of such a session.
+struct Device(Sender<Bytes>, Receiver<Bytes>);
+
+impl Device {
+    async fn connect(edge: &LocalEdge, token: &str, id: &str) -> Self {
+        let ((requests, from_client), (to_client, frames)) = (channel(8), channel(8));
+        let edge = edge.clone();
+        tokio::spawn(async move { edge.carry(Encoding::Json, from_client, to_client).await });
+        let mut device = Self(requests, frames);
+        device
+            .ask("connect", json!({ "token": token, "device": { "id": id, "kind": "app" } }))
+            .await;
+        device
+    }
+
+    async fn ask(&mut self, operation: &str, fields: Value) {
+        self.0.send(json!({ "id": 1, operation: fields }).to_string().into()).await.unwrap();
+        let answer = self.next().await;
+        assert!(answer["ok"].is_object(), "{answer}");
+    }
+
+    async fn next(&mut self) -> Value {
+        loop {
+            let frame = timeout(PATIENCE, self.1.recv()).await.unwrap().unwrap();
+            if !frame.is_empty() {
+                return serde_json::from_slice(&frame).unwrap();
+            }
+        }
+    }
+}
+
+/// Makes a change that ends the connection of Alice's phone, but not that of `other`'s laptop.
+async fn ends_with_the_install(method: &str, path: &str, other: &str) {
     let node = TestNode::start().await;
-    let mut laptop = node.client("alice", "laptop").await;
-    let store = node.node.cluster().store().clone();
-    let snapshot = store.export_snapshot().unwrap();
-    let received = store.incoming_snapshot_path();
-    fs::copy(node.data().join(&snapshot.path), node.data().join(&received)).unwrap();
-    let mut phone = node.client("alice", "phone").await;
-    store.import_snapshot(&received).unwrap();
-    node.node.hub().state_replaced();
-    assert_eq!(phone.end().await, ("unauthorized".to_owned(), 4001));
-    assert!(laptop.ask(2, "ping", json!({})).await.get("ok").is_some());
+    let (edge, hub) = unobserved(&node);
+    let mut phone = Device::connect(&edge, &node.token("alice"), "phone").await;
+    let mut laptop = Device::connect(&edge, &node.token(other), "laptop").await;
+    node.administer(method, path, None).await;
+    phone.ask("ping", json!({})).await;
+    hub.state_replaced();
+    assert_eq!(phone.next().await["closing"]["code"], "unauthorized");
+    laptop.ask("ping", json!({})).await;
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_device_that_the_installed_state_does_not_have_is_disconnected() {
+    ends_with_the_install("DELETE", "/v1/users/alice/devices/phone", "alice").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_suspension_that_arrives_in_a_snapshot_ends_the_connection() {
+    ends_with_the_install("PUT", "/v1/users/alice/suspension", "bob").await;
 }

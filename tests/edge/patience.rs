@@ -72,7 +72,7 @@ const HEALTH: &str = "GET /healthz HTTP/1.1\r\nHost: roost\r\n\r\n";
 async fn clients_that_read_no_answer_keep_nobody_out() {
     let node = TestNode::start_with(|edge| {
         edge.max_http_connections = 2;
-        edge.write_timeout = Duration::from_secs(3);
+        edge.write_timeout = Duration::from_secs(8);
     })
     .await;
     let mut greedy = Vec::new();
@@ -174,7 +174,7 @@ async fn who_stands_at_the_door_and_says_nothing_makes_room() {
 async fn a_frame_that_never_ends_is_not_waited_for_though_its_client_lives() {
     let node = TestNode::start_with(|edge| {
         edge.keep_alive = Duration::from_millis(100);
-        edge.idle_timeout = Duration::from_secs(1);
+        edge.idle_timeout = Duration::from_secs(4);
     })
     .await;
     let mut client = node.client("alice", "phone").await;

@@ -1,8 +1,5 @@
 //! Devices and users that are signed out, and users that are suspended.
 
-use std::fs;
-
-use roost_cluster::Observer as _;
 use serde_json::json;
 
 use crate::bots::{ask, upgraded};
@@ -71,21 +68,4 @@ async fn a_suspended_user_writes_nothing_at_a_node_that_lags() {
     assert_eq!(node.administer("DELETE", path, None).await["suspended"], false);
     let mut phone = connect(lagging, &token, "phone").await.unwrap();
     assert_eq!(bodies(&phone.items(1).await), ["kept"]);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_suspension_that_arrives_in_a_snapshot_ends_the_connection() {
-    let node = TestNode::start().await;
-    upgraded(&node).await;
-    drop(node.client("ann", "phone").await);
-    node.administer("PUT", "/v1/users/ann/suspension", None).await;
-    let store = node.node.cluster().store().clone();
-    let snapshot = store.export_snapshot().unwrap();
-    let received = store.incoming_snapshot_path();
-    fs::copy(node.data().join(&snapshot.path), node.data().join(&received)).unwrap();
-    node.administer("DELETE", "/v1/users/ann/suspension", None).await;
-    let mut phone = node.client("ann", "phone").await;
-    store.import_snapshot(&received).unwrap();
-    node.node.hub().state_replaced();
-    assert_eq!(phone.end().await.0, "unauthorized");
 }
