@@ -1,11 +1,11 @@
-//! What becomes of the token keys of a node that is removed.
+//! Token keys when a node joins or is removed.
 
 use futures_util::future::join_all;
 use serde_json::json;
 
 use crate::cluster::Cluster;
 use crate::concurrent::{connect, own_token};
-use crate::support::code;
+use crate::support::{TestNode, code, eventually};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_nodes_key_stays_valid_until_its_retirement_is_asked_for() {
@@ -31,4 +31,30 @@ async fn a_removed_nodes_key_stays_valid_until_its_retirement_is_asked_for() {
     }
     let never = "/v1/cluster/nodes/9?retire_keys=true";
     assert_eq!(node.http("DELETE", never, Some(&node.admin()), None).await.0, 404);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_joining_node_never_calls_another_nodes_token_invalid() {
+    let mut cluster = Cluster::start(2).await;
+    let (token, _) = own_token(cluster.node(0)).await;
+    let peer_addr = cluster.start_another(3).await;
+    let joining = cluster.node(2);
+    let refused = connect(joining, &token).await;
+    assert_eq!((code(&refused), &refused["error"]["retry"]), ("not_available", &json!(true)));
+    // A user's token that is recognized gets 403 here.
+    let status = async |token: &str| joining.http("GET", "/v1/events", Some(token), None).await.0;
+    assert_eq!(status(&token).await, 503);
+    assert_eq!(status("not.a.token").await, 401);
+
+    let new = Some(json!({ "node": 3, "peer_addr": peer_addr }));
+    let recognized = eventually("the token is recognized", async || {
+        let status = status(&token).await;
+        assert_ne!(status, 401);
+        status == 403
+    });
+    tokio::join!(cluster.node(0).administer("POST", "/v1/cluster/nodes", new), recognized);
+    let other = TestNode::start().await;
+    let foreign = other.token("ann");
+    eventually("another cluster's token is invalid", async || status(&foreign).await == 401).await;
+    other.node.shutdown().await;
 }

@@ -318,6 +318,18 @@ impl Verifier {
         self.verify_at(token, unix_ms())
     }
 
+    /// Whether a token that was refused for `why` could be valid under a node's key that this node has not learned of yet.
+    pub fn may_need_node_key(&self, token: &str, why: AuthError) -> bool {
+        /// Nodes name their keys by a SHA-256 thumbprint, in Base64.
+        const KID_BYTES: usize = 43;
+        let may_be_new =
+            |kid: String| kid.len() == KID_BYTES && !self.retired.read().contains(&kid);
+        why == AuthError::UnknownKey
+            && jsonwebtoken::decode_header(token).is_ok_and(|header| {
+                header.alg == Algorithm::EdDSA && header.kid.is_some_and(may_be_new)
+            })
+    }
+
     /// [`Verifier::verify`] at a given time, in milliseconds since the Unix epoch.
     pub fn verify_at(&self, token: &str, now_ms: u64) -> Result<Identity, AuthError> {
         if token.len() > MAX_TOKEN_BYTES {

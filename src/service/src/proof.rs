@@ -109,7 +109,13 @@ impl Service {
         if needed < Rights::Admin {
             self.check_fit()?;
         }
-        self.check_still_valid(&identity)?;
+        if self.check_still_valid(&identity).is_err() {
+            // A suspension may have ended, or a deleted user's name may be in use again.
+            if !Box::pin(providers::catch_up(self)).await {
+                return Err(providers::cannot_check("this node has not caught up with a leader"));
+            }
+            self.check_still_valid(&identity)?;
+        }
         Ok(Authenticated(identity))
     }
 

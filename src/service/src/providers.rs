@@ -18,6 +18,7 @@ use super::Service;
 use super::errors::error;
 use super::limits::MAX_JWKS_BYTES;
 use super::outbound::{self, with_cause};
+use super::settings::active;
 
 /// Between two fetches.
 const LOOK_EVERY: Duration = Duration::from_secs(5 * 60);
@@ -132,7 +133,7 @@ impl Source {
 /// Who a token speaks for. Every way into the node checks tokens here.
 ///
 /// # Errors
-/// `not_available` if only a provider that cannot be reached could tell; otherwise `unauthorized`.
+/// `not_available` if only a provider or a leader that cannot be reached could tell; otherwise `unauthorized`.
 pub(crate) async fn verify(service: &Service, token: &str) -> Result<Identity, ErrorBody> {
     if token.len() > MAX_TOKEN_BYTES {
         let message = format!("the token is longer than {MAX_TOKEN_BYTES} bytes");
@@ -141,23 +142,37 @@ pub(crate) async fn verify(service: &Service, token: &str) -> Result<Identity, E
     // Read first: a set may arrive between a refusal and the question why.
     let has_all_sets = service.providers.has_all_sets();
     let verifier = &service.auth.verifier;
-    let unauthorized = |why: AuthError| error(ErrorCode::Unauthorized, why.to_string());
-    let may_need_key = |why| {
-        verifier.may_need_provider_key_at(token, why, has_all_sets, service.cluster.unix_ms())
-    };
     let sources = &service.providers.0;
-    match verify_now(service, token) {
-        Err(why) if !sources.is_empty() && may_need_key(why) => {}
-        settled => return settled.map_err(unauthorized),
+    let why = match verify_now(service, token) {
+        Ok(identity) => return Ok(identity),
+        Err(why) => why,
+    };
+    let unauthorized = |why: AuthError| error(ErrorCode::Unauthorized, why.to_string());
+    let needs_provider = |why| {
+        !sources.is_empty()
+            && verifier.may_need_provider_key_at(
+                token,
+                why,
+                has_all_sets,
+                service.cluster.unix_ms(),
+            )
+    };
+    let needs_node = |why| verifier.may_need_node_key(token, why);
+    if !needs_provider(why) && !needs_node(why) {
+        return Err(unauthorized(why));
     }
-    let is_current = join_all(sources.iter().map(Source::refresh)).await.iter().all(|it| *it);
+    // The nodes' keys are replicated state, which a node lacks while it joins or lags.
+    let has_node_keys = !needs_node(why) || Box::pin(catch_up(service)).await;
+    let has_provider_keys = !needs_provider(why)
+        || join_all(sources.iter().map(Source::refresh)).await.iter().all(|it| *it);
     verify_now(service, token).map_err(|why| {
-        if is_current || !may_need_key(why) {
-            return unauthorized(why);
+        if !has_provider_keys && needs_provider(why) {
+            cannot_check("this node cannot fetch the identity provider's keys")
+        } else if !has_node_keys && needs_node(why) {
+            cannot_check("this node does not know its key, and has not caught up with a leader")
+        } else {
+            unauthorized(why)
         }
-        let message =
-            "the token cannot be checked now: this node cannot fetch the identity provider's keys";
-        error(ErrorCode::NotAvailable, message).after_ms(RETRY_AFTER_MS)
     })
 }
 
@@ -171,6 +186,17 @@ fn verify_now(service: &Service, token: &str) -> Result<Identity, AuthError> {
         }
         _ => Err(why),
     })
+}
+
+/// Waits briefly until this node has all acknowledged changes of keys and access; returns whether it has.
+pub(crate) async fn catch_up(service: &Service) -> bool {
+    active::fresh(service, Instant::now() + service.options.barrier_timeout).await.is_ok()
+}
+
+/// The retryable error for a token that may be valid.
+pub(crate) fn cannot_check(why: &str) -> ErrorBody {
+    let message = format!("the token cannot be checked now: {why}");
+    error(ErrorCode::NotAvailable, message).after_ms(RETRY_AFTER_MS)
 }
 
 /// Whether a set is to be asked for over the network.

@@ -174,6 +174,18 @@ pub(crate) async fn follow(service: &Service) -> bool {
     true
 }
 
+/// Publishes the key that this node signs with, if it has just joined: the other nodes would refuse its tokens.
+pub(crate) async fn ensure_published(service: &Service) -> Result<(), ErrorBody> {
+    let kid = service.auth.signer().kid();
+    // The node's own key signs only once it is published, and older rules know no published keys.
+    let is_missing = service.auth.signers().next().is_some_and(|first| first.kid() == kid)
+        && known(service).is_ok_and(|all| !all.0.is_empty() && !all.keys().contains_key(kid));
+    if is_missing && !follow(service).await {
+        return Err(error(ErrorCode::NotAvailable, "this node's token key is not published yet"));
+    }
+    Ok(())
+}
+
 /// Tells who signs tokens on this machine that the key folder's key is retired.
 async fn note_retired(service: &Service, known: &Signers) {
     let shared = service.auth.signers().next().map(|key| key.kid().to_owned());

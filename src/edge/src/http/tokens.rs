@@ -27,5 +27,5 @@ async fn create(
     By(by): By<Backend>,
     JsonBody(wanted): JsonBody<NewToken>,
 ) -> Result<(StatusCode, Json<Token>), ApiError> {
-    Ok((StatusCode::CREATED, Json(context.create_token(&by, &wanted)?)))
+    Ok((StatusCode::CREATED, Json(context.create_token(&by, &wanted).await?)))
 }

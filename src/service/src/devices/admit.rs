@@ -87,10 +87,15 @@ pub async fn admit(
     if version.is_none() || version != verified_at {
         authorize(service, &connect, &device).await?;
     }
-    if let Some(refusal) = service.reads.deleted_token(&identity)? {
-        return Err(refusal);
+    let deleted = service.reads.deleted_token(&identity)?;
+    match deleted.or_else(|| service.reads.check_token(&identity, Some(&device)).err()) {
+        // A suspension may have ended meanwhile.
+        Some(_) if index.is_none() => {
+            return Err(providers::cannot_check("this node has not caught up with a leader"));
+        }
+        Some(refusal) => return Err(refusal),
+        None => {}
     }
-    service.reads.check_token(&identity, Some(&device))?;
     let Identity { user, expires_at_ms, issued_at_ms, .. } = identity;
     let kind = device_kind(connect.device.kind);
     let grant = Grant { issued_at_ms, checked_at: version.unwrap_or(0).into() };

@@ -28,17 +28,18 @@ use crate::limits::check_text;
 use crate::reads::answer::{Asker, answer};
 use crate::settings::active;
 use crate::signals::signal::Signal;
-use crate::{Backend, Caller, Service};
+use crate::{Backend, Caller, Service, signers};
 
 impl Service {
     /// Issues a token for a user.
-    pub fn create_token(&self, _: &Backend, wanted: &NewToken) -> Result<Token, ErrorBody> {
+    pub async fn create_token(&self, _: &Backend, wanted: &NewToken) -> Result<Token, ErrorBody> {
         let ttl_s = wanted.ttl_s.unwrap_or(DEFAULT_TOKEN_TTL_S);
         if !(1..=MAX_TOKEN_TTL_S).contains(&ttl_s) {
             return Err(bad_request(format!("`ttl_s` must be between 1 and {MAX_TOKEN_TTL_S}")));
         }
         let user = field("user", user_id(&wanted.user))?;
         let device = field("device", wanted.device.as_deref().map(device_id).transpose())?;
+        signers::ensure_published(self).await?;
         let (grant, now_ms) =
             (Grant { user, device, rights: Rights::User, ttl_s }, self.cluster.unix_ms());
         let token = self.auth.signer().mint_at(&grant, now_ms);
