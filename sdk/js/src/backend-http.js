@@ -16,7 +16,7 @@ import { Tokens } from './token.js'
  * @property {object} [body]
  * @property {Query} [query]
  * @property {Record<string, string>} [headers]
- * @property {number} [wait_ms] how long a node may wait on purpose before it answers
+ * @property {number} [wait_ms] how long a node may wait on purpose before it answers; it is sent as `wait`
  * @property {AbortSignal} [signal]
  */
 
@@ -123,11 +123,15 @@ export class Transport {
       body: body && JSON.stringify(body),
     }
     const end_ms = performance.now() + this.#timeout_ms + wait_ms
+    const waited_ms = performance.now() + wait_ms
     let unknown = false
     const attempt = async () => {
-      const patience_ms = Math.min(ANSWER_MS + wait_ms, Math.max(10, end_ms - performance.now()))
+      // The next node waits only for the rest of the time.
+      const wait_s = Math.max(0, Math.ceil((waited_ms - performance.now()) / 1_000))
+      const target = withQuery(path, wait_s ? { ...query, wait: `${wait_s}s` } : query)
+      const patience_ms = Math.min(ANSWER_MS + wait_s * 1_000, Math.max(10, end_ms - performance.now()))
       try {
-        return parse(await readText(await this.open(withQuery(path, query), init, signal, { patience_ms })))
+        return parse(await readText(await this.open(target, init, signal, { patience_ms })))
       } catch (error) {
         if (!(error instanceof RoostError)) throw error
         // An earlier attempt deleted it.

@@ -327,8 +327,7 @@ export class Backend {
    * @returns {Promise<EventsPage>}
    */
   async events(after, { wait_s = 0, limit, kinds = [], conversation, signal } = {}) {
-    const wait = wait_s ? `${wait_s}s` : undefined
-    const query = { after, wait, limit, kinds: listOf(kinds).join() || undefined, conversation }
+    const query = { after, limit, kinds: listOf(kinds).join() || undefined, conversation }
     const page = await this.#http.call('GET', path('events'), { query, wait_ms: wait_s * 1_000, signal })
     return { ...page, events: page.events.map(withPlacedMessage) }
   }

@@ -7,7 +7,7 @@ export type Call = {
     query?: Query;
     headers?: Record<string, string>;
     /**
-     * how long a node may wait on purpose before it answers
+     * how long a node may wait on purpose before it answers; it is sent as `wait`
      */
     wait_ms?: number;
     signal?: AbortSignal;

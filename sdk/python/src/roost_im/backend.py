@@ -471,7 +471,6 @@ class Backend(Files):
         """
         query = {
             "after": after,
-            "wait": f"{wait_s}s" if wait_s else None,
             "limit": limit,
             "kinds": ",".join(kinds) or None,
             "conversation": conversation,

@@ -8,6 +8,7 @@ repeated, because those that make something have a `client_id`.
 from __future__ import annotations
 
 import json
+import math
 import os
 import ssl
 import time
@@ -93,14 +94,18 @@ class Http:
         `wait_s` is how long a node may wait on purpose before it answers. `sleep` waits between
         attempts, and may raise to end them.
         """
-        if query := {name: value for name, value in (query or {}).items() if value is not None}:
-            path = f"{path}?{urlencode(query)}"
+        given = {name: value for name, value in (query or {}).items() if value is not None}
+        waited = time.monotonic() + wait_s
         trouble = self.trouble(self._timeout + wait_s)
 
         def attempt(node: Node, token: str) -> Json:
-            timeout = trouble.timeout(CONNECT_S, ANSWER_S + wait_s)
+            # The next node waits only for the rest of the time.
+            left_s = max(0, math.ceil(waited - time.monotonic()))
+            fields = {**given, "wait": f"{left_s}s"} if left_s else given
+            target = f"{path}?{urlencode(fields)}" if fields else path
+            timeout = trouble.timeout(CONNECT_S, ANSWER_S + left_s)
             try:
-                return self._attempt(node, method, path, body, token, timeout)
+                return self._attempt(node, method, target, body, token, timeout)
             except NotFound:
                 if method == "DELETE" and trouble.outcome_unknown:
                     return {}  # an earlier attempt deleted it
