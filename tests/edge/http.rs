@@ -338,7 +338,8 @@ async fn the_node_shows_its_health_and_numbers() {
     let (status, cluster) = node.http("GET", "/v1/cluster", Some(&node.admin()), None).await;
     assert_eq!((status, &cluster["role"], &cluster["leader"]), (200, &json!("leader"), &json!(1)));
     assert_eq!(cluster["counts"]["messages"], 1);
-    assert_eq!(cluster["digest"]["applied"], cluster["applied"]);
+    // The two are read one after the other, and a new node writes entries of its own.
+    assert!(cluster["digest"]["applied"].as_u64().unwrap() >= cluster["applied"].as_u64().unwrap());
     assert_eq!(cluster["connected_devices"], 1);
 
     let Value::String(metrics) = node.http("GET", "/metrics", None, None).await.1 else {

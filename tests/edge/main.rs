@@ -18,6 +18,7 @@ mod cut_off;
 mod delivery;
 mod devices;
 mod patience;
+mod slow_links;
 mod people;
 mod limits;
 mod relations;

@@ -93,7 +93,7 @@ pub struct EdgeOptions {
     pub idle_timeout: Duration,
     /// Silence between HTTP requests after which a connection is closed.
     pub http_idle_timeout: Duration,
-    /// Time for a client to take over what is written to it: a frame, or an HTTP answer.
+    /// Time for a client to take any of the bytes that wait for it, or a whole HTTP response.
     pub write_timeout: Duration,
     /// Time between looks at the queue without a hint.
     pub look_interval: Duration,

@@ -43,16 +43,13 @@ pub(crate) struct UnsentBytes {
 }
 
 impl UnsentBytes {
-    /// So many more wait.
-    pub(crate) fn add(&mut self, bytes: usize) {
-        self.own += bytes;
-        self.all.bytes.fetch_add(bytes, Ordering::Relaxed);
-    }
-
-    /// So many were taken over.
-    pub(crate) fn remove(&mut self, bytes: usize) {
-        self.own -= bytes;
-        self.all.bytes.fetch_sub(bytes, Ordering::Relaxed);
+    /// So many wait now.
+    pub(crate) fn set(&mut self, bytes: usize) {
+        let before = std::mem::replace(&mut self.own, bytes);
+        if bytes != before {
+            // The addition wraps, so it also subtracts.
+            self.all.bytes.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+        }
     }
 
     /// How many this connection may leave unsent now.
@@ -66,7 +63,7 @@ impl UnsentBytes {
 
 impl Drop for UnsentBytes {
     fn drop(&mut self) {
-        self.remove(self.own);
+        self.set(0);
     }
 }
 
@@ -78,11 +75,11 @@ mod tests {
     fn room_is_tight_while_others_leave_too_much() {
         let unsent = Unsent::within(1_000);
         let (mut greedy, other) = (unsent.share(), unsent.share());
-        greedy.add(1_000);
+        greedy.set(1_000);
         assert_eq!(other.room(), TIGHT_BYTES);
-        greedy.remove(1);
+        greedy.set(999);
         assert_eq!(other.room(), MAX_QUEUED_BYTES);
-        greedy.add(1);
+        greedy.set(1_000);
         drop(greedy);
         assert_eq!(other.room(), MAX_QUEUED_BYTES);
     }

@@ -24,15 +24,16 @@ use tokio::time::timeout;
 use tracing::Instrument as _;
 
 use super::client_span;
-use super::transport::{Farewell, Inbound, Link, Outbox, Unfinished};
+use super::transport::{BURST_BYTES, Farewell, Inbound, Link, Outbox, Unfinished};
 use crate::bounds::places::{Origin, Place};
 use crate::session::driver;
 use crate::{Certificate, Context, EdgeError, EdgeOptions};
 
 /// Bytes of one connection that may wait to be read: a frame, and a little of the next.
 const RECEIVE_WINDOW: u32 = MAX_FRAME_BYTES as u32 + 256 * 1024;
-/// Bytes of one connection that may wait to be acknowledged by the client.
-const SEND_WINDOW: u64 = 1024 * 1024;
+/// Bytes of one connection that may wait to be acknowledged by the client, at first and at most.
+const MIN_SEND_WINDOW: u64 = 2 * BURST_BYTES as u64;
+const MAX_SEND_WINDOW: u64 = 1024 * 1024;
 /// Connections whose first packet was seen, and that wait to be looked at.
 const MAX_INCOMING: usize = 1_024;
 /// Bytes that those may have sent already, each and all together.
@@ -80,7 +81,7 @@ fn transport(options: &EdgeOptions) -> quinn::TransportConfig {
         .max_concurrent_uni_streams(VarInt::from_u32(0))
         .stream_receive_window(VarInt::from_u32(RECEIVE_WINDOW))
         .receive_window(VarInt::from_u32(RECEIVE_WINDOW))
-        .send_window(SEND_WINDOW)
+        .send_window(MIN_SEND_WINDOW)
         .datagram_receive_buffer_size(None)
         .keep_alive_interval(Some(options.keep_alive))
         .max_idle_timeout(Some(VarInt::from_u32(idle).into()));
@@ -166,7 +167,7 @@ pub(crate) struct Quic {
     /// The beginning of a frame whose end has not come.
     buffer: BytesMut,
     unfinished: Unfinished,
-    /// Time for a frame, from its beginning to its end.
+    /// Time for each part of a frame.
     patience: Duration,
     /// Datagrams that had come when a sign of life was asked for.
     asked: Option<u64>,
@@ -181,6 +182,12 @@ impl Quic {
     /// Datagrams that came from the client so far.
     fn came(&self) -> u64 {
         self.connection.stats().udp_rx.datagrams
+    }
+
+    /// Lets the transport buffer little more than the path carries, since a response waits behind all of it.
+    fn fit_send_window(&self) {
+        let wanted = self.connection.stats().path.cwnd.saturating_mul(2);
+        self.connection.set_send_window(wanted.clamp(MIN_SEND_WINDOW, MAX_SEND_WINDOW));
     }
 
     /// The next whole frame that is here.
@@ -221,7 +228,10 @@ impl Link for Quic {
             }
             // The future holds nothing: dropped before it is ready, it has taken nothing.
             match ready!(pin!(self.recv.read_chunk(CHUNK, true)).poll(cx)) {
-                Ok(Some(chunk)) => self.chunk = chunk.bytes,
+                Ok(Some(chunk)) => {
+                    self.unfinished.advance(chunk.bytes.len());
+                    self.chunk = chunk.bytes;
+                }
                 Ok(None) if self.buffer.is_empty() => return Poll::Ready(Inbound::Ended),
                 // The stream ends inside a frame.
                 Ok(None) => return Poll::Ready(Inbound::Unreadable(CloseCode::BadFrame)),
@@ -239,7 +249,11 @@ impl Link for Quic {
             let mut chunks: [Bytes; WRITE_CHUNKS] = std::array::from_fn(|_| Bytes::new());
             let count = outbox.shared(&mut chunks);
             // Like reading: it takes what it can at once, or nothing.
-            let written = ready!(pin!(self.send.write_chunks(&mut chunks[..count])).poll(cx));
+            let written = pin!(self.send.write_chunks(&mut chunks[..count])).poll(cx);
+            let Poll::Ready(written) = written else {
+                self.fit_send_window();
+                return Poll::Pending;
+            };
             outbox.advance(written.map_err(io::Error::other)?.bytes);
         }
         Poll::Ready(Ok(()))

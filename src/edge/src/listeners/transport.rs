@@ -12,10 +12,18 @@ use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
 use roost_protocol::CloseCode;
+use roost_protocol::limits::MAX_FRAME_BYTES;
 use tokio::time::Instant;
 
 /// Room that an empty outbox keeps.
 const KEPT_CHUNKS: usize = 16;
+
+/// Unsent bytes from which on a buffer on the way to a client takes no more. A response waits behind them, for about four
+/// seconds at 30 kbit/s.
+pub(crate) const BURST_BYTES: usize = 16 * 1024;
+
+/// Each part of this size of an incoming frame restarts the frame's timeout.
+const PART_BYTES: usize = 16 * 1024;
 
 /// What a link read.
 #[derive(Debug, PartialEq, Eq)]
@@ -24,30 +32,48 @@ pub(crate) enum Inbound {
     Frame(Bytes),
     /// A sign of life that is no frame.
     Alive,
+    /// The answer to a ping: the client has read all that came before it.
+    Pong,
     /// Something that is no frame of this connection, or one that is too long.
     Unreadable(CloseCode),
     /// The end.
     Ended,
 }
 
-/// How long the frame that is coming in has taken so far.
+/// The progress of the frame that is coming in.
 #[derive(Debug, Default)]
-pub(crate) struct Unfinished(Option<Instant>);
+pub(crate) struct Unfinished {
+    /// When its current part began.
+    since: Option<Instant>,
+    bytes: usize,
+}
 
 impl Unfinished {
     /// A frame came to its end.
     pub(crate) fn done(&mut self) {
-        self.0 = None;
+        *self = Self::default();
     }
 
-    /// Notes whether one has `begun` whose end is not here. Whether it takes longer than `patience`: to
+    /// Counts bytes that were read; returns whether they complete a part.
+    pub(crate) fn advance(&mut self, bytes: usize) -> bool {
+        let parts = self.bytes / PART_BYTES;
+        // Capped, since control frames between a message's fragments count too.
+        self.bytes = (self.bytes + bytes).min(MAX_FRAME_BYTES);
+        let is_complete = self.bytes / PART_BYTES > parts;
+        if is_complete {
+            self.since = None;
+        }
+        is_complete
+    }
+
+    /// Notes whether one has `begun` whose end is not here. Whether a part takes longer than `patience`: to
     /// be asked whenever the link is polled, which its session does every few seconds.
     pub(crate) fn is_late(&mut self, begun: bool, patience: Duration) -> bool {
         if !begun {
-            self.0 = None;
+            self.done();
             return false;
         }
-        self.0.get_or_insert_with(Instant::now).elapsed() > patience
+        self.since.get_or_insert_with(Instant::now).elapsed() > patience
     }
 }
 
@@ -93,6 +119,8 @@ pub(crate) struct Outbox {
     urgent: usize,
     /// The session's frames, and their bytes, that were written and not reported yet.
     written: (usize, usize),
+    /// Whether any bytes were written and not reported yet.
+    has_advanced: bool,
 }
 
 impl Outbox {
@@ -132,6 +160,7 @@ impl Outbox {
 
     /// So many bytes from the front are written.
     pub(crate) fn advance(&mut self, mut bytes: usize) {
+        self.has_advanced |= bytes > 0;
         while let Some(first) = self.chunks.front_mut() {
             if bytes < first.rest.len() {
                 first.rest.advance(bytes);
@@ -152,6 +181,11 @@ impl Outbox {
         if self.chunks.capacity() > KEPT_CHUNKS {
             self.chunks = VecDeque::new();
         }
+    }
+
+    /// Whether any bytes were written since this was last asked.
+    pub(crate) fn take_advanced(&mut self) -> bool {
+        std::mem::take(&mut self.has_advanced)
     }
 
     /// The session's frames that were written since this was last asked, and their bytes.

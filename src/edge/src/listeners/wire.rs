@@ -54,6 +54,19 @@ impl Wire {
         Self { state: State::Plain(stream), secured: Secured::default() }
     }
 
+    /// Limits what TLS and the system buffer before they send it. Bytes in flight do not count, so throughput stays.
+    pub(crate) fn limit_unsent(&mut self, bytes: usize) {
+        match &mut self.state {
+            State::Plain(stream) => limit_socket(stream, bytes),
+            State::Tls(stream) => {
+                let (stream, tls) = stream.get_mut();
+                tls.set_buffer_limit(Some(bytes));
+                limit_socket(stream, bytes);
+            }
+            State::New(..) | State::Greeting(_) | State::Over => {}
+        }
+    }
+
     /// Finds out what the client speaks.
     fn poll_known(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if let State::New(stream, _) = &self.state {
@@ -77,6 +90,17 @@ impl Wire {
         Poll::Ready(Ok(()))
     }
 }
+
+#[cfg(target_os = "linux")]
+fn limit_socket(stream: &TcpStream, bytes: usize) {
+    // If this fails, responses only wait longer behind a backlog.
+    let _ =
+        socket2::SockRef::from(stream).set_tcp_notsent_lowat(bytes.try_into().unwrap_or(u32::MAX));
+}
+
+/// `socket2` offers the option only on Linux.
+#[cfg(not(target_os = "linux"))]
+fn limit_socket(_: &TcpStream, _: usize) {}
 
 /// Passes a call on to the stream that there is; `$else` where there is none.
 macro_rules! pass_on {

@@ -32,7 +32,7 @@ use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body
 use tracing::Instrument as _;
 
 use super::origin;
-use super::transport::{Farewell, Inbound, Link, Outbox, Unfinished};
+use super::transport::{BURST_BYTES, Farewell, Inbound, Link, Outbox, Unfinished};
 use super::wire::Wire;
 use crate::Context;
 use crate::bounds::places::{Origin, Place};
@@ -130,7 +130,8 @@ async fn connection(
     encoding: Encoding,
     places: (Place, Place),
 ) {
-    let Some((stream, read)) = taken_over(&context, upgraded).await else { return };
+    let Some((mut stream, read)) = taken_over(&context, upgraded).await else { return };
+    stream.limit_unsent(BURST_BYTES);
     let link = WebSocket::new(stream, encoding, &read, context.options.idle_timeout);
     drop(read);
     let _open = context.metrics.connection("websocket");
@@ -171,7 +172,7 @@ pub(crate) struct WebSocket {
     /// What answers the client's close frame.
     goodbye: Vec<u8>,
     unfinished: Unfinished,
-    /// Time for a frame, from its beginning to its end.
+    /// Time for each part of a frame.
     patience: Duration,
 }
 
@@ -217,7 +218,7 @@ impl WebSocket {
                 self.pong = Some(bytes);
                 Inbound::Alive
             }
-            (Incoming::Pong, _) => Inbound::Alive,
+            (Incoming::Pong, _) => Inbound::Pong,
             (Incoming::Close(bytes), _) => {
                 self.goodbye = websocket::close_answer(&bytes);
                 Inbound::Ended
@@ -250,6 +251,7 @@ impl Link for WebSocket {
             }
             match ready!(self.poll_read(cx)) {
                 Ok(0) | Err(_) => return Poll::Ready(Inbound::Ended),
+                Ok(bytes) if self.unfinished.advance(bytes) => return Poll::Ready(Inbound::Alive),
                 Ok(_) => {}
             }
         }

@@ -223,6 +223,7 @@ impl<L: Link> Driver<L> {
             self.spans.end(&self.context, &event);
             self.session.set_room(self.unsent.room());
             self.session.step(self.context.unix_ms(), event, &mut actions);
+            self.unsent.set(self.session.unsent_bytes());
             flow = actions.drain(..).try_for_each(|action| {
                 self.carry_out(action).map_continue(|event| {
                     following.extend(event);
@@ -245,6 +246,11 @@ impl<L: Link> Driver<L> {
         match inbound {
             Inbound::Frame(bytes) => ControlFlow::Continue(Event::Frame(bytes)),
             Inbound::Alive => ControlFlow::Continue(Event::Nothing),
+            Inbound::Pong => {
+                // Buffers on the way may free space in steps that take longer than the write timeout.
+                self.due.write = self.due.write.map(|at| self.due.idle.unwrap_or(at).max(at));
+                ControlFlow::Continue(Event::Nothing)
+            }
             Inbound::Unreadable(code) => ControlFlow::Continue(Event::Unreadable(code)),
             Inbound::Ended => ControlFlow::Break(None),
         }
@@ -299,17 +305,22 @@ impl<L: Link> Driver<L> {
             Poll::Pending => true,
         };
         let (frames, bytes) = self.outbox.take_written();
+        let has_advanced = self.outbox.take_advanced();
+        let options = &self.context.options;
+        if has_advanced && self.due.write.is_some() {
+            // The client made room, though it cannot answer a ping that waits behind a long frame.
+            self.due.idle = self.due.idle.map(|_| self.now + options.idle_timeout);
+        }
         if !rest {
             self.due.write = None;
-        } else if frames > 0 || self.due.write.is_none() {
-            self.due.write = Some(self.now + self.context.options.write_timeout);
+        } else if has_advanced || self.due.write.is_none() {
+            self.due.write = self.due.write.max(Some(self.now + options.write_timeout));
         }
         if frames > 0 {
             let period = self.context.load.period(self.now);
             if std::mem::replace(&mut self.counted, period) != period {
                 self.context.load.count(period);
             }
-            self.unsent.remove(bytes);
             self.step(Event::Written { frames, bytes })?;
         }
         ControlFlow::Continue(frames > 0)
@@ -320,8 +331,11 @@ impl<L: Link> Driver<L> {
         self.spans.begin(&self.context, &action, self.now);
         match action {
             Action::Send(frame) => {
-                self.unsent.add(frame.len());
                 self.outbox.push(frame);
+                // A proxy may buffer minutes of a slow link. Pings between the frames show that the client still reads.
+                if L::WATCH_SILENCE && self.session.is_saturated() {
+                    self.link.probe();
+                }
             }
             Action::Close { code, message } => return ControlFlow::Break(Some((code, message))),
             Action::Count { operation, error } => self.context.metrics.answered(operation, error),

@@ -6,10 +6,12 @@
 //! - Every request that was read is answered once, unless the connection ends first.
 //! - Pushed items are dense and in order, within the window ([`PushWindow`]).
 //! - What is held back ([`hold`]) leaves with [`Event::Release`] at the latest.
+//! - Responses and other pushes overtake a [`backlog`] of items.
 //! - Reads reflect what this connection's own finished requests did.
 //! - What waits for a client that does not read is bounded: past [`MAX_QUEUED_BYTES`] no page is
 //!   read for it, and past [`MAX_IN_FLIGHT`] answers, open or unsent, no request is read from it.
 
+mod backlog;
 mod hold;
 
 use std::collections::VecDeque;
@@ -34,6 +36,7 @@ use roost_storage::model::{DeviceId, UserId};
 use super::acks::Acks;
 use super::event::{Action, Event, Job};
 use super::window::PushWindow;
+use backlog::Backlog;
 pub(crate) use hold::Held;
 use hold::Hold;
 
@@ -84,6 +87,7 @@ struct Open {
     user: UserId,
     device: DeviceId,
     push: PushWindow,
+    backlog: Backlog,
     acks: Acks,
     hold: Hold,
     /// Reads that wait for their turn.
@@ -215,6 +219,7 @@ impl Session {
 
     /// Starts what has become possible.
     fn pump(&mut self, may_hold: bool, out: &mut Vec<Action>) {
+        self.send_backlog(out);
         if !may_hold || self.queued_frames > 0 {
             self.send_ack_replies(out);
         }
@@ -222,6 +227,7 @@ impl Session {
             self.close(CloseCode::ShuttingDown, out);
         }
         let room = self.queued_bytes < self.room;
+        let is_saturated = self.is_saturated();
         let Phase::Open(open) = &mut self.phase else { return };
         open.submit_acks(may_hold, out);
         while room && open.reading < MAX_READS {
@@ -239,6 +245,8 @@ impl Session {
         }
         if !open.holds_push(may_hold && self.queued_frames == 0)
             && room
+            && !is_saturated
+            && open.backlog.is_empty()
             && !self.shutting_down
             && let Some(wanted) = open.push.next()
         {
@@ -287,6 +295,7 @@ impl Session {
             user,
             device,
             push,
+            backlog: Backlog::default(),
             acks: Acks::default(),
             hold: Hold::default(),
             reads: VecDeque::new(),
@@ -370,8 +379,7 @@ impl Session {
         if !items.is_empty() {
             out.push(Action::CountPushed(items.len()));
             self.numbers.show_items(&mut items, &mut tail);
-            let push = Push::Items(ItemsPush { items, tail, applied, mark });
-            self.send(&ServerFrame::Push(push), out);
+            self.push_items(ItemsPush { items, tail, applied, mark }, out);
         }
     }
 

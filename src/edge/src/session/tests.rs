@@ -22,7 +22,7 @@ use roost_storage::command::{Command, Rejection, Reply, Target};
 use roost_storage::model::{ConversationId, DeviceId, UserId};
 
 use super::event::{Action, Event, Job};
-use super::machine::{MAX_QUEUED_BYTES, Session};
+use super::machine::Session;
 
 const NOW_MS: u64 = 1_760_000_000_000;
 
@@ -390,12 +390,12 @@ fn a_client_that_does_not_read_is_neither_pushed_to_nor_read_for() {
         }))
     };
     let first = s.step(page(1..=100));
-    assert_eq!(first.len(), 1, "the page is sent, and none is read after it: {first:?}");
-    assert!(s.0.queued().1 > MAX_QUEUED_BYTES);
-    assert!(!s.0.wants_input());
+    assert!(first.iter().all(|it| it.starts_with('<')), "no page is read after it: {first:?}");
     assert!(s.step(Event::Grew(901)).is_empty());
-    assert_eq!(s.written(), ["read queue after 100, 500"]);
-    assert!(s.0.wants_input());
+    while !s.written().iter().any(|it| it == "read queue after 100, 500") {
+        assert!(s.0.is_saturated() && s.0.wants_input());
+    }
+    assert_eq!(s.0.unsent_bytes(), s.0.queued().1);
 }
 
 #[test]
