@@ -1,5 +1,5 @@
 //! One device in the scripts that all SDKs pass (`tests/sdk`): reads requests from stdin, and writes what
-//! the client says to stdout.
+//! the client says to stdout. It uses WebSocket, or QUIC with `quic` as its argument.
 //!
 //! ```sh
 //! cargo build --release -p roost-client --example adapter
@@ -11,7 +11,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use roost_client::protocol::request::{CreateConversation, Edit, Recall, SendMessage};
+use roost_client::protocol::request::{CreateConversation, Edit, History, Recall, SendMessage};
 use roost_client::protocol::{CompactString, ConversationKind, ItemContent, Target, Token};
 use roost_client::{
     Calls as _, Client, ClientError, ClientOptions, Delivery, Endpoint, FetchedToken, Items, Link,
@@ -72,7 +72,9 @@ fn options(
     let source = TokenSource::Fetch(Arc::new(fetch));
     let device = start["device"].as_str().unwrap_or_default();
     let options = ClientOptions::new(nodes, Trust::Insecure, source, device);
-    Ok(ClientOptions { transport: Transport::WebSocketJson, ..options })
+    let is_quic = std::env::args().nth(1).is_some_and(|argument| argument == "quic");
+    let transport = if is_quic { Transport::Quic } else { Transport::WebSocketJson };
+    Ok(ClientOptions { transport, ..options })
 }
 
 /// Tells what the client gives to its application.
@@ -141,6 +143,11 @@ async fn ask(client: &Client, operation: &str, fields: &Value) -> Result<Value, 
         }
         "recall" => {
             client.recall(Recall { conversation, seq, client_id }).await?;
+        }
+        "history" => {
+            let (before, after, limit, applied) = (None, None, None, None);
+            let page = client.history(History { conversation, before, after, limit, applied });
+            return Ok(json!({"count": page.await?.messages.len()}));
         }
         "read" => {
             client.read(conversation, seq).await?;

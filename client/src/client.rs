@@ -26,6 +26,7 @@ use crate::items::{Feed, Items};
 use crate::notices::{Notices, Source, Watched};
 use crate::options::{ConnectOptions, Endpoint, Transport, Trust};
 use crate::pending::Refusal;
+use crate::traffic::{Deadline, Traffic};
 use crate::wss::Wss;
 
 /// A token that somebody is fetching.
@@ -94,15 +95,15 @@ pub struct ClientOptions {
     /// Whether consumed items are acknowledged; otherwise the application calls
     /// [`Calls::ack`].
     pub auto_ack: Option<AutoAck>,
-    /// Time for one attempt to connect; a second at most while there are nodes that were not tried.
+    /// Silence that ends an attempt to connect; a second at most while there are nodes that were not tried.
     pub connect_timeout: Duration,
-    /// Time for a call, all its repetitions together.
+    /// Time for a call, all its repetitions together, not counting the time that long frames take to arrive.
     pub call_timeout: Duration,
     /// Silence of a node, while calls wait for it, after which it is asked for a sign of life.
     pub probe_after: Duration,
     /// The same while no call waits.
     pub idle_probe_after: Duration,
-    /// Time for that sign; then the next node is tried.
+    /// Time for that sign; then the next node is tried. It grows on a slow link, and with the size of an unanswered request.
     pub probe_timeout: Duration,
     /// The first wait between attempts.
     pub min_backoff: Duration,
@@ -188,6 +189,7 @@ pub struct Client {
     link: watch::Receiver<Link>,
     notices: Source,
     listeners: Listeners,
+    traffic: Traffic,
     call_timeout: Duration,
 }
 
@@ -259,10 +261,10 @@ impl Client {
         let call_timeout = options.call_timeout;
         let (presence, notices) = Watched::new();
         let listeners = Listeners::default();
-        tokio::spawn(
-            Driver::new((options, wss), queue, link, feed, presence, listeners.clone()).run(),
-        );
-        Ok((Self { commands, link: watched, notices, listeners, call_timeout }, items))
+        let driver = Driver::new((options, wss), queue, link, feed, presence, listeners.clone());
+        let traffic = driver.traffic.clone();
+        tokio::spawn(driver.run());
+        Ok((Self { commands, link: watched, notices, listeners, traffic, call_timeout }, items))
     }
 
     /// How the client stands to its cluster, now and as it changes.
@@ -295,13 +297,13 @@ impl Client {
         operation: Operation,
         deadline: Instant,
     ) -> Result<OkBody, ClientError> {
-        released(self.call_any_by(operation.into(), deadline).await?)
+        released(self.call_any_by(operation.into(), Deadline::fixed(deadline)).await?)
     }
 
     async fn call_any_by(
         &self,
         operation: AnyOperation,
-        deadline: Instant,
+        deadline: Deadline,
     ) -> Result<AnyAnswer, ClientError> {
         if matches!(operation, AnyOperation::Released(Operation::Connect(_), _)) {
             return Err(ClientError::Invalid("the client sends `connect` automatically".into()));
@@ -314,9 +316,10 @@ impl Client {
             self.commands.send(call).await.map_err(|_| self.ended())?;
             answer.await.unwrap_or_else(|_| Err(self.unanswered()))
         };
-        tokio::time::timeout_at(deadline, called)
+        deadline
+            .limit(called)
             .await
-            .unwrap_or_else(|_| Err(refusal.lock().take().unwrap_or(ClientError::DeadlineExceeded)))
+            .unwrap_or_else(|| Err(refusal.lock().take().unwrap_or(ClientError::DeadlineExceeded)))
     }
 
     /// Acknowledges what was consumed, if that is automatic, and ends the client; waits for both.
@@ -347,12 +350,12 @@ impl Client {
 
 impl Calls for Client {
     async fn call(&self, operation: Operation) -> Result<OkBody, ClientError> {
-        self.call_by(operation, Instant::now() + self.call_timeout).await
+        released(self.call_any(operation.into()).await?)
     }
 }
 
 impl AddedCalls for Client {
     async fn call_any(&self, operation: AnyOperation) -> Result<AnyAnswer, ClientError> {
-        self.call_any_by(operation, Instant::now() + self.call_timeout).await
+        self.call_any_by(operation, self.traffic.deadline(self.call_timeout)).await
     }
 }

@@ -7,6 +7,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,12 +20,12 @@ use roost_protocol::{
     OkBody, Operation, Push, limits,
 };
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
-use tokio::time::Instant;
 
 use crate::added::{AddedCalls, AddedPushes, Listeners, released};
 use crate::calls::Calls;
 use crate::error::{ClientError, CloseReason};
 use crate::options::{ConnectOptions, Transport};
+use crate::traffic::{Deadline, Traffic};
 use crate::transport::{self, Asked, Sink, Source};
 use crate::wss::Wss;
 
@@ -48,25 +49,26 @@ struct Shared {
     transport: Transport,
     call_timeout: Duration,
     permits: Arc<Semaphore>,
+    next_id: AtomicU64,
     table: Mutex<Table>,
     closed: watch::Sender<Option<CloseReason>>,
     close: Notify,
     listeners: Listeners,
+    traffic: Traffic,
 }
 
 /// The requests that wait for an answer.
 #[derive(Debug)]
 struct Table {
-    next_id: u64,
     waiting: HashMap<u64, Waiter>,
     /// What the node said before it closed.
     closing: Option<CloseReason>,
-    last_heard: Instant,
 }
 
 #[derive(Debug)]
 struct Waiter {
     kind: AnyKind,
+    bytes: usize,
     reply: oneshot::Sender<Result<AnyAnswer, ErrorBody>>,
     _permit: OwnedSemaphorePermit,
 }
@@ -76,7 +78,7 @@ struct Waiter {
 pub struct PendingReply {
     id: u64,
     reply: oneshot::Receiver<Result<AnyAnswer, ErrorBody>>,
-    deadline: Instant,
+    deadline: Deadline,
     shared: Arc<Shared>,
 }
 
@@ -99,7 +101,7 @@ impl Connection {
     /// [`ClientError::Refused`] by the node, otherwise [`ClientError::Connect`] or
     /// [`ClientError::Invalid`].
     pub async fn open(options: &ConnectOptions) -> Result<(Self, Pushes), ClientError> {
-        Self::open_for(options, None, Listeners::default()).await
+        Self::open_timed(options, None).await
     }
 
     /// The same over `wss`, which for QUIC is the fallback.
@@ -110,33 +112,29 @@ impl Connection {
         options: &ConnectOptions,
         wss: &Wss,
     ) -> Result<(Self, Pushes), ClientError> {
-        Self::open_for(options, Some(wss), Listeners::default()).await
+        Self::open_timed(options, Some(wss)).await
     }
 
-    /// The same, for listeners that outlast the connection.
-    pub(crate) async fn open_for(
+    async fn open_timed(
         options: &ConnectOptions,
         wss: Option<&Wss>,
-        listeners: Listeners,
     ) -> Result<(Self, Pushes), ClientError> {
-        let opening = Self::open_untimed(options, wss, listeners);
-        match tokio::time::timeout(options.connect_timeout, opening).await {
-            Ok(opened) => opened,
-            Err(_) => Err(ClientError::Connect {
-                endpoint: options.endpoint.to_string(),
-                reason: "timed out".into(),
-            }),
-        }
+        let opening = Self::open_untimed(options, wss, Listeners::default(), Traffic::new());
+        let opened = tokio::time::timeout(options.connect_timeout, opening).await;
+        opened.map_err(|_| transport::connect_error(options, &"timed out"))?
     }
 
-    fn open_untimed<'a>(
+    /// The same without a timeout, for a client that outlasts the connection.
+    pub(crate) fn open_untimed<'a>(
         options: &'a ConnectOptions,
         wss: Option<&'a Wss>,
         listeners: Listeners,
+        traffic: Traffic,
     ) -> BoxFuture<'a, Result<(Self, Pushes), ClientError>> {
         Box::pin(async move {
-            let (transport, sink, source) = transport::open(options, wss).await?;
-            let shared = Arc::new(Shared::new(options, transport, listeners));
+            traffic.set_connected(false);
+            let (transport, sink, source) = transport::open(options, &traffic, wss).await?;
+            let shared = Arc::new(Shared::new(options, transport, listeners, traffic));
             let (requests, queue) = mpsc::channel(limits::MAX_IN_FLIGHT);
             let window = limits::window_size(options.window) as usize;
             let (pushes, pushed) = mpsc::channel(window + SOFT_PUSHES);
@@ -162,6 +160,7 @@ impl Connection {
             else {
                 return Err(ClientError::Protocol("a response to a different operation".into()));
             };
+            shared.traffic.set_connected(true);
             let in_flight = usize::try_from(connected.limits.max_in_flight).unwrap_or(usize::MAX);
             shared.permits.forget_permits(limits::MAX_IN_FLIGHT.saturating_sub(in_flight.max(1)));
             Ok((Self { shared, requests, connected: Arc::new(*connected) }, Pushes(pushed)))
@@ -205,7 +204,7 @@ impl Connection {
         let Ok(permit) = self.shared.permits.clone().try_acquire_owned() else {
             return Ok(None);
         };
-        let deadline = Instant::now() + self.shared.call_timeout;
+        let deadline = self.shared.traffic.deadline(self.shared.call_timeout);
         let (pending, bytes) = self.shared.register(operation, permit, deadline)?;
         slot.send(bytes);
         Ok(Some(pending))
@@ -218,7 +217,12 @@ impl Connection {
 
     /// How long the node has been silent.
     pub fn silent_for(&self) -> Duration {
-        self.shared.table.lock().last_heard.elapsed()
+        self.shared.traffic.last_heard().elapsed()
+    }
+
+    /// The size of the longest request without a response, in bytes.
+    pub(crate) fn longest_request(&self) -> usize {
+        self.shared.table.lock().waiting.values().map(|waiter| waiter.bytes).max().unwrap_or(0)
     }
 
     /// Why the connection ended; `None` while it stands.
@@ -271,20 +275,22 @@ fn connect_failed(options: &ConnectOptions, error: ClientError) -> ClientError {
 }
 
 impl Shared {
-    fn new(options: &ConnectOptions, transport: Transport, listeners: Listeners) -> Self {
+    fn new(
+        options: &ConnectOptions,
+        transport: Transport,
+        listeners: Listeners,
+        traffic: Traffic,
+    ) -> Self {
         Self {
             transport,
             call_timeout: options.call_timeout,
             permits: Arc::new(Semaphore::new(limits::MAX_IN_FLIGHT)),
-            table: Mutex::new(Table {
-                next_id: 1,
-                waiting: HashMap::new(),
-                closing: None,
-                last_heard: Instant::now(),
-            }),
+            next_id: AtomicU64::new(1),
+            table: Mutex::new(Table { waiting: HashMap::new(), closing: None }),
             closed: watch::Sender::new(None),
             close: Notify::new(),
             listeners,
+            traffic,
         }
     }
 
@@ -300,7 +306,7 @@ impl Shared {
         requests: &mpsc::Sender<Bytes>,
         operation: &impl Asked,
     ) -> Result<PendingReply, ClientError> {
-        let deadline = Instant::now() + self.call_timeout;
+        let deadline = self.traffic.deadline(self.call_timeout);
         let permit = tokio::select! {
             permit = self.permits.clone().acquire_owned() => {
                 permit.expect("the semaphore is never closed")
@@ -330,25 +336,22 @@ impl Shared {
         self: &Arc<Self>,
         operation: &impl Asked,
         permit: OwnedSemaphorePermit,
-        deadline: Instant,
+        deadline: Deadline,
     ) -> Result<(PendingReply, Bytes), ClientError> {
-        let (sender, reply) = oneshot::channel();
-        let id = {
-            let mut table = self.table.lock();
-            // Under the table's lock, as in `finish`: no waiter comes after the last was dropped.
-            self.check_open()?;
-            let id = table.next_id;
-            table.next_id += 1;
-            let waiter = Waiter { kind: operation.kind(), reply: sender, _permit: permit };
-            table.waiting.insert(id, waiter);
-            id
-        };
-        let pending = PendingReply { id, reply, deadline, shared: self.clone() };
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let bytes = operation.encode(self.transport, id);
+        let (sender, reply) = oneshot::channel();
+        let mut table = self.table.lock();
+        // Under the table's lock, as in `finish`: no waiter comes after the last was dropped.
+        self.check_open()?;
         if bytes.len() > limits::MAX_FRAME_BYTES {
             return Err(ClientError::Invalid("the request exceeds the frame size limit".into()));
         }
-        Ok((pending, bytes))
+        let kind = operation.kind();
+        table
+            .waiting
+            .insert(id, Waiter { kind, bytes: bytes.len(), reply: sender, _permit: permit });
+        Ok((PendingReply { id, reply, deadline, shared: self.clone() }, bytes))
     }
 
     fn answer(&self, id: u64, answer: Result<AnyAnswer, ErrorBody>) {
@@ -377,14 +380,14 @@ impl PendingReply {
     }
 
     pub(crate) async fn wait_any(mut self) -> Result<AnyAnswer, ClientError> {
-        match tokio::time::timeout_at(self.deadline, &mut self.reply).await {
-            Ok(Ok(answer)) => answer.map_err(ClientError::Refused),
-            Ok(Err(_)) => {
+        match self.deadline.limit(&mut self.reply).await {
+            Some(Ok(answer)) => answer.map_err(ClientError::Refused),
+            Some(Err(_)) => {
                 let reason = self.shared.closed.borrow().clone();
                 let lost = || CloseReason::lost("the connection ended");
                 Err(ClientError::Lost(reason.unwrap_or_else(lost)))
             }
-            Err(_) => Err(ClientError::DeadlineExceeded),
+            None => Err(ClientError::DeadlineExceeded),
         }
     }
 }
@@ -434,12 +437,13 @@ impl Driver {
 
     async fn read(&self, source: &mut Source, pushes: &mpsc::Sender<Push>) -> CloseReason {
         loop {
-            let bytes = match tokio::time::timeout(self.idle_timeout, source.next()).await {
-                Ok(Ok(bytes)) => bytes,
-                Ok(Err(reason)) => return reason,
-                Err(_) => return CloseReason::lost("the node stopped responding"),
+            let traffic = &self.shared.traffic;
+            let bytes = match traffic.unless_silent(self.idle_timeout, source.next()).await {
+                Some(Ok(bytes)) => bytes,
+                Some(Err(reason)) => return reason,
+                None => return CloseReason::lost("the node stopped responding"),
             };
-            self.shared.table.lock().last_heard = Instant::now();
+            traffic.end_frame();
             if bytes.is_empty() {
                 continue;
             }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use roost_protocol::request::{Ack, Ping};
+use roost_protocol::request::Ack;
 use roost_protocol::{CloseCode, CompactString, ErrorCode, OkBody, Operation, Push, Token, limits};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
@@ -21,6 +21,9 @@ use crate::error::{ClientError, CloseReason};
 use crate::items::{Feed, Offered};
 use crate::notices::{Notice, Presence, Watched};
 use crate::pending::{PendingCalls, Settled};
+use crate::probe::{ProbeTimeout, probe};
+use crate::traffic::Traffic;
+use crate::transport::connect_error;
 
 /// Answers in a row that say "not now" before another node is tried.
 const TROUBLE_LIMIT: u32 = 4;
@@ -43,6 +46,8 @@ pub(crate) struct Driver {
     feed: Feed,
     watched: Watched,
     listeners: Listeners,
+    pub(crate) traffic: Traffic,
+    probe_timeout: ProbeTimeout,
     calls: PendingCalls,
     /// The newest applied index that any node showed.
     applied: u64,
@@ -81,7 +86,7 @@ enum End {
 struct Live {
     connection: Connection,
     pushes: Pushes,
-    probe: Option<BoxFuture<'static, bool>>,
+    probe: Option<BoxFuture<'static, Option<Duration>>>,
     /// Who of the watched users is online, as this connection's node knows it.
     online: Option<BoxFuture<'static, Presence>>,
     trouble: u32,
@@ -98,6 +103,8 @@ impl Driver {
     ) -> Self {
         Self {
             mark: options.mark.clone(),
+            traffic: Traffic::new(),
+            probe_timeout: ProbeTimeout::new(options.probe_timeout),
             options,
             wss,
             commands,
@@ -166,8 +173,12 @@ impl Driver {
         if self.failures.saturating_add(1) < self.nodes() {
             options.connect_timeout = options.connect_timeout.min(FIRST_LOOK);
         }
-        let opening = Connection::open_for(&options, self.wss.as_ref(), self.listeners.clone());
-        let (connection, pushes) = opening.await?;
+        let (listeners, traffic) = (self.listeners.clone(), self.traffic.clone());
+        let opening = Connection::open_untimed(&options, self.wss.as_ref(), listeners, traffic);
+        let opened =
+            self.probe_timeout.connect(&self.traffic, options.connect_timeout, opening).await;
+        let (connection, pushes) =
+            opened.ok_or_else(|| connect_error(&options, &"timed out"))??;
         let connected = connection.connected();
         if connected.restored {
             self.applied = 0;
@@ -248,6 +259,9 @@ impl Driver {
         self.ack.pending = None;
         self.consumed();
         let end = loop {
+            if live.probe.is_none() && !self.calls.any_sent() {
+                self.probe_timeout.relax(self.traffic.last_heard());
+            }
             self.calls.send_due(&live.connection);
             self.start_ack(&live.connection);
             if let Some(end) = self.step(&mut live).await {
@@ -296,10 +310,11 @@ impl Driver {
                 self.watched.answered_again(online);
                 None
             }
-            alive = optional(&mut live.probe) => {
+            took = optional(&mut live.probe) => {
                 live.probe = None;
+                self.probe_timeout.probed(took);
                 let silent = || End::Reconnect(CloseReason::lost("the node stopped responding"));
-                (!alive).then(silent)
+                took.is_none().then(silent)
             }
             () = tokio::time::sleep_until(wake) => {
                 self.start_probe(live);
@@ -324,26 +339,10 @@ impl Driver {
         if self.calls.any_sent() { self.options.probe_after } else { self.options.idle_probe_after }
     }
 
-    /// Asks a silent node for a sign of life. A full connection is asked by its calls already.
     fn start_probe(&self, live: &mut Live) {
-        if live.probe.is_some() || live.connection.silent_for() < self.probe_after() {
-            return;
+        if live.probe.is_none() && live.connection.silent_for() >= self.probe_after() {
+            live.probe = Some(probe(live.connection.clone(), self.probe_timeout.get()).boxed());
         }
-        let ping = live.connection.try_submit(&Operation::Ping(Ping {}));
-        let timeout = self.options.probe_timeout;
-        let heard = live.connection.clone();
-        let probe = async move {
-            let answered = async {
-                match ping {
-                    Ok(Some(ping)) => ping.wait().await.is_ok(),
-                    Ok(None) | Err(_) => std::future::pending().await,
-                }
-            };
-            // Any traffic is a sign of life, also an answer to another request.
-            tokio::time::timeout(timeout, answered).await.unwrap_or(false)
-                || heard.silent_for() < timeout
-        };
-        live.probe = Some(probe.boxed());
     }
 
     fn pushed(&mut self, push: Push) -> Option<End> {

@@ -45,9 +45,13 @@ mod tls;
 
 mod wss;
 
+mod traffic;
+
 mod transport;
 
 mod connection;
+
+mod probe;
 
 mod backoff;
 

@@ -138,7 +138,7 @@ pub struct ConnectOptions {
     pub mark: Option<CompactString>,
     /// Time for connecting, handshake and `connect` together.
     pub connect_timeout: Duration,
-    /// Time for each call that names none.
+    /// Time for each call that names none, not counting the time that long frames take to arrive.
     pub call_timeout: Duration,
     /// Time between this side's liveness probes.
     pub keep_alive: Duration,

@@ -15,6 +15,7 @@ pub use quic::QuicSocket;
 
 use crate::error::{ClientError, CloseReason};
 use crate::options::{ConnectOptions, Transport};
+use crate::traffic::Traffic;
 use crate::wss::{Secured, Wss};
 
 /// The writing half.
@@ -35,50 +36,60 @@ type Opened = (Transport, Sink, Source);
 /// Connects the transport; nothing of the protocol is said yet. The caller bounds the time.
 pub(crate) async fn open(
     options: &ConnectOptions,
+    traffic: &Traffic,
     wss: Option<&Wss>,
 ) -> Result<Opened, ClientError> {
     let is_public = options.trust.is_public();
     let implied = is_public.then(Wss::default);
     match (options.transport, wss.or(implied.as_ref())) {
-        (Transport::Quic, None) => open_quic(options).await,
-        (Transport::Quic, Some(wss)) if !is_public => open_either(options, wss).await,
-        (_, Some(wss)) => open_wss(options, wss).await,
-        (_, None) => open_websocket(options, None).await,
+        (Transport::Quic, None) => open_quic(options, traffic).await,
+        (Transport::Quic, Some(wss)) if !is_public => open_either(options, traffic, wss).await,
+        (_, Some(wss)) => open_wss(options, traffic, wss).await,
+        (_, None) => open_websocket(options, traffic, None).await,
     }
 }
 
-async fn open_quic(options: &ConnectOptions) -> Result<Opened, ClientError> {
-    let (sink, source) = quic::open(options).await?;
+async fn open_quic(options: &ConnectOptions, traffic: &Traffic) -> Result<Opened, ClientError> {
+    let (sink, source) = quic::open(options, traffic).await?;
     Ok((Transport::Quic, Sink::Quic(sink), Source::Quic(source)))
 }
 
 async fn open_websocket(
     options: &ConnectOptions,
+    traffic: &Traffic,
     tls: Option<Secured>,
 ) -> Result<Opened, ClientError> {
-    let (sink, source) = websocket::open(options, tls).await?;
+    let (sink, source) = websocket::open(options, traffic, tls).await?;
     Ok((options.transport, Sink::WebSocket(sink), Source::WebSocket(source)))
 }
 
-async fn open_wss(options: &ConnectOptions, wss: &Wss) -> Result<Opened, ClientError> {
+async fn open_wss(
+    options: &ConnectOptions,
+    traffic: &Traffic,
+    wss: &Wss,
+) -> Result<Opened, ClientError> {
     let mut options = options.clone();
     options.endpoint.port = wss.port.unwrap_or(options.endpoint.port);
     if options.transport == Transport::Quic {
         options.transport = Transport::WebSocketMessagePack;
     }
-    open_websocket(&options, Some(wss.secured(&options)?)).await
+    open_websocket(&options, traffic, Some(wss.secured(&options)?)).await
 }
 
 /// Tries QUIC, and `wss` beside it once that has failed or takes long. The first handshake to end wins.
-async fn open_either(options: &ConnectOptions, wss: &Wss) -> Result<Opened, ClientError> {
-    let mut quic = pin!(open_quic(options).fuse());
+async fn open_either(
+    options: &ConnectOptions,
+    traffic: &Traffic,
+    wss: &Wss,
+) -> Result<Opened, ClientError> {
+    let mut quic = pin!(open_quic(options, traffic).fuse());
     let mut failed = None;
     match timeout(wss.fallback_after.min(options.connect_timeout / 2), &mut quic).await {
         Ok(Err(error @ ClientError::Connect { .. })) => failed = Some(error),
         Ok(result) => return result,
         Err(_) => {}
     }
-    let mut fallback = pin!(open_wss(options, wss).fuse());
+    let mut fallback = pin!(open_wss(options, traffic, wss).fuse());
     let (mut refused, mut has_waited) = (None, false);
     // A blocked UDP port never fails. The caller's timeout would hide why `wss` did.
     let mut patience =
@@ -189,6 +200,9 @@ async fn resolve(options: &ConnectOptions) -> Result<Vec<SocketAddr>, ClientErro
     Ok(addresses)
 }
 
-fn connect_error(options: &ConnectOptions, reason: &dyn std::fmt::Display) -> ClientError {
+pub(crate) fn connect_error(
+    options: &ConnectOptions,
+    reason: &dyn std::fmt::Display,
+) -> ClientError {
     ClientError::Connect { endpoint: options.endpoint.to_string(), reason: reason.to_string() }
 }

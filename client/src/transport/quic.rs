@@ -14,6 +14,7 @@ use super::{connect_error, resolve};
 use crate::error::{ClientError, CloseReason};
 use crate::options::ConnectOptions;
 use crate::tls;
+use crate::traffic::{Metered, Traffic};
 
 /// Room that a read finds at least.
 const READ_BYTES: usize = 16 * 1024;
@@ -29,7 +30,7 @@ pub(crate) struct QuicSink {
 /// The reading half.
 pub(crate) struct QuicSource {
     connection: Connection,
-    stream: RecvStream,
+    stream: Metered<RecvStream>,
     buffer: BytesMut,
 }
 
@@ -73,7 +74,10 @@ fn endpoint_for(
         .map_err(|error| connect_error(options, &error))
 }
 
-pub(super) async fn open(options: &ConnectOptions) -> Result<(QuicSink, QuicSource), ClientError> {
+pub(super) async fn open(
+    options: &ConnectOptions,
+    traffic: &Traffic,
+) -> Result<(QuicSink, QuicSource), ClientError> {
     // Unlike TCP, UDP does not tell that nobody is there: one address has to do.
     let addresses = resolve(options).await?;
     let address = *addresses.first().ok_or_else(|| connect_error(options, &"no address"))?;
@@ -86,10 +90,12 @@ pub(super) async fn open(options: &ConnectOptions) -> Result<(QuicSink, QuicSour
         .map_err(|error| connect_error(options, &error))?
         .await
         .map_err(|error| connect_error(options, &error))?;
+    traffic.heard();
     let (send, recv) =
         connection.open_bi().await.map_err(|error| connect_error(options, &error))?;
     let sink = QuicSink { connection: connection.clone(), stream: send };
-    Ok((sink, QuicSource { connection, stream: recv, buffer: BytesMut::new() }))
+    let stream = Metered(recv, traffic.clone());
+    Ok((sink, QuicSource { connection, stream, buffer: BytesMut::new() }))
 }
 
 fn client_config(options: &ConnectOptions) -> Result<ClientConfig, ClientError> {

@@ -16,6 +16,7 @@ use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
 use super::{connect_error, resolve};
 use crate::error::{ClientError, CloseReason};
 use crate::options::{ConnectOptions, Transport};
+use crate::traffic::{Metered, Traffic};
 use crate::wss::Secured;
 
 /// Bytes that are read at a time. The library fills so many with zeros before each read, and few
@@ -38,12 +39,15 @@ pub(crate) struct WebSocketSource(SplitStream<WebSocketStream<Box<dyn Socket>>>)
 
 pub(super) async fn open(
     options: &ConnectOptions,
+    traffic: &Traffic,
     tls: Option<Secured>,
 ) -> Result<(WebSocketSink, WebSocketSource), ClientError> {
     let stream = TcpStream::connect(resolve(options).await?.as_slice())
         .await
         .map_err(|error| connect_error(options, &error))?;
     stream.set_nodelay(true).map_err(|error| connect_error(options, &error))?;
+    // Below TLS, which yields only whole records.
+    let stream = Metered(stream, traffic.clone());
     let (scheme, stream): (_, Box<dyn Socket>) = match tls {
         Some(Secured { connector, name }) => {
             let stream = connector.connect(name, stream).await;

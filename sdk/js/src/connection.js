@@ -7,6 +7,7 @@ import { Pulse } from './pulse.js'
  * @typedef {import('./platform.js').Platform} Platform
  * @typedef {object} Asked
  * @property {number} at
+ * @property {number} bytes
  * @property {(ok: any) => void} resolve
  * @property {(error: Error) => void} reject
  */
@@ -16,6 +17,8 @@ const TROUBLE = 4
 
 /** The longest envelope that a node reads; one that is longer ends the connection. */
 const LONGEST = 1_048_576
+/** Up to this length, the exact size of a request does not matter. */
+const SHORT = 512
 
 export class Connection {
   /** @type {Map<number, Asked>} */
@@ -30,6 +33,8 @@ export class Connection {
   #resolve = () => {}
   /** Why it ended. @type {Error | undefined} */
   why
+  /** Whether its user has caught up, and is in no series of requests. */
+  isSettled = () => false
 
   /**
    * @param {WebSocket} socket open
@@ -96,9 +101,10 @@ export class Connection {
       if (this.socket.readyState !== 1) return reject(this.why ?? lost('the connection was lost'))
       const id = ++this.#last
       const text = JSON.stringify({ id, [operation]: fields })
-      if (3 * text.length > LONGEST && this.platform.encode(text).length > LONGEST)
+      const bytes = text.length > SHORT ? this.platform.encode(text).length : text.length
+      if (bytes > LONGEST)
         return reject(new RoostError('too_large', 'the request is longer than a node reads'))
-      this.#asked.set(id, { at: this.platform.now(), resolve, reject })
+      this.#asked.set(id, { at: this.platform.now(), bytes, resolve, reject })
       this.socket.send(text)
       if (this.#asked.size === 1) this.#schedule()
     })
@@ -111,8 +117,9 @@ export class Connection {
     const { bufferedAmount } = this.socket
     if (bufferedAmount < this.#buffered) this.pulse.heard(now)
     this.#buffered = bufferedAmount
-    const [oldest] = this.#asked.values()
-    const verdict = this.pulse.look(now, oldest?.at ?? Infinity)
+    const open = [...this.#asked.values()]
+    const longest = open.reduce((most, { bytes }) => Math.max(most, bytes), 0)
+    const verdict = this.pulse.look(now, open[0]?.at ?? Infinity, longest)
     if (verdict === 'dead') return this.end(lost('the node is silent'))
     if (verdict === 'ping') this.request('ping').catch(() => {})
     this.#schedule()
@@ -140,6 +147,7 @@ export class Connection {
       this.#trouble = envelope.error?.code === 'not_available' ? this.#trouble + 1 : 0
       if (this.#trouble === TROUBLE) this.end(lost('the node cannot serve now'))
     }
+    if (!this.#asked.size && this.isSettled()) this.pulse.relax(now)
   }
 }
 

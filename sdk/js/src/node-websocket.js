@@ -12,6 +12,8 @@ const PING = 9
 const PONG = 10
 /** Longest message that is read; a longer one ends the connection. */
 const MAX_MESSAGE_BYTES = 4 << 20
+/** How long a closed connection waits for the other side. */
+const LINGER_MS = 2_000
 
 /** RFC 6455, section 1.3: what a server proves with that it understood. @param {string} key */
 const accepted = (key) =>
@@ -77,6 +79,8 @@ export class NodeWebSocket {
     if (this.readyState === 1) {
       this.#write(CLOSE, Buffer.from([0x03, 0xe8]))
       this.#socket?.end()
+      // What is still on its way would compete with the next connection for a slow link.
+      setTimeout(() => this.#socket?.destroy(), LINGER_MS).unref()
     } else this.#abort()
     this.readyState = 2
   }

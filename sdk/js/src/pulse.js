@@ -3,6 +3,9 @@
 // It counts only time in which this program was awake: a hidden tab's timer may come a minute late,
 // with the answer already waiting behind it. So a late look counts as half of the patience at most,
 // and nobody is given up before the second look after a ping.
+//
+// A browser shows only whole frames, so a long one on a slow link is silence too. After a connection was
+// given up, the next one therefore gets extra time, until it has shown that it needs none.
 
 /** Silence after which an awaited node is asked for a sign of life, in milliseconds. */
 const QUIET = 600
@@ -11,7 +14,17 @@ const IDLE = 20_000
 /** How long a sign of life may take at least, in milliseconds. */
 export const PATIENCE = 800
 
+/** The payload that the slowest supported link, of 30 kbit/s, carries in a millisecond. */
+const MIN_BYTES_PER_MS = 3
+/** The steps of extra time. On that link they cover a TLS record, the longest message and the longest frame. */
+const EXTRA = [6_000, 40_000, 400_000]
+/** How long extra time stays on a new connection, and after a silence that needed it. */
+const [HOLD_NEW, HOLD_NEEDED] = [2_000, 60_000]
+
 export class Pulse {
+  /** Time in addition to `patience`. The next connection takes it over. */
+  extra = 0
+  #heldUntil = 0
   #measured = false
   #heard = 0
   #looked = 0
@@ -28,8 +41,19 @@ export class Pulse {
 
   /** Anything came. @param {number} now */
   heard(now) {
+    if (this.#waited >= this.patience) this.#heldUntil = now + HOLD_NEEDED
     this.#heard = now
     this.#waited = -1
+  }
+
+  /** The node has admitted the client. @param {number} now */
+  connected(now) {
+    this.#heldUntil = now + HOLD_NEW
+  }
+
+  /** The node owes nothing that a new connection would ask for again. @param {number} now */
+  relax(now) {
+    if (now >= this.#heldUntil) this.extra = 0
   }
 
   /** An answer took so long. Far nodes get more time, and none keeps what one slow moment gave it. @param {number} took */
@@ -43,14 +67,22 @@ export class Pulse {
    * What to do now.
    * @param {number} now
    * @param {number} asked when the oldest open request was sent; `Infinity` for none
+   * @param {number} [bytes] of the longest open request, which a ping may wait behind
    * @returns {'ping' | 'dead' | 'wait'}
    */
-  look(now, asked) {
+  look(now, asked, bytes = 0) {
     const passed = now - this.#looked
     this.#looked = now
     if (this.#waited >= 0) {
-      this.#waited += Math.min(passed, this.patience / 2)
-      return this.#waited >= this.patience ? 'dead' : 'wait'
+      const timeout = this.patience + this.extra + Math.max(0, bytes / MIN_BYTES_PER_MS - QUIET)
+      const pings = Math.floor(this.#waited / IDLE)
+      this.#waited += Math.min(passed, timeout / 2)
+      if (this.#waited >= timeout) {
+        this.extra = EXTRA.find((extra) => extra > this.extra) ?? this.extra
+        return 'dead'
+      }
+      // The node's own ping waits behind the frame, so it must hear from this side.
+      return Math.floor(this.#waited / IDLE) > pings ? 'ping' : 'wait'
     }
     const quiet = asked === Infinity ? now - this.#heard >= IDLE : now - Math.max(this.#heard, asked) >= QUIET
     if (!quiet) return 'wait'

@@ -277,6 +277,7 @@ export class Sync {
     try {
       // A `connect` now would replace the client that follows this one.
       if (!this.#running) return
+      connection.pulse.extra = this.#opened?.pulse.extra ?? 0
       this.#opened = connection
       const position = state.position
       const answer = await connection.request('connect', {
@@ -288,6 +289,7 @@ export class Sync {
           ? { after: position.after, mark: position.mark, applied: position.applied }
           : { window: 0 }),
       })
+      connection.pulse.connected(platform.now())
       tokens.ahead_ms = answer.server_time_ms - Date.now()
       if (!this.#running) return
       if (!position || !answer.resumed) return await this.#begin(connection, answer)
@@ -303,6 +305,7 @@ export class Sync {
       this.#connection = connection
       this.#watches = new Watches(connection, this.parts.tell)
       this.#tail = answer.tail
+      connection.isSettled = () => !this.#taking && (state.position?.after ?? 0) >= answer.tail
       this.#acknowledged = Math.min(answer.cursor, position.after)
       const renew = async () => {
         const fresh = await tokens.get().catch(() => token)

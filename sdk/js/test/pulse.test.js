@@ -54,3 +54,42 @@ test('a far node gets more time, and one that was slow once is given up as soon 
   slowOnce.answered(20)
   assert.equal(slowOnce.patience, 800)
 })
+
+/** When a node that stays silent is given up, and after how many pings. @param {Pulse} pulse */
+function givenUp(pulse, bytes = 0) {
+  for (let [now, pings] = [200, 0]; ; now += 200) {
+    const said = pulse.look(now, 0, bytes)
+    if (said === 'dead') return { now, pings }
+    if (said === 'ping') pings += 1
+  }
+}
+
+test('the fourth silent connection has time for the longest frame at 30 kbit/s, and keeps pinging', () => {
+  let [extra, last] = [0, { now: 0, pings: 0 }]
+  for (let connections = 0; connections < 4; connections++) {
+    const pulse = new Pulse(0, 800)
+    pulse.extra = extra
+    pulse.answered(20)
+    last = givenUp(pulse)
+    extra = pulse.extra
+  }
+  assert.ok(last.now > 2 ** 20 / 3.75)
+  assert.ok(last.pings >= last.now / 30_000)
+})
+
+test('extra time ends soon, unless a silence needed it', () => {
+  const [fast, slow] = [new Pulse(0, 800), new Pulse(0, 800)]
+  for (const pulse of [fast, slow]) Object.assign(pulse, { extra: 6_000 }).connected(0)
+  for (let now = 0; now < 3_000; now += 200) slow.look(now, 0)
+  for (const pulse of [fast, slow]) {
+    pulse.heard(3_000)
+    pulse.relax(3_000)
+  }
+  assert.deepEqual([fast.extra, slow.extra], [0, 6_000])
+  slow.relax(63_000)
+  assert.equal(slow.extra, 0)
+})
+
+test('a long request gets the time that it takes at 30 kbit/s', () => {
+  assert.ok(givenUp(new Pulse(0, 800), 65_536).now > 65_536 / 3.75)
+})

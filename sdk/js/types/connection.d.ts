@@ -2,6 +2,7 @@ import { Pulse } from './pulse.js';
 export type Platform = import('./platform.js').Platform;
 export type Asked = {
     at: number;
+    bytes: number;
     resolve: (ok: any) => void;
     reject: (error: Error) => void;
 };
@@ -17,6 +18,8 @@ export declare class Connection {
     answered: number;
     /** Why it ended. @type {Error | undefined} */
     why: Error | undefined;
+    /** Whether its user has caught up, and is in no series of requests. */
+    isSettled: () => boolean;
     /**
      * @param {WebSocket} socket open
      * @param {Platform} platform

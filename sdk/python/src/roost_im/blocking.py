@@ -44,7 +44,7 @@ def waiting(
 
     @functools.wraps(call)
     def method(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> R:
-        return self._wait(call(self._core, *args, **kwargs), self._timeout)
+        return self._call(call(self._core, *args, **kwargs))
 
     return method
 
@@ -143,12 +143,21 @@ class Client(Files):
             raise not_running()
         return self._files
 
-    def _wait(self, call: Coroutine[Any, Any, R], timeout: float | None) -> R:
+    def _call(self, call: Coroutine[Any, Any, R]) -> R:
+        return self._wait(call, self._timeout, extend=True)
+
+    def _wait(
+        self, call: Coroutine[Any, Any, R], timeout: float | None, *, extend: bool = False
+    ) -> R:
         if self._loop is None:
             call.close()
             raise not_running()
+        if extend and timeout is not None:
+            timed = self._core._link.traffic.within(call, timeout)
+        else:
+            timed = asyncio.wait_for(call, timeout)
         # The time runs in the loop, where a result and its end cannot miss each other.
-        work = asyncio.run_coroutine_threadsafe(asyncio.wait_for(call, timeout), self._loop)
+        work = asyncio.run_coroutine_threadsafe(timed, self._loop)
         try:
             return work.result()
         except asyncio.TimeoutError:
@@ -233,8 +242,8 @@ class Client(Files):
         stream = self._wait(self._core._stream_of(start), None)
         try:
             for piece in pieces:
-                self._wait(stream.write(piece), self._timeout)
-            return self._wait(stream.finish(), self._timeout)
+                self._call(stream.write(piece))
+            return self._call(stream.finish())
         finally:
             with suppress(Closed):
                 self._wait(stream.interrupt(), None)

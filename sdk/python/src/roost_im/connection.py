@@ -6,17 +6,19 @@ import asyncio
 import itertools
 import json
 import ssl
+import time
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol, cast
 
-from websockets.asyncio.client import ClientConnection, connect
+from websockets.asyncio.client import connect
 from websockets.exceptions import ConnectionClosed, InvalidStatus, WebSocketException
 from websockets.typing import Subprotocol
 
 from roost_im.errors import Refused, RoostError, TooLarge, refused
 from roost_im.model import Json
 from roost_im.nodes import Node
+from roost_im.traffic import HOLD_NEEDED_S, HOLD_NEW_S, MIN_BYTES_PER_S, MeteredSocket, Traffic
 
 # Silence while an answer is awaited, and otherwise, after which a node is asked for a sign of life;
 # and the time that it has for that. A frozen node is left within two seconds, or within 20.
@@ -24,6 +26,8 @@ QUIET_S = 0.8
 IDLE_S = 15.0
 PROBE_S = 0.8
 IDLE_PROBE_S = 5.0
+# Between WebSocket pings. Those of the node wait behind a long frame, so it must hear from here.
+KEEP_ALIVE_S = 25.0
 # Answers in a row that say "not now" before another node is tried.
 TROUBLE_LIMIT = 4
 # Longer than any envelope of a node.
@@ -54,8 +58,18 @@ class Lost(Exception):
     """The connection ended before the answer came: its outcome is unknown."""
 
 
+class Asked(NamedTuple):
+    """A request without a response."""
+
+    answer: asyncio.Future[Json]
+    since: float
+    size: int
+
+
 class Events(Protocol):
     """Who is told what a connection brings, at once and in order."""
+
+    traffic: Traffic
 
     def answered(self, ok: Json, *, connected: bool) -> None:
         """A request was answered; `connected`: it was `connect`. It may raise `RoostError`."""
@@ -72,16 +86,16 @@ class Connection:
 
     def __init__(
         self,
-        socket: ClientConnection,
+        socket: MeteredSocket,
         events: Events,
     ) -> None:
         self._socket = socket
         self._events = events
         self._loop = asyncio.get_running_loop()
         self._numbers = itertools.count(1)
-        self._answers: dict[int, tuple[asyncio.Future[Json], float]] = {}
+        self._answers: dict[int, Asked] = {}
         self._asked = asyncio.Event()
-        self._heard = self._loop.time()
+        self._traffic = socket.traffic = events.traffic
         self._trouble = 0
         self._connected = False
         self._max_frame_bytes = MAX_FRAME_BYTES
@@ -89,7 +103,7 @@ class Connection:
         self.end: asyncio.Future[End] = self._loop.create_future()
         # Whether it did more than to connect.
         self.useful = False
-        self._tasks = [asyncio.create_task(self._read()), asyncio.create_task(self._watch())]
+        self._tasks = [asyncio.create_task(self._read())]
 
     @classmethod
     async def open(
@@ -113,20 +127,27 @@ class Connection:
                 ping_interval=None,
                 close_timeout=1,
                 max_size=MAX_FRAME_BYTES,
+                create_connection=MeteredSocket,
             )
         except InvalidStatus as error:
             raise no_place(error) from error
         except WebSocketException as error:
             raise OSError(f"{node.address} is no node: {error}") from error
-        self = cls(socket, events)
+        self = cls(cast("MeteredSocket", socket), events)
         try:
-            await asyncio.wait_for(self.request("connect", fields), timeout)
+            # The response may share a TLS record with the first items.
+            await asyncio.wait_for(self.request("connect", fields), timeout + self._traffic.extra_s)
         except BaseException as error:
             # Also if the response has just arrived: nobody else will get this connection.
             self.finish(End("cut", "it did not come to a connection"))
+            if isinstance(error, asyncio.TimeoutError):
+                self._traffic.gave_up()
             if isinstance(error, Lost):
                 raise OSError(str(error)) from error
             raise
+        if not self.end.done():
+            # Not earlier: a node answers no ping while it admits a client.
+            self._tasks += map(asyncio.create_task, [self._watch(), self._keep_alive()])
         return self
 
     async def request(self, operation: str, fields: Json) -> Json:
@@ -139,7 +160,7 @@ class Connection:
             # A node would end the connection for it, and the next one again.
             raise TooLarge("too_large", f"a request has up to {self._max_frame_bytes} bytes")
         answer: asyncio.Future[Json] = self._loop.create_future()
-        self._answers[number] = (answer, self._loop.time())
+        self._answers[number] = Asked(answer, time.monotonic(), len(text))
         self._asked.set()
         try:
             await self._socket.send(text)
@@ -165,9 +186,11 @@ class Connection:
         if self.end.done():
             return
         self.end.set_result(end)
+        self._socket.traffic = None
+        self._traffic.end_frame()
         # First, so that whoever repeats a request finds the next connection and not this one.
         self._events.ended(self)
-        for answer, _ in self._answers.values():
+        for answer, _, _ in self._answers.values():
             if not answer.done():
                 answer.set_exception(Lost(end.message))
         self._closing = asyncio.create_task(self._close())
@@ -189,8 +212,9 @@ class Connection:
         end = End("cut", "the connection was cut")
         try:
             async for text in self._socket:
-                self._heard = self._loop.time()
                 self._take(json.loads(text))
+                if all(asked.answer.done() for asked in self._answers.values()):
+                    self._traffic.relax()
         except ConnectionClosed as closed:
             if closed.rcvd is not None and closed.rcvd.code in CLOSE_CODES:
                 code = CLOSE_CODES[closed.rcvd.code]
@@ -200,6 +224,8 @@ class Connection:
         self.finish(end)
 
     def _take(self, envelope: dict[str, Any]) -> None:
+        if not self._connected:
+            self._traffic.hold(HOLD_NEW_S)
         if "id" not in envelope:
             if closing := envelope.get("closing"):
                 wait_ms = closing.get("retry_after_ms")
@@ -210,7 +236,7 @@ class Connection:
                 self.useful = True
                 self._events.pushed(envelope)
             return
-        answer, _ = self._answers.get(envelope["id"], (None, 0.0))
+        answer, _, _ = self._answers.get(envelope["id"], (None, 0.0, 0))
         if answer is None or answer.done():
             return  # nobody waits for it any more
         if error := envelope.get("error"):
@@ -231,9 +257,9 @@ class Connection:
     async def _watch(self) -> None:
         """Asks a silent node for a sign of life; any traffic is one."""
         while True:
-            oldest = next((since for _, since in self._answers.values()), None)
+            oldest = next((asked.since for asked in self._answers.values()), None)
             quiet, probe = (IDLE_S, IDLE_PROBE_S) if oldest is None else (QUIET_S, PROBE_S)
-            left = max(self._heard, oldest or 0.0) + quiet - self._loop.time()
+            left = max(self._traffic.heard, oldest or 0.0) + quiet - time.monotonic()
             if left > 0:
                 if oldest is None:
                     self._asked.clear()
@@ -242,12 +268,29 @@ class Connection:
                 else:
                     await asyncio.sleep(left)
                 continue
-            before = self._heard
-            with suppress(asyncio.TimeoutError, Refused, Lost):
-                await asyncio.wait_for(self.request("ping", {}), probe)
-            if self._heard == before:
+            if not await self._probe(probe):
+                self._traffic.gave_up()
                 self.finish(End("cut", "the node is silent"))
                 return
+
+    async def _probe(self, seconds: float) -> bool:
+        """Sends a ping; returns whether anything arrives in time."""
+        # The ping waits behind earlier requests, and the node responds only to a whole one.
+        longest = max((asked.size for asked in self._answers.values()), default=0)
+        before, extra_s = self._traffic.heard, self._traffic.extra_s + longest / MIN_BYTES_PER_S
+        with suppress(asyncio.TimeoutError, Refused, Lost):
+            await asyncio.wait_for(self.request("ping", {}), seconds)
+        ends = time.monotonic() + extra_s
+        while self._traffic.heard == before and (left := ends - time.monotonic()) > 0:
+            self._traffic.hold(HOLD_NEEDED_S)
+            await asyncio.sleep(min(left, PROBE_S))
+        return self._traffic.heard != before
+
+    async def _keep_alive(self) -> None:
+        with suppress(ConnectionClosed):
+            while True:
+                await asyncio.sleep(KEEP_ALIVE_S)
+                await self._socket.ping()
 
 
 def no_place(error: InvalidStatus) -> Refused:

@@ -25,12 +25,14 @@ from roost_im.errors import (
 from roost_im.model import Json
 from roost_im.nodes import Node, Nodes
 from roost_im.tokens import AsyncTokens
+from roost_im.traffic import Traffic
 
 log = logging.getLogger("roost_im")
 
-# Time to connect while there are nodes that were not tried, and when all were.
+# Time to connect while some nodes were not tried, when all were, and from the third round.
 FIRST_LOOK_S = 1.0
 LOOK_S = 5.0
+LONGEST_LOOK_S = 10.0
 # Clients that lost the same node come to the next one within this time.
 SPREAD_S = 0.02
 # So many tokens in a row may be refused; the second is a fresh one.
@@ -66,6 +68,7 @@ class Link:
         self._tls = tls
         self._live: asyncio.Future[Connection] = asyncio.get_running_loop().create_future()
         self._ahead_ms = 0.0
+        self.traffic = Traffic()
         self.applied = 0
         # How often the cluster was restored from a backup since the start.
         self.life = 0
@@ -177,10 +180,11 @@ class Link:
         refused: str | None = None
         while self.ended_by is None:
             node = self._nodes.current
-            patient = failures + 1 >= len(self._nodes)
+            rounds = (failures + 1) // len(self._nodes)
+            timeout = LONGEST_LOOK_S if rounds > 2 else LOOK_S if rounds else FIRST_LOOK_S
             token = await self._token(refused)
             try:
-                end, useful = await self._serve(node, token, LOOK_S if patient else FIRST_LOOK_S)
+                end, useful = await self._serve(node, token, timeout)
             except RoostError as error:
                 self._stop(error)
                 return

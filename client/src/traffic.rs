@@ -1,0 +1,149 @@
+//! Tells a slow link from a silent node, by the bytes that arrive rather than by whole frames.
+
+use std::io;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::{Instant, timeout_at};
+
+/// What has arrived on a connection, or on a client's successive connections. Clones share it.
+#[derive(Debug, Clone)]
+pub(crate) struct Traffic(Arc<Mutex<State>>);
+
+#[derive(Debug)]
+struct State {
+    heard: Instant,
+    /// Whether bytes have arrived since the end of the last frame.
+    is_in_frame: bool,
+    /// Whether `connect` was answered. The round trips of a handshake are no transfer.
+    is_connected: bool,
+    /// The time that the latest bytes took, unless they began a frame.
+    pace: Duration,
+    /// The total time that frames took to arrive.
+    receiving: Duration,
+}
+
+impl Traffic {
+    pub(crate) fn new() -> Self {
+        let (heard, pace, receiving) = (Instant::now(), Duration::ZERO, Duration::ZERO);
+        let state = State { heard, is_in_frame: false, is_connected: false, pace, receiving };
+        Self(Arc::new(Mutex::new(state)))
+    }
+
+    /// An attempt to connect begins, or has succeeded.
+    pub(crate) fn set_connected(&self, is_connected: bool) {
+        self.0.lock().is_connected = is_connected;
+    }
+
+    /// Bytes have arrived.
+    pub(crate) fn heard(&self) {
+        let (state, now) = (&mut *self.0.lock(), Instant::now());
+        let gap = if state.is_connected { now - state.heard } else { Duration::ZERO };
+        // The wait for a frame's first bytes is transfer only as far as the previous frame was slow.
+        state.receiving += if state.is_in_frame { gap } else { gap.min(state.pace) };
+        state.pace = if state.is_in_frame { gap } else { Duration::ZERO };
+        (state.heard, state.is_in_frame) = (now, true);
+    }
+
+    /// A frame is complete.
+    pub(crate) fn end_frame(&self) {
+        self.0.lock().is_in_frame = false;
+    }
+
+    pub(crate) fn last_heard(&self) -> Instant {
+        self.0.lock().heard
+    }
+
+    /// The result of `work`; `None` once nothing has arrived for `timeout`.
+    pub(crate) async fn unless_silent<T>(
+        &self,
+        timeout: Duration,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        let (mut work, mut left) = (pin!(work), timeout);
+        loop {
+            if let Ok(result) = tokio::time::timeout(left, &mut work).await {
+                return Some(result);
+            }
+            left = timeout.saturating_sub(self.last_heard().elapsed());
+            if left.is_zero() {
+                return None;
+            }
+        }
+    }
+
+    /// Starts the timeout of a call.
+    pub(crate) fn deadline(&self, timeout: Duration) -> Deadline {
+        let extension = Some((self.clone(), self.0.lock().receiving));
+        Deadline { at: Instant::now() + timeout, extension }
+    }
+}
+
+/// When a call times out. Unless it is fixed, the time that frames take to arrive does not count.
+#[derive(Debug)]
+pub(crate) struct Deadline {
+    at: Instant,
+    /// The traffic, and its time spent receiving when the call began.
+    extension: Option<(Traffic, Duration)>,
+}
+
+impl Deadline {
+    pub(crate) fn fixed(at: Instant) -> Self {
+        Self { at, extension: None }
+    }
+
+    /// The result of `work`; `None` after the deadline.
+    pub(crate) async fn limit<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let (mut work, mut at) = (pin!(work), self.at);
+        loop {
+            if let Ok(result) = timeout_at(at, &mut work).await {
+                return Some(result);
+            }
+            let (traffic, before) = self.extension.as_ref()?;
+            at = self.at + traffic.0.lock().receiving.saturating_sub(*before);
+            if at <= Instant::now() {
+                return None;
+            }
+        }
+    }
+}
+
+/// A stream that reports the arrival of bytes.
+pub(crate) struct Metered<S>(pub(crate) S, pub(crate) Traffic);
+
+impl<S: AsyncRead + Unpin> AsyncRead for Metered<S> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let before = buffer.filled().len();
+        let result = Pin::new(&mut self.0).poll_read(cx, buffer);
+        if buffer.filled().len() > before {
+            self.1.heard();
+        }
+        result
+    }
+}
+
+impl<S: AsyncWrite + Unpin> AsyncWrite for Metered<S> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_shutdown(cx)
+    }
+}
