@@ -68,6 +68,8 @@ class Device:
     async def _read(self, process: asyncio.subprocess.Process) -> None:
         assert process.stdout is not None
         async for text in process.stdout:
+            if not text.endswith(b"\n"):
+                break  # it was killed while writing
             line = json.loads(text)
             if "id" in line:
                 self._answers.pop(line["id"]).set_result(line)
@@ -90,7 +92,7 @@ class Device:
         number = next(self._numbers)
         answer = self._answers[number] = asyncio.get_running_loop().create_future()
         self._tell(id=number, **{operation: fields})
-        line = await answer
+        line = await asyncio.shield(answer)
         if "error" in line:
             raise Refused(f"{self.user}: {operation} {fields}: {line['error']}")
         return dict(line["ok"])

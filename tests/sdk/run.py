@@ -63,6 +63,11 @@ def main() -> int:
     return 1 if failed or not scripts else 0
 
 
+def command_of(adapter: str) -> list[str]:
+    """The command that starts an adapter."""
+    return ADAPTERS.get(adapter) or shlex.split(adapter)
+
+
 def read(script: Path) -> list[Json]:
     """The steps of a script."""
     return [json.loads(line) for line in script.read_text().splitlines() if line.strip()]
@@ -70,7 +75,7 @@ def read(script: Path) -> list[Json]:
 
 def passes(cluster: Cluster, adapter: str, name: str, steps: list[Json], number: int) -> bool:
     """Plays one script with one adapter, and says how it went."""
-    command = ADAPTERS.get(adapter) or shlex.split(adapter)
+    command = command_of(adapter)
     began = time.monotonic()
     cluster.wait_ready()
     play = Play(cluster, command, str(number))

@@ -49,6 +49,7 @@ const calls = {
   edit: (fields) => roost.edit(fields),
   recall: (fields) => roost.recall(fields),
   read: (fields) => roost.read(fields),
+  history: async (fields) => ({ count: (await roost.request('history', fields)).messages.length }),
 }
 
 const lines = createInterface({ input: process.stdin })

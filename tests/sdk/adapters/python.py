@@ -71,12 +71,16 @@ async def main() -> None:
         async def create(members: list[str]) -> Json:
             return {"conversation": await client.create_conversation(members)}
 
+        async def history(conversation: str) -> Json:
+            return {"count": len((await client.history(conversation)).items)}
+
         calls: dict[str, Callable[..., Awaitable[Any]]] = {
             "send": send,
             "create": create,
             "edit": client.edit,
             "recall": client.recall,
             "read": client.read,
+            "history": history,
         }
 
         async def answer(number: int, operation: str, fields: Json) -> None:
