@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_raft::Role;
+use roost_storage::planted::{self, Bug};
 use tokio::time::sleep;
 
 use crate::forward::Route;
@@ -106,6 +107,9 @@ async fn check(route: &Route, before: Option<Unfit>) -> Option<Unfit> {
     // If a voter is full too, clients would gain nothing by moving.
     if is_full_replica(route) && route.upkeep.rooms.full().is_none() {
         return Some(Unfit::DiskFull);
+    }
+    if planted::is(Bug::CutOffServesOn) && !route.replica.is_replica(route.node_id) {
+        return None;
     }
     // Without other voters, nothing is committed that this node lacks.
     if route.replica.status().voters.iter().all(|voter| *voter == route.node_id) {

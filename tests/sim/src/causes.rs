@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roost_storage::Fault;
 use roost_storage::command::{Batch, Command};
+use roost_storage::feed::PAUSED_BY_RESTORE;
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{ConversationId, ConversationRecord, ItemContent, Retention, UserId};
 use roost_storage::store::{HistoryRange, View};
@@ -45,6 +46,10 @@ fn released(command: &Command) -> Option<(ConversationId, u64)> {
     }
 }
 
+fn may_change_causes(command: &Command) -> bool {
+    released(command).is_none() && !matches!(command, Command::Forwarded { .. })
+}
+
 impl Causes {
     /// Before the first entry.
     pub(crate) fn new(disks: Disks) -> Self {
@@ -70,7 +75,7 @@ impl Causes {
             // Between two other commands, a cause may hold that holds neither before the entry nor after it.
             let is_between = [&batch.commands[..at], &batch.commands[at + 1..]]
                 .iter()
-                .all(|side| side.iter().any(|other| released(other).is_none()));
+                .all(|side| side.iter().any(may_change_causes));
             if !is_between && !exempt.contains(&conversation) {
                 needed.extend(self.needed(view, &conversation, to)?);
             }
@@ -185,9 +190,10 @@ fn awaited(
 fn first_awaited(view: &View<'_>, owner: &UserId) -> Result<Option<u64>, Fault> {
     let mut hooks = view.feed().webhooks;
     hooks.retain(|(_, hook)| hook.settings.queue() == *owner);
-    let active = hooks
-        .iter()
-        .filter(|(_, hook)| hook.settings.paused.is_none() && hook.settings.kinds.is_empty());
+    let active = hooks.iter().filter(|(_, hook)| {
+        hook.settings.paused.as_deref().is_none_or(|why| why == PAUSED_BY_RESTORE)
+            && hook.settings.kinds.is_empty()
+    });
     let devices = view.devices(owner)?;
     let cursors = devices.iter().map(|(_, device)| device.cursor);
     let cursor = cursors.chain(active.map(|(_, hook)| hook.taken)).min();

@@ -3,15 +3,19 @@
 mod actions;
 mod burst;
 mod editor;
+mod idle;
 mod leaver;
 mod letters;
 mod members;
 mod patient;
 mod streamer;
+mod toggler;
 
 pub(crate) use editor::Editor;
+pub(crate) use idle::{IdleDevice, Messages};
 pub(crate) use leaver::{GUEST, HOST, Leaver, Leaving};
 pub(crate) use streamer::{LISTENER, STREAMER, Streamer, any_is_streaming, wrongly_ended};
+pub(crate) use toggler::toggle_member;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

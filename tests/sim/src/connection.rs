@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use roost_checker::history::{Answer, Op};
 use roost_protocol::added::{AddedOperation, AddedPush, Append};
+use roost_protocol::reply::ItemsPush;
 use roost_protocol::{
     AnyAnswer, AnyFrame, AnyKind, AnyOperation, AnyPush, Encoding, ErrorBody, OkBody, Operation,
     Push,
@@ -52,6 +53,8 @@ pub(crate) struct Connection {
     pub(crate) applied: u64,
     /// The pieces of streaming messages that were pushed, and that nobody has taken.
     pub(crate) pieces: Vec<Append>,
+    /// The same for pushes of items, unless they are recorded.
+    pub(crate) pushes: Vec<ItemsPush>,
     ended: bool,
 }
 
@@ -82,6 +85,7 @@ impl Connection {
             seen: 0,
             applied: 0,
             pieces: Vec::new(),
+            pushes: Vec::new(),
             ended: false,
         }
     }
@@ -216,6 +220,10 @@ impl Connection {
                 let (items, tail) = (push.items, push.tail);
                 let answer = Answer::Items { items, head: 0, tail, more: false, applied: 0 };
                 self.record.note(self.who, op, answer);
+                None
+            }
+            Ok(Some(AnyFrame::Push(AnyPush::Released(Push::Items(push))))) => {
+                self.pushes.push(push);
                 None
             }
             Ok(Some(AnyFrame::Push(AnyPush::Added(AddedPush::Piece(piece))))) => {

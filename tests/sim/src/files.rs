@@ -193,7 +193,7 @@ pub(crate) fn bytes_on(disk: &SimDisk) -> u64 {
 type Stored = (FileRecord, Vec<(PartName, Part)>);
 
 /// Every file that has bytes.
-fn stored(store: &Store) -> Result<Vec<Stored>, Fault> {
+pub(crate) fn stored(store: &Store) -> Result<Vec<Stored>, Fault> {
     store.view(|view| {
         let with_parts = |record: FileRecord| {
             let id = record.upload.file.id;

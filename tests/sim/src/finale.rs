@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use roost_checker::history::{Answer, Op};
 use roost_protocol::limits::STREAMING_SILENCE_MS;
+use roost_storage::store::NEWEST_RULES;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
@@ -15,6 +16,7 @@ use crate::client::{Client, any_is_streaming, wrongly_ended};
 use crate::feed;
 use crate::links::{self, Cut};
 use crate::net::Place;
+use crate::plan::Step;
 use crate::random::Random;
 use crate::readback;
 use crate::record::Caller;
@@ -22,7 +24,7 @@ use crate::webhooks::Receiver;
 use crate::world::World;
 
 /// By when after the last fault every node must have carried out a write, in milliseconds.
-const SERVE_MS: u64 = 12_000;
+pub(crate) const SERVE_MS: u64 = 12_000;
 /// By when all nodes must have joined and left that are to, in milliseconds.
 const ROSTER_MS: u64 = 60_000;
 /// By when nodes must know that they were removed, in milliseconds.
@@ -60,6 +62,7 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
         serve(world, &random);
     }
     if world.trace.violation().is_none() {
+        activate_newest_version(world);
         wait(world, STOP_MS, "clients did not stop", World::clients_stopped);
     }
     world.hold_leader();
@@ -139,16 +142,28 @@ fn settle_files(world: &mut World) {
 }
 
 /// Turns until it is so; a violation if that takes too long.
-fn wait(world: &mut World, limit_ms: u64, what: &str, mut done: impl FnMut(&World) -> bool) {
-    let limit_ms = world.plan.slowness.scale(limit_ms);
-    let until = world.now_ms + limit_ms;
-    while !done(world) && world.trace.violation().is_none() {
-        if world.now_ms >= until {
-            let nodes = world.describe_nodes();
-            world.trace.violate("liveness", format!("{what} within {limit_ms} ms: {nodes}"));
-            return;
+fn wait(world: &mut World, limit_ms: u64, what: &str, done: impl FnMut(&World) -> bool) {
+    if let Err(why) = world.until(limit_ms, what, done) {
+        world.trace.violate("liveness", why.to_string());
+    }
+}
+
+/// Has the operator remove the members that stay down because their disks are damaged.
+pub(crate) fn remove_lost_nodes(world: &mut World) {
+    for node in world.members() {
+        if world.node(node).lost {
+            world.roster.plan(&[Step::Leave { node, dead: true }]);
         }
-        world.turn();
+    }
+    wait(world, ROSTER_MS, "lost nodes were not removed", |world| world.roster.is_done());
+}
+
+/// The newest state machine version must become active. That waits for every voter, so for the removal of a lost one.
+fn activate_newest_version(world: &mut World) {
+    let is_active = |world: &World| world.reference.store.rules() == NEWEST_RULES;
+    if !is_active(world) {
+        remove_lost_nodes(world);
+        wait(world, AGREE_MS, "the state machine version was not raised", is_active);
     }
 }
 

@@ -72,7 +72,12 @@ impl Link for SimLink {
                     let (net, own, server) = (self.net.clone(), self.own, server.clone());
                     let connections = connections.clone();
                     tokio::spawn(async move {
-                        let answer = answer(&server, &connections, from, conn, &bytes).await;
+                        let late = net.late.take(from, &bytes);
+                        let mut answer = answer(&server, &connections, from, conn, &bytes).await;
+                        if let Some(late) = late {
+                            tokio::time::sleep(late.delay).await;
+                            answer = answer.filter(|_| !late.is_lost);
+                        }
                         net.send(own, from, What::Reply { call, bytes: answer });
                     });
                 }

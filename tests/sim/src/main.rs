@@ -11,7 +11,7 @@
 //! A run: a [`mod@plan`] is drawn, faults come and go ([`world`]) while clients and a back end work
 //! ([`workload`]), [`invariants`] are looked at after each turn and a [`mod@reference`] store follows the
 //! log; then faults end, every node must serve and agree, everything is read ([`finale`]), and the
-//! history that clients recorded ([`record`]) goes through the checker.
+//! history that clients recorded ([`record`]) goes through the checker. Some seeds go on to an [`epilogue`].
 //!
 //! A seed that fails is run again in smaller forms ([`shrink`]), to show what its failure needs.
 //!
@@ -25,6 +25,7 @@ mod slowness;
 mod workload;
 
 mod net;
+mod late;
 mod link;
 mod sessions;
 
@@ -55,6 +56,9 @@ mod replicas;
 mod tokens;
 mod links;
 mod finale;
+mod epilogue;
+mod lasting;
+mod restore;
 mod run;
 mod shrink;
 mod many;

@@ -15,6 +15,7 @@ use roost_protocol::Encoding;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 
+use crate::late::NextLate;
 use crate::plan::Weather;
 use crate::random::Random;
 use crate::trace::Trace;
@@ -91,6 +92,8 @@ struct State {
     under_way: BTreeMap<(u64, u64), Envelope>,
     held: Vec<Envelope>,
     cut: BTreeSet<(Place, Place)>,
+    /// Directions in which no peer's call arrives, as behind a firewall. Responses do.
+    blocked: BTreeSet<(Place, Place)>,
     inboxes: BTreeMap<Place, mpsc::UnboundedSender<Envelope>>,
     calls: BTreeMap<u64, Call>,
     peer_connections: BTreeMap<u64, (Place, Arc<AtomicBool>)>,
@@ -112,6 +115,8 @@ struct State {
 pub(crate) struct Net {
     state: Arc<Mutex<State>>,
     trace: Trace,
+    /// The response that a workload has chosen to be late.
+    pub(crate) late: NextLate,
 }
 
 impl Net {
@@ -127,6 +132,7 @@ impl Net {
             under_way: BTreeMap::new(),
             held: Vec::new(),
             cut: BTreeSet::new(),
+            blocked: BTreeSet::new(),
             inboxes: BTreeMap::new(),
             calls: BTreeMap::new(),
             peer_connections: BTreeMap::new(),
@@ -138,7 +144,7 @@ impl Net {
             doors: BTreeMap::new(),
             delivered: 0,
         };
-        Self { state: Arc::new(Mutex::new(state)), trace }
+        Self { state: Arc::new(Mutex::new(state)), trace, late: NextLate::default() }
     }
 
     /// Whether the weather plays no part.
@@ -155,7 +161,7 @@ impl Net {
     pub(crate) fn is_unreliable(&self) -> bool {
         let state = self.state.lock();
         let has_weather = state.weather.late_permille + state.weather.lost_permille > 0;
-        !state.cut.is_empty() || !state.calm && has_weather
+        !state.cut.is_empty() || !state.calm && has_weather || self.late.is_set()
     }
 
     /// Messages delivered so far.
@@ -181,6 +187,11 @@ impl Net {
                 state.send(envelope);
             }
         }
+    }
+
+    /// Blocks calls in these directions, and in no others.
+    pub(crate) fn block_calls(&self, directions: BTreeSet<(Place, Place)>) {
+        self.state.lock().blocked = directions;
     }
 
     /// Where a node's messages go from now on.
@@ -308,7 +319,9 @@ impl Net {
                 break;
             }
             let envelope = entry.remove();
-            if state.cut.contains(&(envelope.from, envelope.to)) {
+            let direction = (envelope.from, envelope.to);
+            let is_call = matches!(envelope.what, What::Connect { .. } | What::Request { .. });
+            if state.cut.contains(&direction) || is_call && state.blocked.contains(&direction) {
                 state.lose(&envelope);
                 continue;
             }

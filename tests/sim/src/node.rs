@@ -20,7 +20,7 @@ use roost_storage::fs::Disk;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk, Trouble};
 use roost_storage::log::{Log, LogDriver, LogOptions};
 use roost_storage::model::ShardId;
-use roost_storage::store::{INCOMING_PREFIX, Store, StoreOptions, Thresholds};
+use roost_storage::store::{INCOMING_PREFIX, Store, StoreOptions};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Notify;
 use tokio::time::{Instant, advance, sleep};
@@ -65,7 +65,8 @@ pub(crate) struct Running {
     pub(crate) store: Arc<Store>,
     /// Its log.
     pub(crate) log: Arc<Log>,
-    edge: LocalEdge,
+    /// Its sessions and its service.
+    pub(crate) edge: LocalEdge,
     stopping: Option<Stopping>,
 }
 
@@ -149,7 +150,7 @@ pub(crate) struct Node {
     /// Counts its starts.
     pub(crate) incarnation: u64,
     /// The id of its data folder.
-    store_id: u64,
+    pub(crate) store_id: u64,
     sync_ms: Arc<AtomicU64>,
     random: Random,
 }
@@ -227,6 +228,18 @@ impl Node {
         Ok(())
     }
 
+    /// Opens the store on its disk.
+    pub(crate) fn open_store(&self, plan: &Plan) -> Result<Store, roost_storage::Fault> {
+        let options = StoreOptions {
+            dirty_bytes: plan.dirty_bytes,
+            inline_checkpoints: true,
+            thresholds: plan.thresholds,
+            ..StoreOptions::default()
+        };
+        let disk = Arc::new(self.disk.clone());
+        Store::open(disk, Path::new(STATE_FOLDER), self.engine.clone(), options)
+    }
+
     async fn bring_up(
         &mut self,
         plan: &Plan,
@@ -235,15 +248,7 @@ impl Node {
     ) -> Result<(Cluster, Arc<Store>, Arc<Log>, LocalEdge), String> {
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let fault = |fault: roost_storage::Fault| fault.to_string();
-        let options = StoreOptions {
-            dirty_bytes: plan.dirty_bytes,
-            inline_checkpoints: true,
-            thresholds: Thresholds::SMALL,
-            ..StoreOptions::default()
-        };
-        let store =
-            Store::open(disk.clone(), Path::new(STATE_FOLDER), self.engine.clone(), options)
-                .map_err(fault)?;
+        let store = self.open_store(plan).map_err(fault)?;
         let wake = Arc::new(Notify::new());
         let woken = wake.clone();
         let options = LogOptions {

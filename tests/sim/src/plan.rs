@@ -9,7 +9,9 @@ use std::fmt;
 
 use roost_protocol::limits::DEDUP_WINDOW_MS;
 use roost_storage::fs::sim::Trouble;
+use roost_storage::store::Thresholds;
 
+use crate::epilogue::Epilogue;
 use crate::net::{CLIENTS, Place};
 use crate::random::Random;
 use crate::replicas::{REPLICAS, VOTERS};
@@ -157,6 +159,8 @@ pub(crate) struct Plan {
     pub(crate) segment_bytes: u64,
     /// The store's bound on dirty memory.
     pub(crate) dirty_bytes: usize,
+    /// The stores' thresholds: mostly small ones, which a few users reach.
+    pub(crate) thresholds: Thresholds,
     /// Whether the engine takes a checkpoint as a whole.
     pub(crate) whole_checkpoints: bool,
     /// How long a node takes to install a snapshot; meanwhile it answers nothing that is Raft's.
@@ -171,6 +175,8 @@ pub(crate) struct Plan {
     pub(crate) kept_items: Option<u64>,
     /// What goes on besides plain chat.
     pub(crate) work: Workload,
+    /// What follows the final checks.
+    pub(crate) epilogue: Option<Epilogue>,
     /// The faults, by time.
     pub(crate) faults: Vec<Fault>,
 }
@@ -210,6 +216,10 @@ impl Plan {
             log_keep_entries: *random.pick(&[0, 5, 30, 200, 5_000]),
             segment_bytes: *random.pick(&[8 * 1024, 32 * 1024, 256 * 1024]),
             dirty_bytes: *random.pick(&[16 * 1024, 256 * 1024, 4 * 1024 * 1024]),
+            thresholds: match Random::new(seed).fork("thresholds").percent(25) {
+                true => Thresholds::SHIPPED,
+                false => Thresholds::SMALL,
+            },
             whole_checkpoints: Random::new(seed).fork("whole checkpoints").percent(50),
             install_ms: *Random::new(seed).fork("install").pick(&[0, 0, 100, 900, 2_500]),
             max_commands: *random.pick(&[2, 5, 64, 16_384]),
@@ -224,6 +234,7 @@ impl Plan {
                 Some(60),
             ]),
             work: Workload::new(seed, nodes, faults_end_ms),
+            epilogue: Epilogue::draw(seed),
             faults: Vec::new(),
         };
         plan.draw_faults(&mut random);

@@ -15,12 +15,13 @@ use roost_storage::fs::sim::SimDisk;
 use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::log::LogEntry;
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::store::{Payload, Store, StoreOptions, Thresholds};
+use roost_storage::store::{Payload, Store, StoreOptions};
 use roost_storage::{Fault, codec};
 
 use crate::causes::Causes;
 use crate::coverage::Coverage;
 use crate::node::{Node, STATE_FOLDER};
+use crate::plan::Plan;
 use crate::trace::Trace;
 use crate::webhooks::Receiver;
 
@@ -31,6 +32,8 @@ const READ_BYTES: usize = 4 * 1024 * 1024;
 pub(crate) struct Reference {
     /// It has applied all that any node has.
     pub(crate) store: Arc<Store>,
+    /// Its disk.
+    pub(crate) disk: Arc<SimDisk>,
     /// Every user whose queue ever had an item.
     pub(crate) users: BTreeSet<UserId>,
     /// Every conversation that a reply named.
@@ -51,6 +54,7 @@ pub(crate) struct Reference {
 impl Reference {
     /// An empty one.
     pub(crate) fn new(
+        plan: &Plan,
         causes: Causes,
         receiver: Receiver,
         coverage: Coverage,
@@ -58,14 +62,15 @@ impl Reference {
     ) -> Result<Self, Fault> {
         let options = StoreOptions {
             inline_checkpoints: true,
-            thresholds: Thresholds::SMALL,
+            thresholds: plan.thresholds,
             ..StoreOptions::default()
         };
         let (disk, engine) = (Arc::new(SimDisk::new()), Arc::new(MemoryEngine::whole()));
-        let store = Arc::new(Store::open(disk, Path::new(STATE_FOLDER), engine, options)?);
+        let store = Arc::new(Store::open(disk.clone(), Path::new(STATE_FOLDER), engine, options)?);
         let (users, conversations) = Default::default();
         Ok(Self {
             store,
+            disk,
             users,
             conversations,
             causes,
@@ -76,6 +81,13 @@ impl Reference {
             coverage,
             trace,
         })
+    }
+
+    /// Continues from the restored state that its store was given, with what was noted of the old cluster.
+    pub(crate) fn succeed(&mut self, old: &mut Self) {
+        self.next = self.store.applied_state().applied.map_or(0, |last| last.index + 1);
+        std::mem::swap(&mut self.causes, &mut old.causes);
+        std::mem::swap(&mut self.users, &mut old.users);
     }
 
     /// Applies what a node has applied in its turn, if it is the first to do so.

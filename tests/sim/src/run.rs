@@ -173,6 +173,10 @@ fn simulate(settings: &Settings, turns: Arc<AtomicU64>) -> anyhow::Result<Outcom
             trace.violate("client promises", format!("{}: {}", found.anomaly, found.what));
         }
     }
+    let (delivered, coverage) = (world.net.delivered(), world.record.coverage.clone());
+    if let Some(epilogue) = world.plan.epilogue.filter(|_| trace.violation().is_none()) {
+        epilogue.run(&mut world);
+    }
     if trace.violation().is_some() {
         evidence += &trace.recent();
     }
@@ -185,8 +189,8 @@ fn simulate(settings: &Settings, turns: Arc<AtomicU64>) -> anyhow::Result<Outcom
         simulated: Duration::from_millis(world.now_ms),
         real: real_time().saturating_sub(began),
         calls,
-        delivered: world.net.delivered(),
-        coverage: world.record.coverage.clone(),
+        delivered,
+        coverage,
         evidence,
     })
 }

@@ -1,15 +1,20 @@
-//! Situations that the simulation itself once judged wrongly, set up by hand so that no seed has to find them.
+//! Situations that the simulation once judged wrongly or must always cover, set up by hand so that no seed has to find them.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
+use roost_storage::command::Command;
+use roost_storage::store::FIRST_RULES;
 
+use crate::epilogue::Epilogue;
 use crate::net::{Net, What};
 use crate::plan::{Fault, Kind, Plan, Step, Weather};
 use crate::random::Random;
 use crate::slowness::Slowness;
 use crate::trace::Trace;
+use crate::workload::Workload;
 use crate::world::World;
+use crate::{finale, lasting};
 
 const FAIR: Weather =
     Weather { delay_ms: (1, 1), late_permille: 0, lost_permille: 0, doubled_permille: 0 };
@@ -50,4 +55,63 @@ fn a_removed_node_whose_last_checkpoint_fails_is_restarted_like_any_other() {
     world.run();
     assert!(world.trace.violation().is_none(), "{:?}", world.trace.violation());
     assert!(world.node(3).is_removed() && !world.node(3).is_stopping());
+}
+
+/// So many nodes without clients or faults, before their first turn.
+fn quiet(nodes: u64) -> World {
+    let plan = Plan {
+        nodes,
+        newcomers: 0,
+        clients: 0,
+        tick_ms: 10,
+        weather: FAIR,
+        slowness: Slowness::default(),
+        kept_items: None,
+        work: Workload::default(),
+        faults: Vec::new(),
+        ..Plan::new(1, false)
+    };
+    World::new(1, plan, Trace::new(false), Arc::default()).unwrap()
+}
+
+#[test]
+fn a_voter_that_is_lost_before_the_version_is_raised_does_not_keep_the_run_from_ending() {
+    let mut world = quiet(3);
+    let has_formed =
+        |world: &World| world.running(1).is_some_and(|it| it.log.state().last.is_some());
+    world.until(5_000, "no cluster formed", has_formed).unwrap();
+    world.kill(3, true, u64::MAX);
+    world.node(3).lost = true;
+    let backend = world.backend.clone();
+    let needs_newer = async move { drop(backend.settle(Command::ExpireReports).await) };
+    world.lives.push(world.client_runtime.spawn(needs_newer));
+    world.pass(3_000);
+    assert_eq!(world.reference.store.rules(), FIRST_RULES);
+    finale::finish(&mut world, 1);
+    assert!(world.trace.violation().is_none(), "{:?}", world.trace.violation());
+}
+
+#[test]
+fn every_lasting_fault_and_both_restores_keep_the_guarantees() {
+    let restores = [false, true].map(|from_replica| Epilogue::Restore { from_replica });
+    for epilogue in lasting::Kind::ALL.map(Epilogue::Lasting).into_iter().chain(restores) {
+        let mut world =
+            quiet(if epilogue == Epilogue::Lasting(lasting::Kind::Minority) { 5 } else { 3 });
+        epilogue.run(&mut world);
+        assert!(world.trace.violation().is_none(), "{epilogue:?}: {:?}", world.trace.violation());
+    }
+}
+
+#[test]
+fn a_pause_of_all_nodes_turns_no_client_away() {
+    for (nodes, at_ms) in [(1, 3_000), (3, 3_000), (3, 3_030), (3, 3_060), (3, 3_090)] {
+        let mut world = quiet(nodes);
+        world.pass(at_ms);
+        world.elections.has_lasting_fault = true;
+        world.nodes.iter_mut().for_each(|node| node.paused_until = Some(at_ms + 20_000));
+        while world.now_ms < at_ms + 26_000 {
+            world.turn();
+            assert!((1..=nodes).all(|id| world.running(id).unwrap().cluster.unfit().is_none()));
+        }
+    }
 }

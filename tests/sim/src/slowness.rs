@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use roost_cluster::Timing;
+use roost_cluster::{Timing, Unfit};
 use roost_storage::limits::CLOCK_SKEW_MS;
 
+use crate::finale::SERVE_MS;
 use crate::net::Place;
 use crate::node::{Node, Part};
 use crate::random::Random;
@@ -67,6 +68,15 @@ pub(crate) struct Elections {
     term: u64,
     /// When there last was a cause for one, in milliseconds.
     cause_ms: u64,
+    /// Whether a [lasting fault](crate::lasting) has begun.
+    pub(crate) has_lasting_fault: bool,
+}
+
+impl Elections {
+    /// Notes that there is a cause for one now.
+    pub(crate) fn note_cause(&mut self, now_ms: u64) {
+        self.cause_ms = now_ms;
+    }
 }
 
 impl World {
@@ -84,8 +94,28 @@ impl World {
                 format!("node {leader} leads term {term}, after {since_ms} ms without a fault");
             self.trace.violate("election without a cause", what);
         }
-        if has_faults || self.plan.slowness.avoids_leading == Some(leader) || self.is_disturbed() {
+        if since_ms > self.plan.slowness.scale(SERVE_MS) {
+            self.check_all_serve(since_ms);
+        }
+        if has_faults
+            || self.elections.has_lasting_fault
+            || self.plan.slowness.avoids_leading == Some(leader)
+            || self.is_disturbed()
+        {
             self.elections.cause_ms = self.now_ms;
+        }
+    }
+
+    /// Neither load nor lasting slowness makes a node turn its clients away.
+    fn check_all_serve(&self, since_ms: u64) {
+        for id in self.able_nodes() {
+            let unfit = self.running(id).and_then(|it| it.cluster.unfit());
+            if let Some(why) = unfit.filter(|why| *why != Unfit::DiskFull) {
+                self.trace.violate(
+                    "liveness",
+                    format!("node {id}, after {since_ms} ms without a fault: {why}"),
+                );
+            }
         }
     }
 

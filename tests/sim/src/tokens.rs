@@ -39,9 +39,17 @@ pub(crate) fn tokens(
 
 /// A user's token, issued at this time.
 pub(crate) fn token_at(keys: &TokenKeys, user: &str, unix_ms: u64) -> anyhow::Result<String> {
+    mint(keys, user, Rights::User, unix_ms)
+}
+
+/// A backend's token.
+pub(crate) fn backend_token(keys: &TokenKeys) -> anyhow::Result<String> {
+    mint(keys, "backend", Rights::Backend, EPOCH_MS - TOKEN_AGE_MS)
+}
+
+fn mint(keys: &TokenKeys, user: &str, rights: Rights, unix_ms: u64) -> anyhow::Result<String> {
     host::simulate(unix_ms);
     let auth = Auth::load(keys, &[] as &[&std::path::Path], &[] as &[&std::path::Path])?;
-    let grant =
-        Grant { user: UserId::new(user)?, device: None, rights: Rights::User, ttl_s: TOKEN_S };
+    let grant = Grant { user: UserId::new(user)?, device: None, rights, ttl_s: TOKEN_S };
     Ok(auth.signer().mint(&grant)?)
 }

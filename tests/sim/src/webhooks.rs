@@ -32,7 +32,7 @@ pub(crate) const BOT: &str = "bot";
 /// Whom the bot's replies go to.
 const OWNER: &str = "bot-owner";
 /// The name of the feed's webhook.
-const FEED: &str = "feed";
+pub(crate) const FEED: &str = "feed";
 /// The URL of every webhook. No call leaves the process.
 pub(crate) const URL: &str = "http://receiver.invalid/";
 /// Calls of a hundred that fail before the receiver takes them, and as many after.
@@ -67,6 +67,9 @@ struct State {
     hooks: BTreeMap<&'static str, Taken>,
     /// The bot's calls that it replied to, by their last events, and whether any repetition of one must have had events.
     replied: BTreeMap<String, bool>,
+    /// The conversation, sequence number and time of each message in the feed, by its event's ID. A receiver drops an
+    /// event whose ID it knows, so no other message may have that ID, even after a restore.
+    ids: BTreeMap<String, Value>,
 }
 
 #[derive(Default)]
@@ -88,31 +91,58 @@ pub(crate) async fn set(backend: Backend, receiver: Receiver, webhooks: Webhooks
     let feed = Command::Feed { kept: Some(FeedKept::default()) };
     backend.settle(feed).await.expect("the default feed is valid");
     for (name, reads) in [(FEED, None), (BOT, Some(BOT))] {
-        let settings = WebhookSettings {
-            user: reads.map(user),
-            url: URL.to_owned(),
-            secrets: vec!["secret".to_owned()],
-            kinds: Vec::new(),
-            paused: None,
-        };
-        let id = WebhookId::new(name).expect("a short name");
         let op = Op::SetWebhook { name: name.to_owned(), user: reads.map(str::to_owned) };
-        backend.record(op, Command::SetWebhook { id, settings, after: None }).await;
+        backend.record(op, setting(name, reads)).await;
     }
+}
+
+/// The command that sets a webhook for a user's queue, or for the feed.
+pub(crate) fn setting(name: &str, reads: Option<&str>) -> Command {
+    let settings = WebhookSettings {
+        user: reads.map(user),
+        url: URL.to_owned(),
+        secrets: vec!["secret".to_owned()],
+        kinds: Vec::new(),
+        paused: None,
+    };
+    Command::SetWebhook { id: WebhookId::new(name).expect("a short name"), settings, after: None }
 }
 
 impl Receiver {
     /// One that has taken nothing.
     pub(crate) fn new(random: Random, record: Record, trace: Trace) -> Self {
         let hooks = [FEED, BOT].map(|id| (id, Taken::default())).into();
-        let state =
-            State { random, down_ms: 0..0, is_reliable: false, hooks, replied: BTreeMap::new() };
+        let state = State {
+            random,
+            down_ms: 0..0,
+            is_reliable: false,
+            hooks,
+            replied: BTreeMap::new(),
+            ids: BTreeMap::new(),
+        };
         Self { state: Arc::new(Mutex::new(state)), record, trace }
     }
 
     /// No call fails from now on.
     pub(crate) fn heal(&self) {
         self.state.lock().is_reliable = true;
+    }
+
+    /// All calls fail from now on, or none does.
+    pub(crate) fn set_down(&self, is_down: bool) {
+        let mut state = self.state.lock();
+        (state.is_reliable, state.down_ms) = (!is_down, 0..u64::MAX);
+    }
+
+    /// Becomes the receiver of a restored cluster, which still knows the old one's event IDs.
+    pub(crate) fn succeed(&self, old: &Self) {
+        self.heal();
+        self.state.lock().ids = std::mem::take(&mut old.state.lock().ids);
+    }
+
+    /// Whether the feed's webhook has brought this message.
+    pub(crate) fn has_taken(&self, message: &(String, u64)) -> bool {
+        self.state.lock().hooks[FEED].events.values().any(|shown| shown.contains(message))
     }
 
     /// What a node calls.
@@ -150,6 +180,15 @@ impl Receiver {
         let events = body["events"].as_array().expect("a call has events");
         let name = body["webhook"].as_str().expect("a call names its webhook");
         let mut state = self.state.lock();
+        for event in events.iter().filter(|event| name == FEED && event["kind"] == "message") {
+            let message =
+                json!([event["conversation"], event["message"]["seq"], event["message"]["at_ms"]]);
+            let known = state.ids.entry(event["id"].to_string()).or_insert_with(|| message.clone());
+            if *known != message {
+                self.trace
+                    .violate("webhooks", format!("event {} is {known} and {message}", event["id"]));
+            }
+        }
         // The generator's webhooks are not judged.
         let Some(taken) = state.hooks.get_mut(name) else { return Vec::new() };
         let (mut newest, mut messages) = (0, Vec::new());

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::client::{
     Client, Clients, Editor, GUEST, HOST, LISTENER, Leaver, Leaving, STREAMER, Streamer,
+    toggle_member,
 };
 use crate::files::Uploader;
 use crate::generated::Generated;
@@ -19,6 +20,8 @@ use crate::{bounded, delivery};
 
 /// The processes of clients that the checker does not know are numbered from here.
 const UNRECORDED: u64 = 900;
+/// The processes that add and remove one member.
+const TOGGLERS: [u64; 2] = [700, 701];
 
 /// What a seed decides about it.
 #[derive(Debug, Clone, Default)]
@@ -33,6 +36,8 @@ pub(crate) struct Workload {
     has_streamer: bool,
     /// Whether two users write in many `until_delivered` groups.
     has_delivery: bool,
+    /// Whether a member is added and removed at different nodes, while responses are late.
+    has_toggler: bool,
     /// Whether a user uploads and sends files.
     pub(crate) has_files: bool,
     generated: Option<Generated>,
@@ -60,6 +65,7 @@ impl Workload {
             has_editor,
             has_streamer: Random::new(seed).fork("streamer").percent(30) && keeps_all,
             has_delivery: random.percent(20),
+            has_toggler: Random::new(seed).fork("toggler").percent(20),
             has_files: Random::new(seed).fork("files").percent(35),
             generated: random.percent(40).then(|| Generated::new(random, end_ms)),
             webhooks: random.percent(25).then(|| Webhooks {
@@ -102,6 +108,18 @@ impl World {
         }
         if self.plan.work.has_streamer {
             self.start(Streamer::live(streamer, listener, backend.clone()));
+        }
+        if self.plan.work.has_toggler {
+            let devices = TOGGLERS.map(|process| {
+                Client::new(
+                    self.clients.clone(),
+                    process,
+                    0,
+                    &format!("device-{process}"),
+                    random.fork(&format!("client {process}")),
+                )
+            });
+            self.start(toggle_member(devices, backend.clone()));
         }
         if let Some(leaving) = leaving {
             let may_evict = shortage.as_ref().is_some_and(Shortage::may_evict);

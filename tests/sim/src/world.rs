@@ -67,7 +67,7 @@ pub(crate) struct World {
     /// Simulated milliseconds since the beginning.
     pub(crate) now_ms: u64,
     /// Turns begun, for whoever looks from another thread.
-    turns: Arc<AtomicU64>,
+    pub(crate) turns: Arc<AtomicU64>,
     /// The operator's list.
     pub(crate) roster: Roster,
     pub(crate) random: Random,
@@ -111,7 +111,7 @@ impl World {
         let receiver = Receiver::new(random.fork("receiver"), record.clone(), trace.clone());
         let disks = Disks::new(plan.work.shortage.clone(), record.clone());
         let (causes, coverage) = (Causes::new(disks.clone()), record.coverage.clone());
-        let reference = Reference::new(causes, receiver.clone(), coverage, trace.clone())?;
+        let reference = Reference::new(&plan, causes, receiver.clone(), coverage, trace.clone())?;
         let backend = Backend::new(reference.store.clone(), clients.stop.clone(), record.clone());
         let all = 1..=plan.nodes + plan.newcomers;
         let nodes = all.map(|id| Node::new(id, &plan, &random)).collect();

@@ -1,0 +1,151 @@
+//! A device that behaves like an idle SDK: it only pings, and moves when its node closes the connection, refuses it or
+//! stops responding. It keeps its position and its messages from one connection to the next.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roost_protocol::request::{Connect, Ping};
+use roost_protocol::{CompactString, Device, DeviceKind, Encoding, ItemContent, OkBody, Operation};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep};
+
+use super::Clients;
+use crate::connection::{CallError, Connection};
+use crate::net::Place;
+use crate::record::Caller;
+use crate::tokens::tokens;
+use crate::world::World;
+
+/// Between two pings, as in the Rust client.
+const PING_EVERY: Duration = Duration::from_secs(10);
+/// How long it waits for a response, on a local network.
+const TIMEOUT: Duration = Duration::from_secs(3);
+/// Between two connections, and between two looks at what was pushed.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// Bodies by conversation and sequence number.
+pub(crate) type Messages = BTreeMap<(String, u64), String>;
+
+/// What a device keeps.
+#[derive(Debug, Default)]
+pub(crate) struct Memory {
+    /// The messages that it shows.
+    pub(crate) messages: Messages,
+    /// The nodes that admitted it, in order.
+    pub(crate) nodes: Vec<Place>,
+    /// Whether it was told of a restore.
+    pub(crate) was_reset: bool,
+    after: u64,
+    applied: u64,
+    mark: Option<CompactString>,
+}
+
+/// A device. Clones share its memory.
+#[derive(Clone)]
+pub(crate) struct IdleDevice {
+    user: String,
+    token: String,
+    /// Its ID.
+    pub(crate) name: String,
+    /// Whether it passes its resume token, as the SDKs do.
+    pub(crate) passes_mark: bool,
+    pub(crate) memory: Arc<Mutex<Memory>>,
+}
+
+impl IdleDevice {
+    /// One that has never connected.
+    pub(crate) fn new(world: &World, user: &str, name: String) -> anyhow::Result<Self> {
+        let (user, token) = tokens(&world.surroundings.keys, [user.to_owned()])?.remove(0);
+        Ok(Self { user, token, name, passes_mark: true, memory: Arc::default() })
+    }
+
+    /// Keeps it online until the task is aborted. It tries these nodes in turn.
+    pub(crate) fn go_online(&self, world: &World, nodes: Vec<Place>) -> JoinHandle<()> {
+        let timeout = world.plan.slowness.timing.scale(TIMEOUT);
+        world.client_runtime.spawn(self.clone().live(world.clients.clone(), nodes, timeout))
+    }
+
+    async fn live(self, all: Clients, nodes: Vec<Place>, timeout: Duration) {
+        for node in nodes.into_iter().cycle() {
+            let (net, record, who) =
+                (all.net.clone(), all.record.clone(), Caller { process: 0, node });
+            let mut connection =
+                Connection::open(net, record, who, self.user.clone(), Encoding::Json);
+            (connection.is_recorded, connection.patience) = (false, timeout);
+            if let Err(what) = self.session(&mut connection).await {
+                return all
+                    .record
+                    .violate("idle devices", format!("{} at node {node}: {what}", self.name));
+            }
+            connection.leave(false);
+            sleep(PAUSE).await;
+        }
+    }
+
+    async fn session(&self, connection: &mut Connection) -> Result<(), String> {
+        match connection.call(self.connect()).await {
+            Ok(OkBody::Connected(connected)) => {
+                let mut memory = self.memory.lock();
+                if connected.restored {
+                    memory.messages.clear();
+                    (memory.after, memory.was_reset) = (connected.head - 1, true);
+                }
+                (memory.applied, memory.mark) = (connected.applied, connected.mark.clone());
+                memory.nodes.push(connected.node);
+            }
+            Err(CallError::Answered(error)) if !error.retry => return Err(format!("{error:?}")),
+            _ => return Ok(()),
+        }
+        let mut pinged = Instant::now();
+        while !connection.has_ended() {
+            if pinged.elapsed() >= PING_EVERY {
+                if connection.call(Operation::Ping(Ping {})).await.is_err() {
+                    break;
+                }
+                pinged = Instant::now();
+            }
+            connection.listen(Instant::now() + PAUSE).await;
+            self.store_pushes(connection)?;
+        }
+        Ok(())
+    }
+
+    fn connect(&self) -> Operation {
+        let memory = self.memory.lock();
+        Operation::Connect(Connect {
+            token: self.token.clone().into(),
+            device: Device { id: CompactString::new(&self.name), kind: DeviceKind::App },
+            after: Some(memory.after),
+            window: None,
+            applied: Some(memory.applied),
+            mark: memory.mark.clone().filter(|_| self.passes_mark),
+        })
+    }
+
+    fn store_pushes(&self, connection: &mut Connection) -> Result<(), String> {
+        let mut memory = self.memory.lock();
+        for push in connection.pushes.drain(..) {
+            (memory.applied, memory.mark) = (push.applied, push.mark);
+            for item in push.items {
+                if item.seq != memory.after + 1 {
+                    return Err(format!("item {} follows {}", item.seq, memory.after));
+                }
+                memory.after = item.seq;
+                if let ItemContent::Message { conversation, message } = item.content {
+                    let body = message.body.text().unwrap_or_default().to_owned();
+                    if let Some(old) =
+                        memory.messages.insert((conversation.into(), message.seq), body)
+                    {
+                        return Err(format!(
+                            "item {} has the sequence number of {old:?}",
+                            item.seq
+                        ));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}

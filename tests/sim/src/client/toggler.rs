@@ -1,0 +1,91 @@
+//! A group's owner adds a member at one node and removes it at another, or the reverse, while the leader's response to the
+//! first node is [late or lost](crate::late). That node then forwards its request again, which must not undo the second.
+
+use std::time::Duration;
+
+use roost_checker::history::Answer;
+use roost_protocol::request::{ChangeMembers, CreateConversation};
+use roost_protocol::{CompactString, ConversationKind, OkBody, Operation};
+use tokio::time::sleep;
+
+use super::Client;
+use crate::backend::Backend;
+use crate::connection::Connection;
+use crate::late::Late;
+use crate::record::Caller;
+
+/// Between two rounds, and between the two requests of one.
+const PAUSE: Duration = Duration::from_millis(250);
+/// How long a response is held: within the timeout of a forward if it is lost, and otherwise beyond it.
+const DELAYS: [(u64, bool); 3] = [(600, true), (1_500, true), (3_500, false)];
+
+/// Goes on with two devices of one user until clients shall stop.
+pub(crate) async fn toggle_member([mut first, mut second]: [Client; 2], backend: Backend) {
+    backend.ready().await;
+    let (net, member) = (first.all.net.clone(), CompactString::new(&first.all.users[1].0));
+    let mut group = None;
+    while !first.stopping() {
+        sleep(PAUSE).await;
+        let Some(here) = first.connect_at_random().await else { continue };
+        let Some(conversation) = &group else {
+            let create = Operation::CreateConversation(CreateConversation {
+                kind: ConversationKind::Group,
+                members: Vec::new(),
+                name: None,
+                retention: None,
+                client_id: first.client_id(),
+            });
+            if let Some(OkBody::Created(created)) = first.call_once(here, create).await {
+                group = Some(created.conversation);
+            }
+            continue;
+        };
+        let Some(there) = second.connect_at_random().await else {
+            here.0.leave(false);
+            continue;
+        };
+        let change =
+            ChangeMembers { conversation: conversation.clone(), members: vec![member.clone()] };
+        let mut changes = [Operation::AddMembers(change.clone()), Operation::RemoveMembers(change)];
+        if first.random.percent(25) {
+            changes.reverse();
+        }
+        let ([change, undo], (delay_ms, is_lost)) = (changes, *first.random.pick(&DELAYS));
+        let (naming, delay) = (conversation.to_string(), Duration::from_millis(delay_ms));
+        net.late.set((!first.stopping()).then_some(Late {
+            from: here.1.node,
+            naming,
+            delay,
+            is_lost,
+        }));
+        tokio::join!(first.call_once(here, change), async {
+            sleep(PAUSE).await;
+            net.late.set(None);
+            second.call_once(there, undo).await
+        });
+    }
+}
+
+impl Client {
+    async fn connect_at_random(&mut self) -> Option<(Connection, Caller)> {
+        let node = self.random.within(1, self.all.nodes);
+        Some((self.connect(node).await?, Caller { process: self.process, node }))
+    }
+
+    /// Makes one recorded call, without a retry, and closes the connection.
+    async fn call_once(
+        &self,
+        (mut connection, who): (Connection, Caller),
+        operation: Operation,
+    ) -> Option<OkBody> {
+        let call = self.begin(who, &operation);
+        let result = connection.call(operation).await;
+        connection.leave(false);
+        let Ok(ok) = result else {
+            self.failed(who, call, result);
+            return None;
+        };
+        self.all.record.ok(who, call, Answer::of(&ok));
+        Some(ok)
+    }
+}
