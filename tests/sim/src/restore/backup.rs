@@ -12,7 +12,7 @@ use roost_storage::fs::{Disk, OpenMode};
 use roost_storage::log::{Log, LogOptions};
 use roost_storage::model::LogPosition;
 use roost_storage::parts::{Found, PartName, Parts};
-use roost_storage::store::Store;
+use roost_storage::store::{Counts, Store};
 
 use crate::files::stored;
 use crate::net::Place;
@@ -124,9 +124,11 @@ impl Backup {
         let log = Log::open(disk, Path::new(LOG_FOLDER), options)?;
         let [peer_addr, client_addr] = ["node-1"; 2].map(str::to_owned);
         let own = MemberNode { peer_addr, client_addr, store_id: node.store_id, replica: false };
-        let saved = store.counts();
+        // Any entry removes some of the deduplication keys whose window has ended.
+        let counts = || Counts { dedup: 0, ..store.counts() };
+        let saved = counts();
         begin_restored_history(node.id, own, &log, &store)?;
-        ensure!(store.counts() == saved, "{saved:?} were restored as {:?}", store.counts());
+        ensure!(counts() == saved, "{saved:?} were restored as {:?}", counts());
 
         import(&new.reference.store, &new.reference.disk, &export(&store)?)?;
         new.reference.succeed(&mut world.reference);
