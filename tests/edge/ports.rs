@@ -53,3 +53,22 @@ async fn a_restart_waits_for_a_request_that_still_holds_the_old_store() {
         Err(why) => assert!(format!("{why:#}").contains("Address already in use"), "{why:#}"),
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restart_waits_until_closed_connections_have_released_the_port() {
+    let test = TestNode::start().await;
+    // A handshake whose answers are lost: without a measured round trip, it drains for three seconds.
+    let (address, relay) =
+        (test.address(), tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap());
+    let endpoint = TestNode::endpoint(&test.keys);
+    let _connecting =
+        endpoint.connect(relay.local_addr().unwrap(), roost::keys::CLUSTER_NAME).unwrap();
+    let mut packet = [0; 2_048];
+    while let (len, from) = relay.recv_from(&mut packet).await.unwrap()
+        && from != address
+    {
+        relay.send_to(&packet[..len], address).await.unwrap();
+    }
+    test.node.shutdown_for_restart().await;
+    std::net::UdpSocket::bind(address).unwrap();
+}

@@ -232,12 +232,14 @@ impl Node {
     }
 
     /// Stops, and closes the store, so that this process can open it again. A request that was in flight may still hold
-    /// it, and with it the engine's lock; the wait for that is bounded.
+    /// it, and with it the engine's lock, and closed QUIC connections hold the port while they drain. The wait is bounded.
     pub async fn shutdown_for_restart(self) {
-        let store = Arc::clone(self.cluster.store());
+        let (store, address) = (Arc::clone(self.cluster.store()), self.client_addr());
         self.shutdown().await;
         let until = tokio::time::Instant::now() + RELEASE_TIMEOUT;
-        while Arc::strong_count(&store) > 1 && tokio::time::Instant::now() < until {
+        let is_held =
+            || Arc::strong_count(&store) > 1 || std::net::UdpSocket::bind(address).is_err();
+        while is_held() && tokio::time::Instant::now() < until {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         // The last holder closes the engine, which takes a while: this one waits for that.
