@@ -52,7 +52,7 @@ impl World {
         drop(bob);
 
         let address = node.address();
-        let (data, keys) = node.stop().await;
+        let (data, keys) = node.close().await;
         let backup = tempfile::tempdir().unwrap();
         copy(data.path(), backup.path());
         let node = start(data, keys, address).await;
@@ -85,7 +85,8 @@ fn copy(from: &Path, to: &Path) {
         let to = to.join(entry.file_name());
         if entry.file_type().unwrap().is_dir() {
             copy(&entry.path(), &to);
-        } else {
+        } else if entry.file_name() != "spare.tmp" {
+            // The log removes that one as it closes.
             fs::copy(entry.path(), to).unwrap();
         }
     }

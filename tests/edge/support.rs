@@ -152,6 +152,12 @@ impl TestNode {
         (self.data, self.keys)
     }
 
+    /// The same, and waits until its engine has closed and changes no file any more.
+    pub(crate) async fn close(self) -> (TempDir, NodeKeys) {
+        self.node.shutdown_for_restart().await;
+        (self.data, self.keys)
+    }
+
     /// The node's data folder.
     pub(crate) fn data(&self) -> &Path {
         self.data.path()
