@@ -10,7 +10,7 @@
 /** Silence after which an awaited node is asked for a sign of life, in milliseconds. */
 const QUIET = 600
 /** The same while nothing is awaited. */
-const IDLE = 20_000
+const IDLE = 10_000
 /** How long a sign of life may take at least, in milliseconds. */
 export const PATIENCE = 800
 

@@ -22,12 +22,12 @@ test('a node that owes an answer is asked after 600 ms, and given up within two 
   assert.ok(dead.now < 2_000)
 })
 
-test('a node that owes nothing is asked when it was silent for 20 seconds', () => {
+test('a node that owes nothing is asked when it was silent for 10 seconds', () => {
   const pulse = new Pulse(0, 800)
   pulse.heard(5_000)
-  assert.equal(pulse.look(20_000, Infinity), 'wait')
+  assert.equal(pulse.look(10_000, Infinity), 'wait')
   assert.equal(pulse.next(false), 5_000)
-  assert.equal(pulse.look(25_000, Infinity), 'ping')
+  assert.equal(pulse.look(15_000, Infinity), 'ping')
 })
 
 test('a timer that comes an hour late gives nobody up: an answer may be waiting behind it', () => {

@@ -21,9 +21,9 @@ from roost_im.nodes import Node
 from roost_im.traffic import HOLD_NEEDED_S, HOLD_NEW_S, MIN_BYTES_PER_S, MeteredSocket, Traffic
 
 # Silence while an answer is awaited, and otherwise, after which a node is asked for a sign of life;
-# and the time that it has for that. A frozen node is left within two seconds, or within 20.
+# and the time that it has for that. A frozen node is left within two seconds, or within 13.
 QUIET_S = 0.8
-IDLE_S = 15.0
+IDLE_S = 8.0
 PROBE_S = 0.8
 IDLE_PROBE_S = 5.0
 # Between WebSocket pings. Those of the node wait behind a long frame, so it must hear from here.
