@@ -83,7 +83,7 @@ pub(crate) async fn probe(connection: Connection, timeout: Duration) -> Option<D
         {
             return;
         }
-        std::future::pending().await
+        std::future::pending::<()>().await;
     };
     // Any traffic is a sign of life, also a part of another response.
     let is_answered = tokio::time::timeout(timeout, answered).await.is_ok();

@@ -55,5 +55,5 @@ async fn a_removed_node_ends_the_waits_for_its_feed() {
     let place = cluster.follower();
     let path = format!("/v1/cluster/nodes/{}", place + 1);
     let removal = cluster.node((place + 1) % 3).administer("DELETE", &path, None);
-    all_are_told(cluster.node(place), removal).await;
+    Box::pin(all_are_told(cluster.node(place), removal)).await;
 }

@@ -116,9 +116,9 @@ impl World {
 
     /// Has the backend commit a command that must be accepted.
     pub(crate) fn commit(&mut self, command: Command) -> anyhow::Result<Reply> {
-        let (backend, sent) = (self.backend.clone(), command.clone());
-        let settled = self.complete(None, async move { backend.settle(sent).await })?;
-        settled.map(|done| done.reply).map_err(|why| anyhow!("{command:?} was rejected: {why}"))
+        let (backend, shown) = (self.backend.clone(), format!("{command:?}"));
+        let settled = self.complete(None, async move { backend.settle(command).await })?;
+        settled.map(|done| done.reply).map_err(|why| anyhow!("{shown} was rejected: {why}"))
     }
 
     /// Has the operator take a step.

@@ -91,10 +91,10 @@ fn access<'h>(index: &Index<'h>) -> HashMap<&'h str, Access<'h>> {
                 all.entry(conversation).or_default().clears.push((user, *to, effect));
             }
             Op::HidePast { conversation } => {
-                all.entry(conversation).or_default().hides.push(effect)
+                all.entry(conversation).or_default().hides.push(effect);
             }
             Op::ShowPast { conversation } => {
-                all.entry(conversation).or_default().shows.push(effect)
+                all.entry(conversation).or_default().shows.push(effect);
             }
             _ => {}
         }
