@@ -17,7 +17,7 @@ use super::case::{Dimension, PAGE};
 use super::world::{World, user};
 use crate::support::{PATIENCE, TestNode, eventually};
 
-/// The usual size. A real build reads notes 64 at a time, so even a short page needs more than that to cost the same.
+/// The usual size. The store reads notes 64 at a time, so even a short page needs more than that to cost the same.
 fn usual(dimension: Dimension) -> usize {
     match dimension {
         Dimension::Conversations | Dimension::Members | Dimension::Contacts => 70,
@@ -147,7 +147,7 @@ pub(super) async fn fill(world: &mut World, larger: Option<Dimension>) {
         reaction: "+1".into(),
         on: true,
     }));
-    // So the channel has a stream in any build.
+    // So the channel has a stream.
     let audience: Vec<_> = (0..STREAM_MEMBERS).map(|n| user(&format!("audience-{n}"))).collect();
     commands.extend([add(&channel, &audience), add(&channel, members)].concat());
     for busy in [&ann, &bea] {

@@ -6,7 +6,7 @@
 //!
 //! The first request after a start builds a summary, and may read everything once (`docs/decisions/0009-summaries.md`).
 //! That one does not count. What counts is a request right after a change, and its repetition. Queries of background jobs are
-//! not counted. Their rare log entries are, so a request whose costs differ is measured again, and the least cost counts.
+//! not counted. Their rare log entries are, so a request whose costs differ is measured again, and the least difference counts.
 
 mod case;
 mod data;
@@ -70,18 +70,22 @@ impl Subject<'_> {
     }
 }
 
-/// A subject's least costs: at the usual size, and then at the larger one of each dimension.
+/// A subject's costs in each round: at the usual size, and then at the larger one of each dimension.
 struct Row<'a> {
     subject: Subject<'a>,
-    costs: Vec<Cost>,
+    rounds: Vec<Vec<Cost>>,
 }
 
 impl Row<'_> {
-    /// By how much each of the two costs is higher at the larger size, for each dimension.
+    /// By how much each of the two costs is higher at the larger size, for each dimension. Only costs of one round compare:
+    /// the requests in between add data, which an export, for one, then reads.
     fn growth(&self) -> impl Iterator<Item = (Dimension, [i64; 2])> {
-        let usual = self.costs[0];
-        let growth = move |larger: &Cost| [0, 1].map(|n| larger[n] as i64 - usual[n] as i64);
-        Dimension::ALL.into_iter().zip(self.costs[1..].iter().map(growth))
+        let least = |world: usize, n: usize| {
+            let growth =
+                self.rounds.iter().map(|costs| costs[world][n] as i64 - costs[0][n] as i64);
+            growth.min_by_key(|by| by.abs()).unwrap()
+        };
+        Dimension::ALL.into_iter().zip((1..).map(move |world| [0, 1].map(|n| least(world, n))))
     }
 
     fn undeclared(&self) -> impl Iterator<Item = (Dimension, [i64; 2])> {
@@ -101,7 +105,7 @@ async fn measure<'a>(
     subjects: &[Subject<'a>],
     is_checkpointed: bool,
 ) -> Vec<Row<'a>> {
-    let unknown = |&subject| Row { subject, costs: vec![[u64::MAX; 2]; worlds.len()] };
+    let unknown = |&subject| Row { subject, rounds: Vec::new() };
     let mut rows: Vec<Row<'a>> = subjects.iter().map(unknown).collect();
     for round in 0..MOST_ROUNDS {
         let mut open: Vec<_> = rows.iter_mut().filter(|row| round == 0 || !row.is_even()).collect();
@@ -114,9 +118,7 @@ async fn measure<'a>(
                 Subject::Case(case) => world.measure(case).await,
                 Subject::Notification => world.measure_notification().await,
             });
-            for (least, cost) in row.costs.iter_mut().zip(join_all(measured).await) {
-                *least = [0, 1].map(|n| least[n].min(cost[n]));
-            }
+            row.rounds.push(join_all(measured).await);
         }
     }
     rows
@@ -128,8 +130,8 @@ fn faults(rows: &[Row<'_>], when: &str) -> Vec<String> {
         let tolerance = row.subject.tolerance();
         let grown = row.undeclared().filter(|(_, growth)| growth.iter().any(|by| *by > tolerance));
         faults.extend(grown.map(|(dimension, growth)| {
-            let (name, usual) = (row.subject.name(), row.costs[0]);
-            format!("{when}, {name} reads {usual:?}, and {growth:?} more with more {dimension:?}")
+            let (name, rounds) = (row.subject.name(), &row.rounds);
+            format!("{when}, {name} reads {growth:?} more with more {dimension:?}: {rounds:?}")
         }));
     }
     // The test must be able to fail: in each dimension, a growth that is declared shows.

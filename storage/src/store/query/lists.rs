@@ -77,7 +77,11 @@ pub(in crate::store) trait Listed: Lookup {
                 }
                 merged.entry(id).or_insert(Some(records::record("a membership", &bytes)?));
             }
-            self.count_read(merged.len().max(1));
+            // Not those that the next step reads again: their number depends on when checkpoints happened.
+            let to = known_to.as_ref().map_or(Bound::Unbounded, Bound::Included);
+            self.count_read(
+                merged.range::<ConversationId, _>((Bound::Unbounded, to)).count().max(1),
+            );
             let known = merged
                 .into_iter()
                 .filter(|(id, _)| !ended.contains(id))
