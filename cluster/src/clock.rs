@@ -2,24 +2,31 @@
 //!
 //! It is the leader's clock, since that stamps the messages; or the majority's, if that contradicts the leader. A node reads
 //! it when it [compares clocks](crate::upkeep), and lets it run on by its monotonic clock. So neither skew nor a jump of its
-//! own wall clock shows.
+//! own wall clock shows. After a start it serves no client until it has that time.
 
 use std::collections::BTreeMap;
 use std::sync::Weak;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use roost_raft::{NodeId, host};
+use roost_storage::store::FIRST_RULES;
 use tokio::time::Instant;
 
-use crate::Inner;
 use crate::agreement::{ClockTrust, Clocks};
-use crate::wire::millis;
+use crate::forward::Route;
+use crate::wire::{Answer, Call, millis};
+use crate::{Cluster, Inner};
 
 /// A wall clock this close to the cluster's time counts as that, in milliseconds: synchronized machines agree exactly.
 const SAME_MS: u64 = 20;
 /// How long the task that follows leaders may outlast its node.
 const LINGER: Duration = Duration::from_secs(1);
+/// Between two attempts to learn the time after a start.
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// How long the leader may take to tell it.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What a peer's clock said at a moment.
 #[derive(Debug, Clone, Copy)]
@@ -49,6 +56,8 @@ pub(crate) struct ClusterClock {
     compared: Mutex<(Clocks, BTreeMap<NodeId, Reading>)>,
     /// The clock that counts; `None` for this node's own.
     followed: RwLock<Option<Reading>>,
+    /// Whether any clock has counted since the start.
+    is_set: AtomicBool,
 }
 
 impl ClusterClock {
@@ -57,6 +66,10 @@ impl ClusterClock {
         let own_ms = host::unix_ms();
         let followed_ms = self.followed.read().map(Reading::now_ms);
         followed_ms.filter(|it| it.abs_diff(own_ms) > SAME_MS).unwrap_or(own_ms)
+    }
+
+    fn is_set(&self) -> bool {
+        self.is_set.load(Ordering::Acquire)
     }
 
     /// Takes in a comparison, for the next [`Self::follow`].
@@ -77,6 +90,7 @@ impl ClusterClock {
         let reading = source.and_then(|id| readings.get(&id)).copied();
         if reading.is_some() || source == Some(own) {
             *self.followed.write() = reading;
+            self.is_set.store(true, Ordering::Release);
         }
     }
 }
@@ -86,7 +100,44 @@ pub(crate) async fn follow_leaders(node: Weak<Inner>) {
     while let Some(route) = node.upgrade().map(|inner| inner.route.clone()) {
         let known = route.replica.leader();
         route.upkeep.clock.follow(route.node_id, known);
-        route.replica.wait_leader(|leader| Some(leader) != known, Instant::now() + LINGER).await;
+        let pause = if route.upkeep.clock.is_set() { LINGER } else { RETRY_PAUSE };
+        if let Some(leader) = known.filter(|_| !is_known(&route)) {
+            read_leader(&route, leader).await;
+        }
+        route.replica.wait_leader(|leader| Some(leader) != known, Instant::now() + pause).await;
+    }
+}
+
+/// Whether this node has the cluster's time. Under the first rules the leader may be of a release that does not tell it.
+fn is_known(route: &Route) -> bool {
+    route.upkeep.clock.is_set() || route.replica.store().rules() == FIRST_RULES
+}
+
+/// Reads the leader's clock alone: a comparison waits for every member.
+async fn read_leader(route: &Route, leader: NodeId) {
+    let (call, began) = (Call::Standing { shard: route.shard }, Instant::now());
+    let member = route.replica.members().remove(&leader);
+    let answer =
+        route.transport.call(leader, member.as_ref(), &call, route.deadline(ANSWER_TIMEOUT));
+    if let Ok(Answer::Standing(standing)) = answer.await {
+        let clock = &route.upkeep.clock;
+        clock.compared.lock().1.insert(leader, Reading::of(standing.unix_ms, began.elapsed()));
+        clock.follow(route.node_id, route.replica.leader());
+    }
+}
+
+impl Cluster {
+    /// Whether [`Self::unix_ms`] is the cluster's time. From a start until a leader is found, it is only this machine's.
+    pub fn knows_time(&self) -> bool {
+        is_known(&self.inner.route)
+    }
+
+    /// Waits for that, so long at most.
+    pub async fn wait_for_time(&self, timeout: Duration) {
+        let deadline = Instant::now() + timeout;
+        while !self.knows_time() && Instant::now() < deadline {
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
     }
 }
 

@@ -482,6 +482,7 @@ impl Cluster {
         self.fault().is_none()
             && self.unfit().is_none()
             && replica.leader().is_some()
+            && self.knows_time()
             && !replica.store().is_being_replaced()
             && !self.inner.route.upkeep.is_forming(replica.store())
     }

@@ -85,13 +85,24 @@ fn require(identity: &Identity, needed: Rights) -> Result<(), ErrorBody> {
 }
 
 impl Service {
-    /// Refuses clients while this node is cut off or cannot keep up.
+    /// Refuses clients while this node is cut off, cannot keep up, or does not know the cluster's time yet.
     ///
     /// # Errors
     /// `not_available`, with the reason.
     pub fn check_fit(&self) -> Result<(), ErrorBody> {
-        let Some(why) = self.cluster.unfit() else { return Ok(()) };
+        let why = match self.cluster.unfit() {
+            Some(why) => why.to_string(),
+            None if self.cluster.knows_time() => return Ok(()),
+            None => "this node has not reached a leader since it started".to_owned(),
+        };
         Err(error(ErrorCode::NotAvailable, format!("{why}; use another node")))
+    }
+
+    /// Lets a request that arrives right after a start wait briefly for the cluster's time.
+    pub(crate) async fn await_start(&self) {
+        if !self.cluster.knows_time() && self.cluster.unfit().is_none() {
+            Box::pin(self.cluster.wait_for_time(self.options.barrier_timeout)).await;
+        }
     }
 
     /// Checks a token for an operation that needs these rights.
@@ -104,6 +115,9 @@ impl Service {
         token: &str,
         needed: Rights,
     ) -> Result<Authenticated, ErrorBody> {
+        if needed < Rights::Admin {
+            self.await_start().await;
+        }
         let identity = providers::verify(self, token).await?;
         require(&identity, needed)?;
         if needed < Rights::Admin {

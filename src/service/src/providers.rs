@@ -143,8 +143,12 @@ pub(crate) async fn verify(service: &Service, token: &str) -> Result<Identity, E
     let has_all_sets = service.providers.has_all_sets();
     let verifier = &service.auth.verifier;
     let sources = &service.providers.0;
+    let knows_time = service.cluster.knows_time();
     let why = match verify_now(service, token) {
         Ok(identity) => return Ok(identity),
+        Err(AuthError::Expired | AuthError::NotYetValid) if !knows_time => {
+            return Err(cannot_check("this node does not know the cluster's time yet"));
+        }
         Err(why) => why,
     };
     let unauthorized = |why: AuthError| error(ErrorCode::Unauthorized, why.to_string());

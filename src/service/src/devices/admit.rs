@@ -75,6 +75,7 @@ pub async fn admit(
     if connect.after.is_some_and(|after| after >= MAX_AFTER) {
         return Err(bad_request("`after` exceeds the largest possible sequence number"));
     }
+    service.await_start().await;
     service.check_fit()?;
     let verified_at = service.settings.get().version;
     let identity = authorize(service, &connect, &device).await?;
