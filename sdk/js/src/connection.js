@@ -17,7 +17,7 @@ const TROUBLE = 4
 
 /** The longest envelope that a node reads; one that is longer ends the connection. */
 const LONGEST = 1_048_576
-/** Up to this length, the exact size of a request does not matter. */
+/** The longest request that is not measured. */
 const SHORT = 512
 
 export class Connection {

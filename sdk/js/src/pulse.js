@@ -4,8 +4,7 @@
 // with the answer already waiting behind it. So a late look counts as half of the patience at most,
 // and nobody is given up before the second look after a ping.
 //
-// A browser shows only whole frames, so a long one on a slow link is silence too. After a connection was
-// given up, the next one therefore gets extra time, until it has shown that it needs none.
+// Extra time: see "Slow links" in docs/protocol.md.
 
 /** Silence after which an awaited node is asked for a sign of life, in milliseconds. */
 const QUIET = 600
@@ -14,15 +13,15 @@ const IDLE = 10_000
 /** How long a sign of life may take at least, in milliseconds. */
 export const PATIENCE = 800
 
-/** The payload that the slowest supported link, of 30 kbit/s, carries in a millisecond. */
+/** At 30 kbit/s. */
 const MIN_BYTES_PER_MS = 3
-/** The steps of extra time. On that link they cover a TLS record, the longest message and the longest frame. */
+/** Extra time for a TLS record, the longest message and the longest frame. */
 const EXTRA = [6_000, 40_000, 400_000]
 /** How long extra time stays on a new connection, and after a silence that needed it. */
 const [HOLD_NEW, HOLD_NEEDED] = [2_000, 60_000]
 
 export class Pulse {
-  /** Time in addition to `patience`. The next connection takes it over. */
+  /** Added to `patience`, on the next connection too. */
   extra = 0
   #heldUntil = 0
   #measured = false
@@ -46,7 +45,7 @@ export class Pulse {
     this.#waited = -1
   }
 
-  /** The node has admitted the client. @param {number} now */
+  /** `connect` was answered. @param {number} now */
   connected(now) {
     this.#heldUntil = now + HOLD_NEW
   }

@@ -3,7 +3,7 @@ export declare const PATIENCE = 800;
 export declare class Pulse {
     #private;
     patience: number;
-    /** Time in addition to `patience`. The next connection takes it over. */
+    /** Added to `patience`, on the next connection too. */
     extra: number;
     /**
      * @param {number} now in milliseconds, as all times here
@@ -12,7 +12,7 @@ export declare class Pulse {
     constructor(now: number, patience: number);
     /** Anything came. @param {number} now */
     heard(now: number): void;
-    /** The node has admitted the client. @param {number} now */
+    /** `connect` was answered. @param {number} now */
     connected(now: number): void;
     /** The node owes nothing that a new connection would ask for again. @param {number} now */
     relax(now: number): void;
