@@ -4,10 +4,11 @@
 
 use std::ops::Deref;
 
+use roost_cluster::SubmitError;
 use roost_config::auth::{Identity, Rights};
 use roost_protocol::{ErrorBody, ErrorCode};
 
-use crate::errors::error;
+use crate::errors::{error, submit_error};
 use crate::{Service, providers};
 
 /// The holder of any valid token.
@@ -93,14 +94,20 @@ impl Service {
         let why = match self.cluster.unfit() {
             Some(why) => why.to_string(),
             None if self.cluster.knows_time() => return Ok(()),
+            None if self.has_stopped() => return Err(submit_error(&SubmitError::Stopped)),
             None => "this node has not reached a leader since it started".to_owned(),
         };
         Err(error(ErrorCode::NotAvailable, format!("{why}; use another node")))
     }
 
+    /// Whether this node has stopped, at a fault or because it was removed.
+    pub(crate) fn has_stopped(&self) -> bool {
+        self.cluster.removed().is_some() || self.hub.stopped().borrow().is_some()
+    }
+
     /// Lets a request that arrives right after a start wait briefly for the cluster's time.
     pub(crate) async fn await_start(&self) {
-        if !self.cluster.knows_time() && self.cluster.unfit().is_none() {
+        if !self.cluster.knows_time() && self.cluster.unfit().is_none() && !self.has_stopped() {
             Box::pin(self.cluster.wait_for_time(self.options.barrier_timeout)).await;
         }
     }
@@ -126,7 +133,7 @@ impl Service {
         if self.check_still_valid(&identity).is_err() {
             // A suspension may have ended, or a deleted user's name may be in use again.
             if !Box::pin(providers::catch_up(self)).await {
-                return Err(providers::cannot_check("this node has not caught up with a leader"));
+                return Err(providers::not_caught_up());
             }
             self.check_still_valid(&identity)?;
         }

@@ -197,8 +197,13 @@ pub(crate) async fn catch_up(service: &Service) -> bool {
     active::fresh(service, Instant::now() + service.options.barrier_timeout).await.is_ok()
 }
 
+/// The error for a token that only this node's possibly stale state refuses.
+pub(crate) fn not_caught_up() -> ErrorBody {
+    cannot_check("this node has not caught up with a leader")
+}
+
 /// The retryable error for a token that may be valid.
-pub(crate) fn cannot_check(why: &str) -> ErrorBody {
+fn cannot_check(why: &str) -> ErrorBody {
     let message = format!("the token cannot be checked now: {why}");
     error(ErrorCode::NotAvailable, message).after_ms(RETRY_AFTER_MS)
 }

@@ -91,9 +91,7 @@ pub async fn admit(
     let deleted = service.reads.deleted_token(&identity)?;
     match deleted.or_else(|| service.reads.check_token(&identity, Some(&device)).err()) {
         // A suspension may have ended meanwhile.
-        Some(_) if index.is_none() => {
-            return Err(providers::cannot_check("this node has not caught up with a leader"));
-        }
+        Some(_) if index.is_none() => return Err(providers::not_caught_up()),
         Some(refusal) => return Err(refusal),
         None => {}
     }

@@ -114,7 +114,7 @@ pub async fn next(
         grown.mark_unchanged();
         // The feed grows elsewhere, so an empty page would mislead.
         service.check_fit()?;
-        if service.hub.stopped().borrow().is_some() {
+        if service.has_stopped() {
             return Err(submit_error(&roost_cluster::SubmitError::Stopped));
         }
         let page = read(service, after, filter.clone(), limit).await?;
