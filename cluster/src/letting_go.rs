@@ -54,6 +54,13 @@ struct Search<S> {
     has_ended: fn(&S) -> bool,
 }
 
+/// A step of a search that keeps no position, and is done once it finds nothing.
+fn until_empty(found: impl IntoIterator<Item = Command>, is_done: &mut bool) -> Vec<Command> {
+    let found: Vec<_> = found.into_iter().collect();
+    *is_done = found.is_empty();
+    found
+}
+
 /// Looks for all of it, until the node is gone.
 pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
     let expired = Search {
@@ -88,11 +95,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
         pause: STEP_EVERY,
         found: "removed deleted users from their conversations and relations",
         begin: || false,
-        step: |view, is_done, _| {
-            let steps = view.erasures()?;
-            *is_done = steps.is_empty();
-            Ok(steps)
-        },
+        step: |view, is_done, _| Ok(until_empty(view.erasures()?, is_done)),
         has_ended: |is_done| *is_done,
     };
     let evicted = Search {
@@ -118,11 +121,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
         pause: STEP_EVERY,
         found: "converted large conversations to streams, or removed the members of deleted ones",
         begin: || false,
-        step: |view, is_done, _| {
-            let steps = view.stream_steps();
-            *is_done = steps.is_empty();
-            Ok(steps)
-        },
+        step: |view, is_done, _| Ok(until_empty(view.stream_steps(), is_done)),
         has_ended: |is_done| *is_done,
     };
     let streams = Search {
@@ -146,11 +145,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
         pause: STEP_EVERY,
         found: "deleted reports that were open for too long",
         begin: || false,
-        step: |view, is_done, now_ms| {
-            let step = view.expired_reports(now_ms)?;
-            *is_done = step.is_none();
-            Ok(step.into_iter().collect())
-        },
+        step: |view, is_done, now_ms| Ok(until_empty(view.expired_reports(now_ms)?, is_done)),
         has_ended: |is_done| *is_done,
     };
     let names = Search {
@@ -159,8 +154,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
         found: "indexed the names of users and conversations from before the upgrade",
         begin: || false,
         step: |view, is_done, _| {
-            *is_done = !view.has_unindexed_names()?;
-            Ok(if *is_done { Vec::new() } else { vec![Command::IndexNames] })
+            Ok(until_empty(view.has_unindexed_names()?.then_some(Command::IndexNames), is_done))
         },
         has_ended: |is_done| *is_done,
     };
@@ -169,11 +163,7 @@ pub(crate) fn start(node: impl Fn() -> Weak<Inner>, expire_every: Duration) {
         pause: STEP_EVERY,
         found: "removed the records that deletions had left",
         begin: || false,
-        step: |view, is_done, _| {
-            let step = view.garbage_step()?;
-            *is_done = step.is_none();
-            Ok(step.into_iter().collect())
-        },
+        step: |view, is_done, _| Ok(until_empty(view.garbage_step()?, is_done)),
         has_ended: |is_done| *is_done,
     };
     host::spawn(run(node(), garbage));

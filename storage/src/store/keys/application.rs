@@ -5,7 +5,7 @@ use crate::Fault;
 use crate::limits::MAX_NAME_BYTES;
 use crate::model::{ConversationId, UserId};
 
-fn numbered(mut prefix: Vec<u8>, number: u64) -> Vec<u8> {
+pub(super) fn numbered(mut prefix: Vec<u8>, number: u64) -> Vec<u8> {
     prefix.extend_from_slice(&number.to_be_bytes());
     prefix
 }

@@ -1,5 +1,6 @@
 //! The keys of what the store records about its own work: forwarded batches, skipped IDs and garbage.
 
+use super::application::numbered;
 use super::noted;
 
 /// The newest batch that a process has forwarded.
@@ -25,11 +26,6 @@ pub(in crate::store) fn garbage_queue() -> Vec<u8> {
 /// An element of that queue.
 pub(in crate::store) fn garbage(number: u64) -> Vec<u8> {
     numbered(noted(87, "", ""), number)
-}
-
-fn numbered(mut prefix: Vec<u8>, number: u64) -> Vec<u8> {
-    prefix.extend(number.to_be_bytes());
-    prefix
 }
 
 #[cfg(test)]
