@@ -63,7 +63,10 @@ async fn what_all_devices_have_is_gone() {
         assert!(Instant::now() < deadline, "it is still there");
         sleep(Duration::from_millis(100)).await;
     }
-    let listed = phone.ask(30, "conversations", json!({})).await["ok"]["conversations"][0].clone();
+    // Only Alice's node is known to have applied the release.
+    let applied = alice.ask(31, "conversations", json!({})).await["ok"]["applied"].as_u64();
+    let fresh = json!({ "applied": applied.unwrap() });
+    let listed = phone.ask(30, "conversations", fresh).await["ok"]["conversations"][0].clone();
     assert_eq!((&listed["retention"], &listed["unread"]), (&json!("until_delivered"), &json!(0)));
     // Somebody who comes later finds its place.
     let mut late = cluster.node(0).client("bob", "laptop").await;

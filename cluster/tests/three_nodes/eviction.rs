@@ -164,6 +164,8 @@ async fn messages_are_evicted_before_the_queues_of_many_users_are_trimmed() {
 
     let is_trimmed = |member| node.store().queue_bounds(member).unwrap().head > 1;
     until("the first queue is trimmed", || is_trimmed(&members[0])).await;
+    // A queue changes during its entry, and the counts only at the entry's end.
+    node.read_barrier(soon()).await.unwrap();
     assert_eq!(node.store().counts().messages, 1);
     until("the round is over", || !node.store().view(|view| view.eviction()).unwrap().is_running())
         .await;

@@ -135,9 +135,17 @@ class Node:
     once = call
 
     def request(
-        self, method: str, path: str, body: Any = None, query: Any = None, **_: object
+        self,
+        method: str,
+        path: str,
+        body: Any = None,
+        query: Any = None,
+        wait_s: float = 0,
+        **_: object,
     ) -> Any:
         """Stands for `Http.request`."""
+        if wait_s:
+            query = {**query, "wait": f"{wait_s}s"}
         operation = next(
             operations[method.lower()]
             for template, operations in self.api["paths"].items()

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use roost_storage::command::{Command, Forwarded, Outcome};
-use roost_storage::limits::MAX_ORIGINS;
+use roost_storage::limits::{MAX_BATCH_COMMANDS, MAX_ORIGINS};
 use roost_storage::store::NEWEST_RULES;
 
 use crate::due::node_under;
@@ -50,6 +50,28 @@ fn a_repetition_gets_the_first_replies_and_undoes_nothing_after_a_restart_or_a_s
                 "a late copy"
             );
             assert!(!has_eve(&node, &id) && node.store.counts().messages == 0);
+            assert_whole(&node);
+        }
+    });
+}
+
+#[test]
+fn the_replies_of_a_full_batch_outlast_a_restart_and_a_snapshot() {
+    on_each_engine(|engine| {
+        let mut node = Node::with(engine(), options());
+        node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+        let id = node.group("ann", &[]);
+        // The heading is one of the entry's commands.
+        let sends = (2..MAX_BATCH_COMMANDS).map(|n| send_to("ann", "bob", &n.to_string(), "hi"));
+        let batch: Vec<_> = sends.chain([add(by("ann"), &id, &["eve"])]).collect();
+        let first = forward(&mut node, (u64::MAX, u64::MAX), &batch, 0..batch.len());
+        assert!(first.iter().all(Result::is_ok));
+        node.run(remove(by("ann"), &id, &["eve"])).unwrap();
+        node.store.checkpoint().unwrap();
+        node.reopen();
+        for mut node in [node.clone_by_snapshot(engine()), node] {
+            assert_eq!(forward(&mut node, (u64::MAX, u64::MAX), &batch, 0..batch.len()), first);
+            assert!(!has_eve(&node, &id));
             assert_whole(&node);
         }
     });
