@@ -46,9 +46,12 @@ async fn every_node_takes_commands_and_shows_what_was_acknowledged_elsewhere() {
     for node in [&one, &two, &three] {
         assert_eq!(tail(node, "bob").await, 3);
     }
-    let digests = [&one, &two, &three].map(|node| node.store().digest());
-    assert_eq!(digests[0], digests[1]);
-    assert_eq!(digests[1], digests[2]);
+    // The leader may still be appending entries of its own.
+    until("all nodes have the same state", || {
+        let digests = [&one, &two, &three].map(|node| node.store().digest());
+        digests[0] == digests[1] && digests[1] == digests[2]
+    })
+    .await;
     for seen in [&seen_one, &seen_two, &seen_three] {
         assert!(!seen.effects.lock().is_empty());
     }
