@@ -23,6 +23,8 @@ fn member(n: usize) -> String {
 
 /// Waits until the leader has no step left to propose for any stream.
 async fn settled(node: &TestNode) {
+    // A follower may not have applied the write that makes them due.
+    node.node.cluster().read_barrier(Instant::now() + PATIENCE).await.unwrap();
     let store = node.node.cluster().store();
     let is_idle = async || store.view(|view| Ok(view.stream_steps().is_empty())).unwrap();
     eventually("conversions and deletions have ended", is_idle).await;
