@@ -23,6 +23,8 @@ use crate::wire::{NodeChange, NodeChangeError, NodeChanged};
 
 /// Time for the leader to look for a node that moved.
 const ANNOUNCING: Duration = Duration::from_secs(3);
+/// How long a change waits for an election that is under way.
+const ELECTION_WAIT: Duration = Duration::from_secs(3);
 
 /// Carries out membership changes.
 pub(crate) struct Membership {
@@ -39,7 +41,9 @@ impl Membership {
         change: NodeChange,
         deadline: Instant,
     ) -> Result<NodeChanged, NodeChangeError> {
-        let leader = self.group.replica.leader().ok_or(NodeChangeError::NotAvailable)?;
+        let elected_by = deadline.min(self.group.deadline(ELECTION_WAIT));
+        let leader = self.group.replica.wait_leader(|_| true, elected_by).await;
+        let leader = leader.ok_or(NodeChangeError::NotAvailable)?;
         if let NodeChange::Join { .. } | NodeChange::Promote { .. } | NodeChange::Demote { .. } =
             change
         {
