@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use roost_raft::{ProposeError, host};
+use roost_raft::{ProposeError, Role, host};
 use roost_storage::planted::{self, Bug};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -92,7 +92,7 @@ async fn run(read_index: Arc<ReadIndex>, mut queue: mpsc::Receiver<Waiting>) {
                     let _ = waiting.reply.send(Ok(point));
                 }
             }
-            Err(()) if read_index.group.transport.removal().stops() => {
+            Err(()) if read_index.has_stopped() => {
                 for waiting in waiting.drain(..) {
                     let _ = waiting.reply.send(Err(SubmitError::Stopped));
                 }
@@ -124,6 +124,10 @@ impl ReadIndex {
         // The order of confirmations within a term; a node that restarts leads in a later term.
         let count = self.confirmed.fetch_add(1, Ordering::Relaxed);
         Ok(ReadPoint { index: read.index, time: ClaimTime { term: read.term, count } })
+    }
+
+    fn has_stopped(&self) -> bool {
+        self.group.transport.removal().stops() || self.group.replica.status().role == Role::Stopped
     }
 
     /// Asks the leader once.

@@ -324,7 +324,7 @@ impl Replica {
         self.raft.server_metrics().borrow_watched().current_leader
     }
 
-    /// Waits until this node knows a leader that is `wanted`, or the deadline comes.
+    /// Waits until this node knows a leader that is `wanted`, the deadline comes, or the replica stops.
     pub async fn wait_leader(
         &self,
         wanted: impl Fn(NodeId) -> bool,
@@ -339,9 +339,10 @@ impl Replica {
             match tokio::time::timeout_at(deadline, metrics.changed()).await {
                 Ok(Ok(())) => {}
                 Err(_) => return None,
-                // The replica is gone, and there will be no other leader: who asks again and again must not spin.
+                // There will be no other leader. A caller that loops must not spin, nor keep the store open for long.
                 Ok(Err(_)) => {
-                    tokio::time::sleep_until(deadline).await;
+                    let pause = std::time::Duration::from_millis(100);
+                    tokio::time::sleep_until(deadline.min(Instant::now() + pause)).await;
                     return None;
                 }
             }

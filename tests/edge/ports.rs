@@ -72,3 +72,32 @@ async fn a_restart_waits_until_closed_connections_have_released_the_port() {
     test.node.shutdown_for_restart().await;
     std::net::UdpSocket::bind(address).unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_start_waits_for_the_engine_that_a_stopped_node_is_still_closing() {
+    let test = TestNode::start().await;
+    let held = Arc::clone(test.node.cluster().store());
+    let (data, keys) = test.stop().await;
+    eventually("no task holds the store", async || Arc::strong_count(&held) == 1).await;
+    let config = TestNode::config(data.path(), &keys, free_address().await, BTreeMap::new()).await;
+    let closing = std::thread::spawn(move || {
+        std::thread::sleep(Duration::from_secs(1));
+        drop(held);
+    });
+    match Node::start(&config, keys).await {
+        Ok(node) => node.shutdown().await,
+        // Another test may have taken a port.
+        Err(why) => assert!(!format!("{why:#}").contains("storage engine"), "{why:#}"),
+    }
+    closing.join().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_read_at_a_stopped_node_does_not_wait_for_its_deadline() {
+    let test = TestNode::start().await;
+    let cluster = test.node.cluster().clone();
+    let _data = test.stop().await;
+    let deadline = tokio::time::Instant::now() + Duration::from_secs(30);
+    let read = cluster.read_barrier(deadline).await;
+    assert!(matches!(read, Err(roost_cluster::SubmitError::Stopped)), "{read:?}");
+}

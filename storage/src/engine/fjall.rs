@@ -77,6 +77,7 @@ impl FjallEngine {
 
     fn open_with(path: &Path, workers: usize, cache_bytes: usize) -> Result<Self, Fault> {
         let failed = |error: fjall::Error| cannot_open(path, error.into());
+        super::await_unlocked(&path.join("lock"))?;
         keyspaces::remove_unfinished(path).map_err(|error| {
             Fault::io(format!("remove an unfinished database in {}", path.display()), error)
         })?;

@@ -316,6 +316,21 @@ pub(crate) fn group(
     })
 }
 
+/// Waits up to five seconds for an engine's lock: a node that stops releases its data directory before its last task
+/// has closed the engine. Until then the files may change, so they must not be checked either.
+fn await_unlocked(lock: &Path) -> Result<(), Fault> {
+    for _ in 0..250 {
+        let Ok(file) = std::fs::File::open(lock) else { return Ok(()) };
+        if !matches!(file.try_lock(), Err(std::fs::TryLockError::WouldBlock)) {
+            // Closing does not release it while a child process that is being started shares the descriptor.
+            let _ = file.unlock();
+            return Ok(());
+        }
+        std::thread::sleep(std::time::Duration::from_millis(20));
+    }
+    Err(cannot_open(lock, Fault::Engine("it is locked".to_owned())))
+}
+
 /// Why an engine does not open its files.
 fn cannot_open(path: &Path, why: Fault) -> Fault {
     let path = path.display();

@@ -24,7 +24,6 @@ use std::io::{self, ErrorKind};
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::Duration;
 
 use parking_lot::Mutex;
 
@@ -32,10 +31,6 @@ use super::{Change, Direction, Engine, Visitor, batches, cannot_open, is_loss, v
 use crate::Fault;
 use crate::fs::real::sync_folder;
 use crate::limits::ENGINE_CACHE_BYTES;
-
-/// How often, and how far apart, opening tries to get the file lock: two seconds in all.
-const LOCK_ATTEMPTS: u32 = 100;
-const LOCK_PAUSE: Duration = Duration::from_millis(20);
 
 /// How much it may be given before it has written what came earlier: a few of the segments of
 /// 512 KiB that it writes at a time, for seven threads.
@@ -105,15 +100,8 @@ impl SledEngine {
     pub(super) fn with_cache(path: &Path, cache_bytes: usize) -> Result<Self, Fault> {
         let config =
             sled::Config::new().path(path).cache_capacity(cache_bytes as u64).flush_every_ms(None);
-        let mut opened = config.open();
-        for _ in 1..LOCK_ATTEMPTS {
-            if !opened.as_ref().is_err_and(is_locked) {
-                break;
-            }
-            std::thread::sleep(LOCK_PAUSE);
-            opened = config.open();
-        }
-        let db = opened.map_err(|error| cannot_open(path, error.into()))?;
+        super::await_unlocked(&path.join("db"))?;
+        let db = config.open().map_err(|error| cannot_open(path, error.into()))?;
         let files = Files::open(path)
             .map_err(|error| Fault::io(format!("open the files in {}", path.display()), error))?;
         Ok(Self { db, config, ahead: AtomicUsize::new(0), failed: AtomicBool::new(false), files })
@@ -198,11 +186,6 @@ impl std::fmt::Debug for SledEngine {
     }
 }
 
-/// sled has no error of its own for a file that is locked.
-fn is_locked(error: &sled::Error) -> bool {
-    matches!(error, sled::Error::Io(error) if error.to_string().contains("could not acquire lock"))
-}
-
 impl From<sled::Error> for Fault {
     fn from(error: sled::Error) -> Self {
         let what = format!("sled: {error}");
@@ -233,7 +216,7 @@ mod tests {
             work();
             done.send(()).unwrap();
         });
-        end.recv_timeout(Duration::from_secs(120)).expect("it ends");
+        end.recv_timeout(std::time::Duration::from_secs(120)).expect("it ends");
         worker.join().unwrap();
     }
 
