@@ -187,10 +187,7 @@ fn expire(batch: &mut Vec<Waiting>, unknown: bool) {
         return;
     }
     let error = if unknown { SubmitError::DeadlineExceeded } else { SubmitError::NotAvailable };
-    let (expired, open) =
-        std::mem::take(batch).into_iter().partition(|waiting| waiting.deadline <= now);
-    *batch = open;
-    settle(expired, &error);
+    settle(batch.extract_if(.., |waiting| waiting.deadline <= now).collect(), &error);
 }
 
 fn settle(batch: Vec<Waiting>, error: &SubmitError) {

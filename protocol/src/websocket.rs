@@ -131,7 +131,10 @@ impl WebSocketDecoder {
                 return Ok(None);
             }
             buffer.advance(header.bytes);
-            let mut payload = buffer.split_to(header.payload);
+            // Splitting a buffer allocates.
+            let is_last = buffer.len() == header.payload;
+            let mut payload =
+                if is_last { std::mem::take(buffer) } else { buffer.split_to(header.payload) };
             unmask(&mut payload, header.key);
             if let Some(incoming) = self.take(&header, payload) {
                 return Ok(Some(incoming));
@@ -220,13 +223,11 @@ fn header(buffer: &[u8]) -> Result<Option<Header>, WebSocketError> {
 }
 
 fn unmask(payload: &mut [u8], key: [u8; KEY_BYTES]) {
-    let mut words = payload.chunks_exact_mut(KEY_BYTES);
-    for word in &mut words {
-        for (byte, key) in word.iter_mut().zip(key) {
-            *byte ^= key;
-        }
+    let (words, rest) = payload.as_chunks_mut();
+    for word in words {
+        *word = (u32::from_ne_bytes(*word) ^ u32::from_ne_bytes(key)).to_ne_bytes();
     }
-    for (byte, key) in words.into_remainder().iter_mut().zip(key) {
+    for (byte, key) in rest.iter_mut().zip(key) {
         *byte ^= key;
     }
 }

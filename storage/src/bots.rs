@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::command::{Attempt, Rejection, Reply, check_extended, copied};
 use crate::limits::MAX_FAN_OUT;
 use crate::messages::send::{Content, send};
-use crate::messages::{Extras, PostRequest, Target};
+use crate::messages::{Extras, Target};
 use crate::model::{ClientId, UserId, WebhookId};
 use crate::store::apply::check_size;
 use crate::store::metadata::Metadata;
@@ -103,15 +103,7 @@ fn send_all(
             refused.push(why);
             continue;
         }
-        let wanted = PostRequest::Message {
-            target: target.clone(),
-            body: body.clone(),
-            content_type: content_type.clone(),
-            ttl_ms,
-            extras: extras.clone(),
-        };
-        let asked = Some(wanted.fingerprint(user));
-        let content = Content { body, content_type, ttl_ms, extras, asked };
+        let content = Content { body, content_type, ttl_ms, extras, asked: None };
         match send(tx, user, target, &client_id, Attempt(0), content) {
             Ok(_) => tx.expire_dedup()?,
             Err(Refusal::Rejected(why)) => refused.push(why),

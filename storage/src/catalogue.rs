@@ -83,8 +83,11 @@ pub mod version {
     /// A restore skips IDs, and the webhooks that it pauses hold messages.
     pub const RESTORES: u32 = FORWARDED_BATCHES;
 
+    /// The fingerprint of a plain send is a BLAKE3 hash.
+    pub const BLAKE3_FINGERPRINTS: u32 = 13;
+
     /// The newest version that this build supports.
-    pub const NEWEST: u32 = FORWARDED_BATCHES;
+    pub const NEWEST: u32 = 13;
 }
 
 /// The kinds of metadata records. The number is the second byte of the key, and is never changed or reused.

@@ -40,6 +40,13 @@ async fn judge(
             }
             (200, json!({}))
         }
+        // Rewritten, but only after a second attempt has passed and a later message was asked about.
+        "fickle" if judge.asked.lock().len() == 1 => {
+            while judge.asked.lock().len() < 3 {
+                tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+            }
+            (200, json!({ "body": "****" }))
+        }
         "hang" => std::future::pending().await,
         "damn" => (200, json!({ "body": "****" })),
         "spam" => (200, json!({ "refuse": "no advertisements, please" })),
@@ -221,5 +228,25 @@ async fn the_filter_sees_all_that_a_user_shows_to_others() {
     let private = json!({ "user": "bob", "remark": "spam" });
     assert!(alice.ask(40, "set_relation", private).await["ok"].is_object());
     assert!(judge.asked.lock().is_empty());
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rewritten_attempt_is_a_duplicate_of_an_overlapping_one_that_passed() {
+    let node = TestNode::start().await;
+    let judge = Arc::new(Judge::default());
+    set(&node, &judge, json!({ "url": listen(&judge).await, "timeout_ms": 5_000 })).await;
+    let (mut phone, mut web) =
+        (node.client("alice", "phone").await, node.client("alice", "web").await);
+    let overtake = async {
+        while judge.asked.lock().is_empty() {
+            tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+        }
+        assert_eq!(say(&mut web, 10, "fickle").await["ok"]["duplicate"], false);
+        say(&mut web, 11, "hi").await
+    };
+    let (first, _) = tokio::join!(say(&mut phone, 10, "fickle"), overtake);
+    assert!(first["ok"]["seq"] == 1 && first["ok"]["duplicate"] == true, "{first}");
+    assert_eq!(code(&say(&mut phone, 10, "damn").await), "client_id_reused");
     node.node.shutdown().await;
 }

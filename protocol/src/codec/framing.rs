@@ -6,7 +6,8 @@ use bytes::Bytes;
 
 use super::encoding::Encoding;
 use super::items;
-use crate::current::{Frame, Push};
+use super::plain::{PlainItem, Writer};
+use crate::current::{Frame, Push, Response};
 use crate::frame::HEADER_BYTES;
 use crate::websocket::{self, Opcode};
 
@@ -42,6 +43,9 @@ impl Framing {
     pub fn write_frame(self, frame: &Frame) -> Bytes {
         match frame {
             Frame::Push(push) => self.write_push(push),
+            Frame::Outcome(id, Ok(Response::Sent(sent))) => {
+                self.envelope(|out| Writer { encoding: self.encoding(), out }.sent(*id, sent))
+            }
             Frame::Outcome(..) => self.envelope(|out| self.encoding().encode(frame, out)),
         }
     }
@@ -51,6 +55,23 @@ impl Framing {
         self.envelope(|out| match push {
             Push::Items(push) => items::encode(self.encoding(), push, out),
             _ => self.encoding().encode(push, out),
+        })
+    }
+
+    /// The same for an `items` push of plain messages.
+    pub fn write_plain_items<'a>(
+        self,
+        items: impl ExactSizeIterator<Item = PlainItem<'a>>,
+        tail: u64,
+        applied: u64,
+        mark: Option<&str>,
+    ) -> Bytes {
+        self.envelope(|out| {
+            Writer { encoding: self.encoding(), out }.items(
+                items,
+                (tail, applied, mark),
+                |to, item| to.plain_item(&item),
+            );
         })
     }
 

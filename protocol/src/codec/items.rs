@@ -6,6 +6,7 @@
 use std::cell::RefCell;
 
 use super::encoding::Encoding;
+use super::plain::Writer;
 use crate::current::{Item, ItemContent, ItemsPush};
 
 /// Messages that a thread caches.
@@ -45,32 +46,13 @@ struct Encoded {
 impl Cache {
     fn push(&mut self, encoding: Encoding, push: &ItemsPush, out: &mut Vec<u8>) {
         let ItemsPush { items, tail, applied, mark } = push;
-        let is_json = encoding == Encoding::Json;
-        if is_json {
-            out.extend_from_slice(br#"{"items":{"items":["#);
-        } else {
-            out.extend_from_slice(b"\x81\xa5items");
-            out.push(if mark.is_some() { 0x84 } else { 0x83 });
-            out.extend_from_slice(b"\xa5items");
-            array_header(items.len(), out);
-        }
-        for (place, item) in items.iter().enumerate() {
-            if is_json && place > 0 {
-                out.push(b',');
-            }
-            self.item(encoding, item, out);
-        }
-        out.extend_from_slice(if is_json { br#"],"tail":"# } else { b"\xa4tail" });
-        encoding.encode(tail, &mut *out);
-        out.extend_from_slice(if is_json { br#","applied":"# } else { b"\xa7applied" });
-        encoding.encode(applied, &mut *out);
-        if let Some(mark) = mark {
-            out.extend_from_slice(if is_json { br#","mark":"# } else { b"\xa4mark" });
-            encoding.encode(mark, &mut *out);
-        }
-        if is_json {
-            out.extend_from_slice(b"}}");
-        }
+        Writer { encoding, out }.items(
+            items.iter(),
+            (*tail, *applied, mark.as_deref()),
+            |to, item| {
+                self.item(encoding, item, to.out);
+            },
+        );
     }
 
     /// Appends an item; returns whether it came from the cache.
@@ -81,11 +63,7 @@ impl Cache {
         };
         let slot = self.slot(key(encoding, conversation, message.seq));
         let start = out.len();
-        out.extend_from_slice(match encoding {
-            Encoding::Json => br#"{"seq":"#,
-            Encoding::MessagePack => b"\x84\xa3seq",
-        });
-        encoding.encode(&item.seq, &mut *out);
+        Writer { encoding, out }.item_seq(item.seq);
         if let Some(known) = &slot.encoded
             && known.encoding == encoding
             && known.content == item.content
@@ -129,16 +107,6 @@ fn key(encoding: Encoding, conversation: &str, seq: u64) -> u64 {
     });
     let half = if encoding == Encoding::Json { SLOTS as u64 / 2 } else { 0 };
     hash.wrapping_add(seq).wrapping_add(half)
-}
-
-/// What begins a MessagePack array.
-fn array_header(len: usize, out: &mut Vec<u8>) {
-    let len = u32::try_from(len).expect("an envelope is shorter than 4 GiB");
-    match len.to_be_bytes() {
-        [0, 0, 0, len @ ..16] => out.push(0x90 | len),
-        [0, 0, high, low] => out.extend([0xdc, high, low]),
-        bytes => out.extend([0xdd].into_iter().chain(bytes)),
-    }
 }
 
 #[cfg(test)]

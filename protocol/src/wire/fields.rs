@@ -60,6 +60,7 @@ impl<'de> Fields<'de> {
     }
 
     /// The field's value; null counts as absent. Of a repeated field the last one counts.
+    #[inline]
     pub(crate) fn take(&mut self, name: &str) -> Option<Value<'de>> {
         let place = self.0.iter().rposition(|(key, _)| key == name)?;
         match self.0.swap_remove(place).1 {

@@ -3,6 +3,9 @@
 //! The id of their first one derives from their names alone. When one of them is deleted, the other keeps that
 //! conversation, so whoever has the name next gets another one: since version 6.
 
+use quick_cache::UnitWeighter;
+use quick_cache::unsync::Cache;
+
 use crate::members::set::MemberSet;
 use crate::model::{ConversationId, UserId};
 use crate::store::lookup::Lookup;
@@ -10,6 +13,32 @@ use crate::store::{View, records};
 use crate::users::Reuse;
 use crate::users::query::DeletionLookup;
 use crate::{Fault, users};
+
+/// Pairs of users whose ID is cached: at most 2 MiB.
+const CACHED_PAIRS: usize = 4_096;
+
+/// Caches [`ConversationId::direct`], so that a send in an ongoing chat neither hashes nor allocates for it.
+#[derive(Debug)]
+pub(crate) struct DirectIds(Cache<[UserId; 2], ConversationId, UnitWeighter, ahash::RandomState>);
+
+impl Default for DirectIds {
+    fn default() -> Self {
+        let (hasher, lifecycle) = Default::default();
+        Self(Cache::with(CACHED_PAIRS, CACHED_PAIRS as u64, UnitWeighter, hasher, lifecycle))
+    }
+}
+
+impl DirectIds {
+    pub(crate) fn get(&mut self, sender: &UserId, peer: &UserId) -> ConversationId {
+        let pair = [sender.clone(), peer.clone()];
+        if let Some(id) = self.0.get(&pair) {
+            return id.clone();
+        }
+        let id = ConversationId::direct(sender, peer);
+        self.0.insert(pair, id.clone());
+        id
+    }
+}
 
 /// Direct conversations, for handlers and queries.
 pub(crate) trait Direct: Lookup {

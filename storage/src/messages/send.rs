@@ -67,6 +67,32 @@ impl Content {
         check_ttl(self.ttl_ms)
     }
 
+    /// Looks the send up in the dedup window.
+    fn admit(
+        &self,
+        tx: &mut Tx<'_>,
+        key: DedupKeyRef<'_>,
+        conversation: &ConversationId,
+        attempt: Attempt,
+    ) -> Result<Admission, Refusal> {
+        let (body, content_type, ttl_ms) = (&self.body, self.content_type.as_deref(), self.ttl_ms);
+        let sha256 = || dedup::send_fingerprint(conversation, body, content_type, ttl_ms);
+        let fingerprint = match self.asked {
+            Some(asked) => asked,
+            None if self.extras != Extras::default() => {
+                dedup::extras_fingerprint(sha256(), &self.extras)
+            }
+            None if tx.ledger.state.since(version::BLAKE3_FINGERPRINTS) => {
+                // The first attempt has the other one if it came before the upgrade, or if the filter rewrote it.
+                let blake3 =
+                    dedup::blake3_send_fingerprint(conversation, body, content_type, ttl_ms);
+                return tx.admit_either(key, blake3, &sha256, attempt);
+            }
+            None => sha256(),
+        };
+        tx.admit(key, fingerprint, attempt)
+    }
+
     /// When the message's lifetime ends: the shorter of the sender's and the conversation's.
     fn expires_at_ms(&self, retention: Retention, at_ms: u64) -> Option<u64> {
         let lifetime_ms = [self.ttl_ms, retention.ttl_ms()].into_iter().flatten().min()?;
@@ -88,13 +114,10 @@ pub(crate) fn send(
         Target::Conversation(conversation) | Target::Announcement(conversation) => {
             (conversation, None)
         }
-        Target::User(peer) => (ConversationId::direct(sender, &peer), Some(peer)),
+        Target::User(peer) => (tx.ledger.direct_ids.get(sender, &peer), Some(peer)),
     };
-    let Content { body, content_type, ttl_ms, extras: _, asked } = &content;
-    let fingerprint = asked.unwrap_or_else(|| {
-        dedup::send_fingerprint(&conversation, body, content_type.as_deref(), *ttl_ms)
-    });
-    let ticket = match tx.admit(DedupKeyRef { sender, client_id }, fingerprint, attempt)? {
+    let key = DedupKeyRef { sender, client_id };
+    let ticket = match content.admit(tx, key, &conversation, attempt)? {
         Admission::Before(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
@@ -317,7 +340,6 @@ pub(crate) fn post(
     asked: Option<Fingerprint>,
     request: PostRequest,
 ) -> Result<Reply, Refusal> {
-    let asked = Some(asked.unwrap_or_else(|| request.fingerprint(user)));
     match request {
         PostRequest::Message { target, body, content_type, ttl_ms, extras } => {
             let content = Content { body, content_type, ttl_ms, extras, asked };

@@ -1,10 +1,12 @@
-//! The IDs of users, devices, conversations and other things: short texts.
+//! The IDs of users, devices, conversations and other things: short texts, whose clones share their bytes.
 
 use std::fmt;
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest as _, Sha256};
+use smol_str::SmolStr;
 
 use super::ShardId;
 use crate::conversations::ConversationKind;
@@ -22,9 +24,8 @@ fn check_id(text: &str) -> Result<(), InvalidId> {
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
-        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
-        #[serde(try_from = "CompactString")]
-        pub struct $name(CompactString);
+        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub struct $name(SmolStr);
 
         impl $name {
             /// Takes a string of 1 to [`MAX_ID_BYTES`] bytes.
@@ -34,10 +35,11 @@ macro_rules! id {
             pub fn new(text: impl AsRef<str>) -> Result<Self, InvalidId> {
                 let text = text.as_ref();
                 check_id(text)?;
-                Ok(Self(CompactString::new(text)))
+                Ok(Self(SmolStr::new(text)))
             }
 
             /// The id's text.
+            #[inline]
             pub fn as_str(&self) -> &str {
                 &self.0
             }
@@ -46,7 +48,14 @@ macro_rules! id {
         impl TryFrom<CompactString> for $name {
             type Error = InvalidId;
             fn try_from(text: CompactString) -> Result<Self, InvalidId> {
-                check_id(&text)?;
+                Self::new(text)
+            }
+        }
+
+        impl<'de> Deserialize<'de> for $name {
+            fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+                let text = SmolStr::deserialize(from)?;
+                check_id(&text).map_err(D::Error::custom)?;
                 Ok(Self(text))
             }
         }
@@ -59,7 +68,7 @@ macro_rules! id {
 
         impl From<$name> for CompactString {
             fn from(id: $name) -> Self {
-                id.0
+                id.as_str().into()
             }
         }
 
@@ -117,12 +126,12 @@ id!(
 impl UserId {
     /// The owner of the queue that tells of everything: no user. Nobody who comes from outside may have this id.
     pub fn feed() -> Self {
-        Self(CompactString::const_new("\0feed"))
+        Self(SmolStr::new_static("\0feed"))
     }
 
     /// Who stands in the place of the `n`th user that was deleted.
     pub(crate) fn successor(n: u64) -> Self {
-        Self(CompactString::new(format!("deleted-{n:x}")))
+        Self(SmolStr::new(format!("deleted-{n:x}")))
     }
 
     /// Whether it has the form of a [successor](UserId::successor).
@@ -181,13 +190,12 @@ impl ConversationId {
     }
 
     fn hashed(hash: Sha256) -> Self {
-        let mut text = CompactString::const_new("d-");
-        for byte in &hash.finalize()[..16] {
-            for nibble in [byte >> 4, byte & 0xf] {
-                text.push(char::from_digit(u32::from(nibble), 16).expect("four bits are a digit"));
-            }
+        let mut text = *b"d-00000000000000000000000000000000";
+        for (digits, byte) in text[2..].as_chunks_mut().0.iter_mut().zip(hash.finalize()) {
+            *digits =
+                [byte >> 4, byte & 0xf].map(|nibble| b"0123456789abcdef"[usize::from(nibble)]);
         }
-        Self(text)
+        Self(SmolStr::new(str::from_utf8(&text).expect("hexadecimal digits are ASCII")))
     }
 
     /// The `n`th conversation that the store made in `shard`.
@@ -196,7 +204,7 @@ impl ConversationId {
             ConversationKind::Channel => 'c',
             ConversationKind::Group | ConversationKind::Direct => 'g',
         };
-        Self(CompactString::new(format!("{letter}-{:x}-{n:x}", shard.0)))
+        Self(SmolStr::new(format!("{letter}-{:x}-{n:x}", shard.0)))
     }
 
     /// The `n` of an [assigned](Self::assigned) ID.

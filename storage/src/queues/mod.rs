@@ -5,6 +5,8 @@ pub(crate) mod runs;
 pub(crate) mod spans;
 mod fan_out;
 pub(crate) mod query;
+mod newest;
 
 pub use self::item::{Item, ItemContent};
+pub use self::newest::PlainMessage;
 pub use self::query::{QueueBounds, QueuePage};

@@ -21,6 +21,8 @@
 //! a hash that two requests shared would at worst hide the older one from its own retries; as half a
 //! SHA-256, none is known to.
 
+use std::cell::RefCell;
+
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -208,6 +210,23 @@ pub(crate) fn send_fingerprint(
         .finish()
 }
 
+/// The same with BLAKE3, which resists collisions as well. Without SHA extensions it takes a fifth of the instructions.
+pub(crate) fn blake3_send_fingerprint(
+    conversation: &ConversationId,
+    body: &[u8],
+    content_type: Option<&str>,
+    ttl_ms: Option<u64>,
+) -> Fingerprint {
+    thread_local!(static INPUT: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) });
+    // Hashing one buffer is cheaper than hashing field by field.
+    let hash = INPUT.with_borrow_mut(|input| {
+        codec::encode_over(&(conversation, content_type, ttl_ms), input);
+        input.extend_from_slice(body);
+        blake3::hash(input)
+    });
+    *hash.as_bytes().first_chunk().expect("a BLAKE3 hash has 32 bytes")
+}
+
 /// The fingerprint of a send that says more than its `plain` one covers.
 pub(crate) fn extras_fingerprint(plain: Fingerprint, extras: &Extras) -> Fingerprint {
     Print::of(b"extras").field(&plain).field(&codec::encode(extras)).finish()
@@ -275,18 +294,29 @@ mod tests {
     fn every_part_of_a_send_counts() {
         let (a, b): (ConversationId, ConversationId) =
             ("g-0-1".parse().unwrap(), "g-0-2".parse().unwrap());
-        let prints = [
-            send_fingerprint(&a, b"hi", None, None),
-            send_fingerprint(&b, b"hi", None, None),
-            send_fingerprint(&a, b"ho", None, None),
-            send_fingerprint(&a, b"hi", Some(""), None),
-            send_fingerprint(&a, b"hi", Some("text/plain"), None),
-            send_fingerprint(&a, b"hi", None, Some(0)),
-            send_fingerprint(&a, b"hi", None, Some(1)),
-        ];
+        let prints = [send_fingerprint, blake3_send_fingerprint]
+            .map(|print| {
+                [
+                    print(&a, b"hi", None, None),
+                    print(&b, b"hi", None, None),
+                    print(&a, b"ho", None, None),
+                    print(&a, b"hi", Some(""), None),
+                    print(&a, b"hi", Some("text/plain"), None),
+                    print(&a, b"hi", None, Some(0)),
+                    print(&a, b"hi", None, Some(1)),
+                    print(&a, b"i", Some("h"), None),
+                ]
+            })
+            .concat();
         for (i, print) in prints.iter().enumerate() {
             assert!(!prints[..i].contains(print));
         }
+    }
+
+    #[test]
+    fn the_blake3_fingerprint_keeps_its_input() {
+        let print = blake3_send_fingerprint(&"g-0-1".parse().unwrap(), b"hi", Some("a/b"), Some(7));
+        assert_eq!(print, blake3::hash(b"\x01\x05g-0-1\x01\x03a/b\x01\x07hi").as_bytes()[..16]);
     }
 
     #[test]

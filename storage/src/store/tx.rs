@@ -24,7 +24,7 @@ use super::writer::Writer;
 use super::{dedup, keys, lookup, records};
 use crate::cold::Cold;
 use crate::command::{Attempt, Effect, Fingerprint, Rejection, Reply};
-use crate::conversations::direct::Direct as _;
+use crate::conversations::direct::{Direct as _, DirectIds};
 use crate::conversations::{ConversationKind, ConversationRecord, Existence, Terms};
 use crate::limits::DEDUP_EXPIRE_PER_COMMAND;
 use crate::members::{MembershipRecord, Role};
@@ -78,6 +78,7 @@ pub(crate) struct Ledger {
     dedup_segments: [Option<DedupSegment>; 2],
     /// Which requests the dedup window may know.
     pub(crate) seen: Seen,
+    pub(crate) direct_ids: DirectIds,
     /// Whether some user is being deleted, once that was looked up.
     pub(crate) is_deleting: Option<bool>,
     /// How many more records of [garbage](crate::store::garbage) the running batch may remove.
@@ -355,11 +356,24 @@ impl Tx<'_> {
         fingerprint: Fingerprint,
         attempt: Attempt,
     ) -> Result<Admission, Refusal> {
+        self.admit_either(key, fingerprint, &|| fingerprint, attempt)
+    }
+
+    /// The same for a request whose earlier attempt may have been recorded with an `alternative` fingerprint.
+    pub(crate) fn admit_either(
+        &mut self,
+        key: DedupKeyRef<'_>,
+        fingerprint: Fingerprint,
+        alternative: &dyn Fn() -> Fingerprint,
+        attempt: Attempt,
+    ) -> Result<Admission, Refusal> {
         let hash = key.hash();
         let known = self.dedup(&hash, key)?.filter(|_| !planted::is(Bug::NoDedup));
         if let Some((number, record)) = known
             && !self.has_left(number)(&record)
         {
+            let fingerprint =
+                if record.fingerprint == fingerprint { fingerprint } else { alternative() };
             // What a name's last owner asked for is nothing to its new one. A node may still be retrying it, though.
             let is_retry = (record.fingerprint, record.attempt) == (fingerprint, attempt);
             if is_retry || self.reuse(key.sender)?.is_none_or(|reuse| number >= reuse.first_request)

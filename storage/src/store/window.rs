@@ -13,7 +13,7 @@ const RECORD_BYTES: usize = size_of::<DedupRecord>() + 40;
 /// The same of a record that left.
 const EXPIRED_BYTES: usize = size_of::<(DedupHash, u64)>() * 3 / 2;
 /// An id of up to this many bytes needs no memory of its own.
-const INLINE_ID_BYTES: usize = size_of::<usize>() * 3;
+const INLINE_ID_BYTES: usize = 23;
 /// Bits of a hash that say where it is looked for.
 const PART_BITS: u32 = 10;
 

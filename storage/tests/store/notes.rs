@@ -63,9 +63,34 @@ fn notes_are_bounded() {
 }
 
 #[test]
-fn what_was_changed_on_its_way_is_repeated_by_what_was_asked_for() {
+fn a_retry_is_recognized_across_the_change_of_fingerprints() {
     let mut node = Node::new();
-    node.run(Command::Rules { version: version::METADATA }).unwrap();
+    node.run(Command::Rules { version: version::BLAKE3_FINGERPRINTS - 1 }).unwrap();
+    let before = node.run(send_to("alice", "bob", "1", "hi")).unwrap();
+    node.run(Command::Rules { version: version::BLAKE3_FINGERPRINTS }).unwrap();
+    let after = node.run(send_to("alice", "bob", "2", "hi")).unwrap();
+    node.store.checkpoint().unwrap();
+    node.reopen();
+    for (client_id, first) in [("1", before), ("2", after)] {
+        assert_eq!(node.run(send_to("alice", "bob", client_id, "hi")), Ok(first));
+        assert_eq!(
+            node.run(send_to("alice", "bob", client_id, "ho")),
+            Err(Rejection::ClientIdReused)
+        );
+    }
+    assert_whole(&node);
+}
+
+#[test]
+fn what_was_changed_on_its_way_is_repeated_by_what_was_asked_for() {
+    for version in [version::METADATA, version::NEWEST] {
+        retry_a_rewritten_send(version);
+    }
+}
+
+fn retry_a_rewritten_send(version: u32) {
+    let mut node = Node::new();
+    node.run(Command::Rules { version }).unwrap();
     let asked = send_to("alice", "bob", "1", "damn");
     let amended = |attempt: u64, body: &'static str| {
         let Command::Send { sender, target, client_id, .. } = asked.clone() else { panic!() };

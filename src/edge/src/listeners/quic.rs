@@ -21,9 +21,7 @@ use roost_protocol::limits::MAX_FRAME_BYTES;
 use roost_protocol::{ALPN, CloseCode, Framing};
 use socket2::SockRef;
 use tokio::time::timeout;
-use tracing::Instrument as _;
 
-use super::client_span;
 use super::transport::{BURST_BYTES, Farewell, Inbound, Link, Outbox, Unfinished};
 use crate::bounds::places::{Origin, Place};
 use crate::session::driver;
@@ -116,7 +114,7 @@ pub(crate) async fn serve(context: Arc<Context>, endpoint: Endpoint) {
         match context.gate.handshake(origin) {
             Some(place) => {
                 let client = connection(Arc::clone(&context), incoming, origin, place);
-                tokio::spawn(client.instrument(client_span()));
+                tokio::spawn(client);
             }
             None => {
                 context.metrics.refused.inc();

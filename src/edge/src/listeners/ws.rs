@@ -29,7 +29,6 @@ use roost_protocol::{
 use tokio::io::{AsyncRead as _, AsyncReadExt as _, AsyncWrite as _, AsyncWriteExt as _, ReadBuf};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
-use tracing::Instrument as _;
 
 use super::origin;
 use super::transport::{BURST_BYTES, Farewell, Inbound, Link, Outbox, Unfinished};
@@ -89,7 +88,7 @@ async fn upgrade(State(context): State<Arc<Context>>, mut request: Request) -> R
         response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, name);
     }
     let upgraded = hyper::upgrade::on(&mut request);
-    tokio::spawn(connection(context, upgraded, encoding, places).in_current_span());
+    tokio::spawn(connection(context, upgraded, encoding, places));
     response
 }
 

@@ -13,12 +13,9 @@ use std::io;
 use std::ops::ControlFlow;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context as TaskContext, Poll, ready};
+use std::task::{Context as TaskContext, Poll, Waker, ready};
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
-use futures_util::future::BoxFuture;
-use futures_util::stream::FuturesUnordered;
 use roost_protocol::{CloseCode, Framing};
 use roost_service::devices::admit::{Admitted, admit};
 use roost_service::devices::session::DeviceSession;
@@ -34,6 +31,7 @@ use tokio::time::{Instant, timeout};
 use super::early::Early;
 use super::event::{Action, Event, Job};
 use super::machine::{Held, Session};
+use super::sources::{Running, Source};
 use super::timer::{Due, Timer};
 use crate::Context;
 use crate::bounds::load::Period;
@@ -66,7 +64,9 @@ struct Driver<L> {
     early: Early,
     outbox: Outbox,
     unsent: UnsentBytes,
-    running: FuturesUnordered<BoxFuture<'static, Done>>,
+    running: Running<Done>,
+    input: Source,
+    shutdown: Source,
     turns: Turns,
     notifier: Arc<Notifier>,
     seat: Option<Registration>,
@@ -94,7 +94,8 @@ pub(crate) async fn serve<L: Link>(
     refused: Option<CloseCode>,
 ) {
     let linger = context.options.linger;
-    let mut driver = Box::new(Driver::new(Arc::clone(&context), link, framing));
+    let task = poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
+    let mut driver = Box::new(Driver::new(Arc::clone(&context), link, framing, &task));
     let farewell = match refused {
         Some(code) => driver.step(Event::End(code)).break_value().flatten(),
         None => {
@@ -106,7 +107,7 @@ pub(crate) async fn serve<L: Link>(
 }
 
 impl<L: Link> Driver<L> {
-    fn new(context: Arc<Context>, link: L, framing: Framing) -> Self {
+    fn new(context: Arc<Context>, link: L, framing: Framing, task: &Waker) -> Self {
         let options = &context.options;
         let now = Instant::now();
         let due = Due {
@@ -123,13 +124,15 @@ impl<L: Link> Driver<L> {
             early: Early::default(),
             outbox: Outbox::default(),
             unsent: context.unsent.share(),
-            running: FuturesUnordered::new(),
+            running: Running::new(task),
+            input: Source::new(task),
+            shutdown: Source::new(task),
             turns: Turns::default(),
             notifier: Arc::new(Notifier::default()),
             seat: None,
             doubted: false,
             device_session: None,
-            timer: Timer::at(due.first()),
+            timer: Timer::at(due.first(), task),
             due,
             now,
             counted: Period::default(),
@@ -150,7 +153,7 @@ impl<L: Link> Driver<L> {
         self.now = Instant::now();
         let load = &self.context.load;
         self.session.set_busy(load.is_busy(load.period(self.now)));
-        if !self.stopping && stopping.poll(cx).is_ready() {
+        if !self.stopping && self.shutdown.poll(|cx| stopping.poll(cx)).is_ready() {
             self.stopping = true;
             self.due.alarm = self.now + SHUTDOWN_PATIENCE;
             if let ControlFlow::Break(farewell) = self.step(Event::ShuttingDown) {
@@ -178,7 +181,7 @@ impl<L: Link> Driver<L> {
                 cx.waker().wake_by_ref();
                 return ControlFlow::Continue(());
             }
-            let due = self.poll_due(cx)?;
+            let due = self.poll_due()?;
             if !written && !due {
                 return ControlFlow::Continue(());
             }
@@ -186,7 +189,7 @@ impl<L: Link> Driver<L> {
     }
 
     fn poll_event(&mut self, cx: &mut TaskContext<'_>) -> Poll<ControlFlow<Farewell, Event>> {
-        if let Poll::Ready(Some(done)) = self.running.poll_next_unpin(cx) {
+        if let Poll::Ready(done) = self.running.poll() {
             return Poll::Ready(ControlFlow::Continue(self.done(done)));
         }
         if let Poll::Ready(marks) = self.notifier.poll_marks(cx) {
@@ -195,12 +198,12 @@ impl<L: Link> Driver<L> {
         if self.session.wants_input() {
             let inbound = match self.early.next() {
                 Some(early) => early,
-                None => ready!(self.link.poll_next(cx)),
+                None => ready!(self.input.poll(|cx| self.link.poll_next(cx))),
             };
             return Poll::Ready(self.heard(inbound));
         }
         if self.session.is_admitting() && self.early.has_room() {
-            let inbound = match ready!(self.link.poll_next(cx)) {
+            let inbound = match ready!(self.input.poll(|cx| self.link.poll_next(cx))) {
                 early @ (Inbound::Frame(_) | Inbound::Unreadable(_)) => {
                     self.early.push(early);
                     Inbound::Alive
@@ -218,20 +221,24 @@ impl<L: Link> Driver<L> {
         let mut following = VecDeque::new();
         let mut next = Some(event);
         let mut flow = ControlFlow::Continue(());
-        while let Some(event) = next {
+        while let Some(event) = next.take().or_else(|| following.pop_front()) {
             self.spans.end(&self.context, &event);
             self.session.set_room(self.unsent.room());
-            self.session.step(self.context.unix_ms(), event, &mut actions);
+            self.session.step(&|| self.context.unix_ms(), event, &mut actions);
             self.unsent.set(self.session.unsent_bytes());
             flow = actions.drain(..).try_for_each(|action| {
                 self.carry_out(action).map_continue(|event| {
-                    following.extend(event);
+                    match event {
+                        // One event at a time needs no allocation.
+                        Some(event) if next.is_none() && following.is_empty() => next = Some(event),
+                        Some(event) => following.push_back(event),
+                        None => {}
+                    }
                 })
             });
             if flow.is_break() {
                 break;
             }
-            next = following.pop_front();
         }
         ACTIONS.set(actions);
         flow
@@ -281,6 +288,8 @@ impl<L: Link> Driver<L> {
         }
         if self.notifier.wants_sign() {
             self.link.probe();
+            // QUIC notices the answer only when it is polled.
+            self.input.reset();
         }
         self.doubted |= marks.replaced;
         if marks.look {
@@ -386,6 +395,11 @@ impl<L: Link> Driver<L> {
             }
             Action::ReadQueue { after, limit } => {
                 let user = &self.device().user;
+                if let Some(framing) = self.session.page_framing()
+                    && let Some(page) = self.context.reads.encoded_page(user, after, limit, framing)
+                {
+                    return ControlFlow::Continue(Some(Event::EncodedPage(page)));
+                }
                 if let Some(page) = self.context.reads.push_page_now(user, after, limit) {
                     return ControlFlow::Continue(Some(Event::Page(page)));
                 }

@@ -9,6 +9,7 @@ use roost_protocol::current::{Connect, Push, Request, RequestKind, Response};
 use roost_protocol::{CloseCode, ErrorBody, ErrorCode};
 use roost_service::devices::admit::Admission;
 use roost_service::queues::PushPage;
+use roost_service::queues::encoded::EncodedPage;
 use roost_service::requests::submit::Failure;
 use roost_storage::command::Attempt;
 
@@ -55,6 +56,8 @@ pub(crate) enum Event {
     },
     /// A page of the queue was read for pushing.
     Page(Result<PushPage, ErrorBody>),
+    /// The same, as a frame.
+    EncodedPage(EncodedPage),
     /// The queue is said to have grown up to here.
     Grew(u64),
     /// The queue is said to have grown by an unknown amount.
@@ -145,7 +148,7 @@ pub(crate) enum Action {
         /// The log index that the answer must reflect at least.
         seen: u64,
     },
-    /// Read the queue for pushing; [`Event::Page`] follows.
+    /// Read the queue for pushing; [`Event::Page`] or [`Event::EncodedPage`] follows.
     ReadQueue {
         /// Items above this sequence.
         after: u64,

@@ -20,15 +20,13 @@ use backlog::Backlog;
 use bytes::Bytes;
 use hold::Hold;
 use roost_cluster::{Committed, SubmitError};
-use roost_protocol::current::{
-    Closing, Effect, Frame, ItemsPush, Pong, Push, Request, RequestKind, Response,
-};
+use roost_protocol::current::{Closing, Effect, Frame, Pong, Push, Request, RequestKind, Response};
 use roost_protocol::limits::MAX_IN_FLIGHT;
 use roost_protocol::{CloseCode, DecodeError, ErrorBody, ErrorCode, Framing, build};
 use roost_service::devices::admit::Admission;
 use roost_service::devices::resume::Numbers;
 use roost_service::errors::error;
-use roost_service::queues::PushPage;
+
 use roost_service::requests::write::response;
 use roost_storage::command::Attempt;
 
@@ -42,6 +40,9 @@ pub(crate) use hold::Held;
 pub(crate) const MAX_QUEUED_BYTES: usize = 256 * 1024;
 /// Reads of one connection that are under way at once; each may give a whole frame.
 pub(crate) const MAX_READS: usize = 2;
+
+/// Returns the milliseconds since the Unix epoch.
+type Clock<'a> = &'a dyn Fn() -> u64;
 
 /// One connection's session.
 #[derive(Debug)]
@@ -61,8 +62,7 @@ pub(crate) struct Session {
     shutting_down: bool,
     /// Whether the node is busy, so that things may be held back.
     busy: bool,
-    /// The clock's last reading, for `ping`.
-    now_ms: u64,
+
     /// By which the client knows the sequences of its queue; inside, they are the queue's own.
     numbers: Numbers,
 }
@@ -112,7 +112,7 @@ impl Session {
             attempt: attempts,
             shutting_down: false,
             busy: false,
-            now_ms: 0,
+
             numbers: Numbers::default(),
         }
     }
@@ -145,15 +145,15 @@ impl Session {
         matches!(self.phase, Phase::Admitting)
     }
 
-    /// Takes an event in at a time (milliseconds since the Unix epoch); appends what is to be done.
-    pub(crate) fn step(&mut self, now_ms: u64, event: Event, out: &mut Vec<Action>) {
+    /// Takes an event in; appends what is to be done. Only `ping` reads the clock.
+    pub(crate) fn step(&mut self, clock: Clock<'_>, event: Event, out: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Closed) {
             return;
         }
-        self.now_ms = now_ms;
+
         let releases = matches!(event, Event::Release);
         match event {
-            Event::Frame(bytes) => self.frame(&bytes, out),
+            Event::Frame(bytes) => self.frame(&bytes, clock, out),
             Event::Unreadable(code) | Event::End(code) => self.close(code, out),
             Event::Admitted(admission) => self.admitted(*admission, out),
             Event::Refused { id, error } => self.refused(id, error, out),
@@ -168,6 +168,7 @@ impl Session {
                 self.finish_command(id, operation, Err(error), out);
             }
             Event::Page(page) => self.page(page, out),
+            Event::EncodedPage(page) => self.encoded_page(page, out),
             Event::Grew(tail) => {
                 if let Phase::Open(open) = &mut self.phase {
                     open.push.grew(tail);
@@ -252,9 +253,9 @@ impl Session {
         }
     }
 
-    fn frame(&mut self, bytes: &[u8], out: &mut Vec<Action>) {
+    fn frame(&mut self, bytes: &[u8], clock: Clock<'_>, out: &mut Vec<Action>) {
         match self.framing.encoding().read_request(bytes) {
-            Ok(request) if self.is_open() => self.request(request, out),
+            Ok(request) if self.is_open() => self.request(request, clock, out),
             Ok(request) => self.first_request(request, out),
 
             // One that can't be read at all may have been `connect`.
@@ -315,7 +316,12 @@ impl Session {
     }
 
     /// A connected client's request.
-    fn request(&mut self, (id, mut request): (u64, Request), out: &mut Vec<Action>) {
+    fn request(
+        &mut self,
+        (id, mut request): (u64, Request),
+        clock: Clock<'_>,
+        out: &mut Vec<Action>,
+    ) {
         let kind = request.kind();
         let Phase::Open(open) = &mut self.phase else { return };
         self.attempt = self.attempt.wrapping_add(1);
@@ -331,7 +337,7 @@ impl Session {
                 open.acknowledge(id, ack.seq, self.busy);
             }
             Request::Ping(_) => {
-                let pong = build!(Pong { server_time_ms: self.now_ms });
+                let pong = build!(Pong { server_time_ms: clock() });
                 self.answer(id, Some(kind), Ok(pong.into()), out);
             }
             request if kind.is_write() => {
@@ -362,25 +368,6 @@ impl Session {
                 self.finish_command(id, operation, response(result), out);
             }
             Job::Acks { ids, seq } => self.acknowledged((ids, seq), result, out),
-        }
-    }
-
-    fn page(&mut self, page: Result<PushPage, ErrorBody>, out: &mut Vec<Action>) {
-        let Phase::Open(open) = &mut self.phase else { return };
-        let Ok(PushPage { head, mut items, mut tail, applied, mark }) = page else {
-            return open.push.failed();
-        };
-        let seqs: Vec<u64> = items.iter().map(|item| item.seq).collect();
-        open.known = open.known.max(tail);
-        open.hold.echo &= applied < open.seen;
-        if open.push.page(head, &seqs, tail).is_err() {
-            // The client learns from the next `connect` where the queue begins now.
-            return self.close(CloseCode::TooSlow, out);
-        }
-        if !items.is_empty() {
-            out.push(Action::CountPushed(items.len()));
-            self.numbers.show_items(&mut items, &mut tail);
-            self.push_items(build!(ItemsPush { items, tail, applied, mark }), out);
         }
     }
 

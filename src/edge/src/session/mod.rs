@@ -8,6 +8,7 @@ pub(crate) mod event;
 pub(crate) mod window;
 pub(crate) mod acks;
 pub(crate) mod machine;
+mod sources;
 mod timer;
 mod early;
 mod spans;

@@ -47,7 +47,7 @@ impl Script {
 
     fn step(&mut self, event: Event) -> Vec<String> {
         let mut actions = Vec::new();
-        self.0.step(NOW_MS, event, &mut actions);
+        self.0.step(&|| NOW_MS, event, &mut actions);
         actions.iter().filter_map(shown).collect()
     }
 

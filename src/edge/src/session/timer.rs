@@ -5,9 +5,11 @@
 
 use std::future::Future as _;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Poll, Waker};
 
 use tokio::time::{Instant, Sleep, sleep_until};
+
+use super::sources::Source;
 
 /// When something is due.
 #[derive(Debug)]
@@ -39,20 +41,21 @@ impl Due {
 pub(super) struct Timer {
     sleep: Pin<Box<Sleep>>,
     armed: Instant,
+    source: Source,
 }
 
 impl Timer {
     /// A timer that fires then.
-    pub(super) fn at(armed: Instant) -> Self {
-        Self { sleep: Box::pin(sleep_until(armed)), armed }
+    pub(super) fn at(armed: Instant, task: &Waker) -> Self {
+        Self { sleep: Box::pin(sleep_until(armed)), armed, source: Source::new(task) }
     }
 
     /// The time, once it is `due`.
-    pub(super) fn poll(&mut self, due: Instant, cx: &mut Context<'_>) -> Poll<Instant> {
+    pub(super) fn poll(&mut self, due: Instant) -> Poll<Instant> {
         if due < self.armed {
             self.set(due);
         }
-        while self.sleep.as_mut().poll(cx).is_ready() {
+        while self.source.poll(|cx| self.sleep.as_mut().poll(cx)).is_ready() {
             let now = Instant::now();
             if due <= now {
                 return Poll::Ready(now);
@@ -65,6 +68,7 @@ impl Timer {
     fn set(&mut self, at: Instant) {
         self.armed = at;
         self.sleep.as_mut().reset(at);
+        self.source.reset();
     }
 }
 
@@ -78,10 +82,12 @@ mod tests {
     #[tokio::test]
     async fn it_fires_when_something_is_due_sooner_or_later_than_it_was_set_for() {
         let start = Instant::now();
-        let mut timer = Timer::at(start + Duration::from_secs(600));
+        let mut timer =
+            poll_fn(|cx| Poll::Ready(Timer::at(start + Duration::from_secs(600), cx.waker())))
+                .await;
         for ms in [3, 12, 12, 20] {
             let due = start + Duration::from_millis(ms);
-            assert!(poll_fn(|cx| timer.poll(due, cx)).await >= due);
+            assert!(poll_fn(|_| timer.poll(due)).await >= due);
         }
         assert!(start.elapsed() < Duration::from_secs(600));
     }

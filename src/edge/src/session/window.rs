@@ -124,18 +124,23 @@ impl PushWindow {
     ///
     /// # Errors
     /// [`Hole`] if it does not: nothing of it may be pushed.
-    pub(crate) fn page(&mut self, head: u64, seqs: &[u64], tail: u64) -> Result<(), Hole> {
-        let limit = self.reading.take();
+    pub(crate) fn page(
+        &mut self,
+        head: u64,
+        seqs: impl IntoIterator<Item = u64>,
+        tail: u64,
+    ) -> Result<(), Hole> {
+        let (limit, before) = (self.reading.take(), self.pushed);
         if head > self.pushed + 1 {
             return Err(Hole);
         }
         for seq in seqs {
-            if *seq != self.pushed + 1 {
+            if seq != self.pushed + 1 {
                 return Err(Hole);
             }
-            self.pushed = *seq;
+            self.pushed = seq;
         }
-        if seqs.is_empty() && limit != Some(0) {
+        if self.pushed == before && limit != Some(0) {
             // A hint named more than the queue has: the next one, or the tick, will tell.
             self.tail = tail.min(self.pushed);
         } else {
@@ -162,7 +167,7 @@ mod tests {
         let Some(wanted) = window.next() else { return Vec::new() };
         let last = tail.min(wanted.after + wanted.limit as u64);
         let seqs: Vec<u64> = (wanted.after + 1..=last).collect();
-        window.page(1, &seqs, tail).unwrap();
+        window.page(1, seqs.iter().copied(), tail).unwrap();
         seqs
     }
 
@@ -215,7 +220,7 @@ mod tests {
         assert_eq!(window.next(), Some(Wanted { after: 0, limit: 10 }));
         window.grew(7);
         assert_eq!(window.next(), None);
-        window.page(1, &[1, 2, 3, 4, 5], 5).unwrap();
+        window.page(1, [1, 2, 3, 4, 5], 5).unwrap();
         assert_eq!(window.next(), Some(Wanted { after: 5, limit: 5 }));
     }
 
@@ -224,7 +229,7 @@ mod tests {
         let mut window = PushWindow::new(2, 0, 0, 1);
         assert!(window.next().is_some());
         window.grew_longer();
-        window.page(1, &[1], 1).unwrap();
+        window.page(1, [1], 1).unwrap();
         assert_eq!(serve(&mut window, 2), [2]);
         window.grew_longer();
         assert_eq!(window.next(), None);
@@ -247,7 +252,7 @@ mod tests {
     fn a_hole_is_never_pushed() {
         let mut window = PushWindow::new(10, 0, 0, 8);
         assert!(window.next().is_some());
-        assert_eq!(window.page(4, &[4, 5], 8), Err(Hole));
+        assert_eq!(window.page(4, [4, 5], 8), Err(Hole));
     }
 
     #[test]
@@ -256,12 +261,12 @@ mod tests {
         assert_eq!(serve(&mut window, 8), [1, 2, 3]);
         window.look();
         assert_eq!(window.next(), Some(Wanted { after: 3, limit: 0 }));
-        window.page(4, &[], 8).unwrap();
+        window.page(4, [], 8).unwrap();
         window.acknowledge(1, 1);
         assert_eq!(serve(&mut window, 8), [4], "what it has not yet is not forgotten");
         window.look();
         assert!(window.next().is_some());
-        assert_eq!(window.page(6, &[], 8), Err(Hole));
+        assert_eq!(window.page(6, [], 8), Err(Hole));
     }
 
     #[test]

@@ -252,6 +252,7 @@ impl Service {
         let passed = check.pass(&mut turn, rates, paced).await;
         turn.came().await;
         let (mut command, mut grounds) = passed?;
+        let is_rewritten = matches!(command, Command::Post { asked: Some(_), .. });
         let guarded = checks.device.filter(|_| self.version() >= version::PERMISSIONS);
         if let Some(device) = guarded {
             if grounds.len() < MAX_MEMBERS_PER_COMMAND {
@@ -271,6 +272,9 @@ impl Service {
         drop(submitted);
         if guarded.is_some() && is_stale(&result) {
             return Err(check.why_stale().await.into());
+        }
+        if is_rewritten && result == Err(Rejection::ClientIdReused.into()) {
+            return check.repeat_original().await;
         }
         Ok(result?)
     }
@@ -425,6 +429,17 @@ impl Check<'_> {
     /// The same by everything that was committed before this call.
     async fn authorize_again(&self) -> Result<Vec<Ground>, ErrorBody> {
         self.authorize(&*self.fresh_settings().await?).await
+    }
+
+    /// The outcome of a rewritten write whose client ID is taken. An overlapping attempt may have been stored unchanged, with a
+    /// fingerprint that only the original content matches.
+    async fn repeat_original(&self) -> Result<Committed, Failure> {
+        let Self { service, origin, row, deadline } = *self;
+        let settings = self.fresh_settings().await?;
+        if !service.is_retry(&origin.user, row).await? {
+            return Err(Failure::Submit(Rejection::ClientIdReused.into()));
+        }
+        Ok(service.submit(service.encode(origin, row, &settings, None)?, deadline).await?)
     }
 
     /// The response if its grounds no longer held when it was applied. Later writes may have their positions already, so it

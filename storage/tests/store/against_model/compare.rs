@@ -192,9 +192,36 @@ fn reach(store: &Store, model: &Model, who: &UserId) {
     }
 }
 
+/// What is read in place equals the page.
+fn newest_messages(store: &Store, who: &UserId, after: u64, now_ms: u64) {
+    let item = |plain: &roost_storage::queues::PlainMessage<'_>| {
+        let (conversation, mut message) = (plain.conversation.clone(), plain.message.clone());
+        message.expires_at_ms = plain.expires_at_ms;
+        Item {
+            seq: plain.seq,
+            content: roost_storage::queues::ItemContent::Message { conversation, message },
+        }
+    };
+    let found = store.view(|view| {
+        Ok(view.newest_messages(
+            who,
+            after,
+            || now_ms,
+            |all, bounds, _| Some((all.iter().map(item).collect::<Vec<_>>(), bounds)),
+        ))
+    });
+    if let Some(found) = found.unwrap() {
+        let page = store.queue_page(who, after, 100, now_ms).unwrap();
+        assert!(found == (page.items, page.bounds), "the newest messages of {who}");
+    }
+}
+
 /// The items of a queue after this one.
 fn items(store: &Store, who: &UserId, after: u64, now_ms: u64) -> Vec<Item> {
     let bounds = store.queue_bounds(who).unwrap();
+    for count in 0..4 {
+        newest_messages(store, who, bounds.tail.saturating_sub(count), now_ms);
+    }
     let size = page_size(7, (bounds.tail + 1 - bounds.head) as usize);
     let mut found: Vec<Item> = Vec::new();
     loop {

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::task::{Context as TaskContext, Poll};
+use std::task::Poll;
 use std::time::Duration;
 
 use roost_protocol::CloseCode;
@@ -20,9 +20,9 @@ const ECHO_HOLD: Duration = Duration::from_millis(10);
 
 impl<L: Link> Driver<L> {
     /// Does what is due by the clock; whether there was anything.
-    pub(super) fn poll_due(&mut self, cx: &mut TaskContext<'_>) -> ControlFlow<Farewell, bool> {
+    pub(super) fn poll_due(&mut self) -> ControlFlow<Farewell, bool> {
         self.plan_release();
-        let Poll::Ready(now) = self.timer.poll(self.due.first(), cx) else {
+        let Poll::Ready(now) = self.timer.poll(self.due.first()) else {
             return ControlFlow::Continue(false);
         };
         self.now = now;
@@ -69,12 +69,15 @@ impl<L: Link> Driver<L> {
         }
         if self.due.probe <= now {
             self.due.probe = now + context.options.keep_alive;
+            // The link notices a stalled frame only when it is polled.
+            self.input.reset();
             if L::WATCH_SILENCE {
                 self.link.probe();
             }
         }
         if self.due.look <= now {
             self.due.look = now + context.options.look_interval;
+            self.input.reset();
             let event = self.look();
             self.step(if planted::is(Bug::HintLost) { Event::Nothing } else { event })?;
         }

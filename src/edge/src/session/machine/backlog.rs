@@ -6,17 +6,15 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use roost_protocol::build;
 use roost_protocol::current::{Item, ItemContent, ItemsPush, Push};
+use roost_protocol::{CloseCode, ErrorBody, Framing, build};
+use roost_service::devices::resume::Numbers;
+use roost_service::queues::PushPage;
+use roost_service::queues::encoded::{EncodedPage, FRAME_BYTES, ITEM_BYTES};
 
 use super::{Phase, Session};
 use crate::listeners::transport::BURST_BYTES;
 use crate::session::event::Action;
-
-/// The approximate size of a push with several items: about a second at 30 kbit/s.
-const FRAME_BYTES: usize = 4 * 1024;
-/// The usual size of a plain message's item without its body.
-const ITEM_BYTES: usize = 200;
 
 /// The frames of a page that the transport does not have yet.
 #[derive(Debug, Default)]
@@ -78,8 +76,55 @@ impl Session {
         self.queued_bytes >= BURST_BYTES
     }
 
+    /// How others may encode a page for this client; `None` if its sequences are not the queue's own.
+    pub(crate) fn page_framing(&self) -> Option<Framing> {
+        (self.numbers == Numbers::default()).then_some(self.framing)
+    }
+
+    pub(super) fn page(&mut self, page: Result<PushPage, ErrorBody>, out: &mut Vec<Action>) {
+        let Phase::Open(open) = &mut self.phase else { return };
+        let Ok(PushPage { head, mut items, mut tail, applied, mark }) = page else {
+            return open.push.failed();
+        };
+        if self.advance((head, tail), items.iter().map(|item| item.seq), applied, out)
+            && !items.is_empty()
+        {
+            out.push(Action::CountPushed(items.len()));
+            self.numbers.show_items(&mut items, &mut tail);
+            self.push_items(build!(ItemsPush { items, tail, applied, mark }), out);
+        }
+    }
+
+    pub(super) fn encoded_page(&mut self, page: EncodedPage, out: &mut Vec<Action>) {
+        let EncodedPage { frame, count, bounds, applied, .. } = page;
+        let seqs = bounds.tail + 1 - count as u64..=bounds.tail;
+        if self.advance((bounds.head, bounds.tail), seqs, applied, out) {
+            out.push(Action::CountPushed(count));
+            self.send_bytes(frame, out);
+        }
+    }
+
+    /// Moves the window past a page; returns whether that may be pushed.
+    fn advance(
+        &mut self,
+        (head, tail): (u64, u64),
+        seqs: impl Iterator<Item = u64>,
+        applied: u64,
+        out: &mut Vec<Action>,
+    ) -> bool {
+        let Phase::Open(open) = &mut self.phase else { return false };
+        open.known = open.known.max(tail);
+        open.hold.echo &= applied < open.seen;
+        let follows = open.push.page(head, seqs, tail).is_ok();
+        if !follows {
+            // The client learns from the next `connect` where the queue begins now.
+            self.close(CloseCode::TooSlow, out);
+        }
+        follows
+    }
+
     /// Pushes a page. The backlog is empty, since no page is read before that.
-    pub(super) fn push_items(&mut self, push: ItemsPush, out: &mut Vec<Action>) {
+    fn push_items(&mut self, push: ItemsPush, out: &mut Vec<Action>) {
         if fitting(&push.items) == push.items.len() {
             return self.send(&Push::Items(push), out);
         }

@@ -1,0 +1,254 @@
+"""Counts instructions, allocations and system calls for each delivery, with Valgrind's Callgrind.
+
+Fails if allocations or system calls exceed their budget. The nodes are suspended while a round of
+requests is written, so batches have the same size on a fast machine and on a slow one. The
+cheapest round counts, since timers and checkpoints fall into some of them.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import base64
+import hmac
+import json
+import re
+import secrets
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from launcher import START_STOP_S, Cluster, Node, request, until
+from websockets.asyncio.client import ClientConnection, connect
+
+USERS = 240
+GROUP_SENDERS = 4
+BODY_BYTES = 200
+#: Allocations and system calls for each delivery. Raise one only for a reason worth that cost.
+BUDGETS = {
+    ("direct", "lone node"): (1.0, 1.0),
+    ("direct", "leader"): (1.0, 1.0),
+    ("direct", "follower"): (1.0, 1.0),
+    ("group", "lone node"): (1.0, 1.0),
+    ("group", "leader"): (1.0, 1.0),
+    ("group", "follower"): (1.0, 1.0),
+}
+CALLGRIND = [
+    *("valgrind", "--quiet", "--tool=callgrind", "--instr-atstart=no", "--collect-systime=yes"),
+    *("--compress-strings=no", "--compress-pos=no", "--vgdb=yes"),
+]
+ALLOCATION = re.compile(r"_?mi_(malloc|zalloc|realloc)(_aligned)?")
+
+
+class Counts(NamedTuple):
+    """What a node has spent."""
+
+    instructions: float
+    allocations: float
+    system_calls: float
+
+
+def read_profile(path: Path) -> Counts:
+    """Adds up a profile. A cost line has a position, instructions, and perhaps system calls."""
+    instructions = allocations = system_calls = 0
+    function = callee = ""
+    lines = iter(path.read_text(errors="replace").splitlines())
+    for line in lines:
+        key, _, value = line.partition("=")
+        if key == "fn":
+            function = value
+        elif key == "cfn":
+            callee = value
+        elif key == "calls":
+            if ALLOCATION.fullmatch(callee) and not function.startswith(("mi_", "_mi_")):
+                allocations += int(value.split()[0])
+            # The inclusive cost of these calls.
+            next(lines)
+        elif line[:1].isdigit():
+            costs = [*line.split()[1:], "0", "0"]
+            instructions += int(costs[0])
+            # Reading the clock is a system call only under Valgrind.
+            if "clock_gettime" not in function:
+                system_calls += int(costs[1])
+    assert allocations, "no allocations were found; the binary needs its symbols"
+    assert system_calls, "no system calls were found"
+    return Counts(instructions, allocations, system_calls)
+
+
+class Profiled(Cluster[Node]):
+    """Nodes under Callgrind."""
+
+    def __init__(self, binary: Path, folder: Path, size: int) -> None:
+        self.secret = secrets.token_hex(32)
+        (folder / "secret").write_text(self.secret)
+        flags = ("--token-secrets", str(folder / "secret"), "--peer-latency", "500ms")
+        super().__init__(folder, [Node(binary, folder / f"n{n}", *flags) for n in range(size)])
+        self.configure()
+        self.admin = self.nodes[0].token("ops", "--admin", "--keys", str(self.keys))
+        for node in self.nodes:
+            node.emulator = [*CALLGRIND, f"--callgrind-out-file={node.data}.profile"]
+
+    def is_current(self) -> bool:
+        """Whether the newest state machine version is active."""
+        body = request(self.nodes[0].address, "GET", "/v1/cluster", token=self.admin)[1]
+        state = json.loads(body)
+        return "rules" in state and state["rules"] == state["knows_rules"]
+
+    def token(self, user: str) -> str:
+        """A user's token."""
+
+        def encode(part: bytes) -> bytes:
+            return base64.urlsafe_b64encode(part).rstrip(b"=")
+
+        claims = {"sub": user, "exp": int(time.time()) + 3600}
+        text = b".".join(encode(json.dumps(part).encode()) for part in ({"alg": "HS256"}, claims))
+        return (text + b"." + encode(hmac.digest(self.secret.encode(), text, "sha256"))).decode()
+
+    @contextmanager
+    def suspended(self) -> Iterator[None]:
+        """Suspends all nodes."""
+        processes = [node.process for node in self.nodes if node.process]
+        for process in processes:
+            process.send_signal(signal.SIGSTOP)
+        yield
+        for process in processes:
+            process.send_signal(signal.SIGCONT)
+
+
+def control(nodes: list[Node], *command: str) -> None:
+    """Gives Callgrind a command, on these nodes at the same time."""
+    pids = [f"--pid={node.process.pid}" for node in nodes if node.process]
+    calls = [subprocess.Popen(["vgdb", pid, *command], stderr=subprocess.PIPE) for pid in pids]
+    for call in calls:
+        errors = call.communicate(timeout=START_STOP_S)[1]
+        assert call.returncode == 0, errors.decode()
+
+
+class Device:
+    """A user's connection."""
+
+    def __init__(self, socket: ClientConnection) -> None:
+        self.socket = socket
+
+    async def write(self, operation: str, **fields: object) -> None:
+        """Sends a request."""
+        await self.socket.send(json.dumps({"id": 1, operation: fields}))
+
+    async def read(self, *, response: bool, messages: int = 0) -> dict[str, Any]:
+        """Waits for so many messages, and perhaps for a response, which it returns."""
+        ok: dict[str, Any] = {}
+        while messages > 0 or (response and not ok):
+            envelope = json.loads(await asyncio.wait_for(self.socket.recv(), START_STOP_S))
+            assert "ok" in envelope or "items" in envelope, envelope
+            ok = envelope.get("ok", ok)
+            for item in envelope.get("items", {}).get("items", []):
+                messages -= item["kind"] == "message"
+        return ok
+
+
+async def log_in(cluster: Profiled, user: int) -> Device:
+    """Connects a user, to the nodes in turn."""
+    url = f"ws://{cluster.nodes[user % len(cluster.nodes)].address}/v1/ws"
+    device = Device(await connect(url, proxy=None, ping_interval=None, open_timeout=None))
+    phone = {"id": "phone", "kind": "app"}
+    await device.write("connect", token=cluster.token(f"u{user}"), device=phone, window=1000)
+    await device.read(response=True)
+    return device
+
+
+async def deliver(cluster: Profiled, devices: list[Device], group: str | None) -> int:
+    """Plays one round, and returns its deliveries: arrivals at users other than the sender."""
+    senders, messages = (GROUP_SENDERS, GROUP_SENDERS) if group else (USERS // 2, 1)
+    with cluster.suspended():
+        for user, device in enumerate(devices[:senders]):
+            target = {"conversation": group} if group else {"to": f"u{USERS - 1 - user}"}
+            body = secrets.token_hex(BODY_BYTES // 2)
+            await device.write("send", client_id=secrets.token_hex(16), body=body, **target)
+    for user, device in enumerate(devices):
+        await device.read(response=user < senders, messages=messages)
+    return USERS * messages - senders
+
+
+async def measure(cluster: Profiled, rounds: int, keep: Path | None) -> bool:
+    """Prints the counts of both workloads, and returns whether they are within their budgets."""
+    devices: list[Device] = []
+    for first in range(0, USERS, 20):
+        devices += await asyncio.gather(*(log_in(cluster, first + n) for n in range(20)))
+    members = [f"u{user}" for user in range(1, USERS)]
+    await devices[0].write("create_conversation", kind="group", members=members, client_id="g")
+    group = (await devices[0].read(response=True))["conversation"]
+    await deliver(cluster, devices, group)
+    await deliver(cluster, devices, None)
+
+    leader = cluster.leader(cluster.admin)
+    roles = {"lone node": cluster.nodes[0]}
+    if len(cluster.nodes) > 1:
+        roles = {"leader": cluster.nodes[leader], "follower": cluster.nodes[leader - 1]}
+    nodes, is_within = list(roles.values()), True
+    control(nodes, "instrumentation", "on")
+    for workload, conversation in (("direct", None), ("group", group)):
+        found: dict[str, list[Counts]] = {role: [] for role in roles}
+        for _ in range(rounds):
+            control(nodes, "zero")
+            deliveries = await deliver(cluster, devices, conversation)
+            control(nodes, "dump")
+            for role, node in roles.items():
+                [profile] = cluster.folder.glob(f"{node.data.name}.profile.*")
+                found[role].append(Counts(*(n / deliveries for n in read_profile(profile))))
+                if keep and found[role][-1] == min(found[role]):
+                    shutil.copy(profile, keep / f"{workload}-{role.split()[0]}.callgrind")
+                profile.unlink()
+        for role, counts in found.items():
+            is_within &= report(workload, role, Counts(*map(min, zip(*counts, strict=True))))
+    return is_within
+
+
+def report(workload: str, role: str, counts: Counts) -> bool:
+    """Prints a line, and returns whether it is within its budget."""
+    allocations, system_calls = BUDGETS[workload, role]
+    is_within = counts.allocations <= allocations and counts.system_calls <= system_calls
+    print(
+        f"{workload:6} {role:9} {counts.instructions:9,.0f} instructions",
+        f"{counts.allocations:5.1f} allocations (budget {allocations:4.1f})",
+        f"{counts.system_calls:4.2f} system calls (budget {system_calls:4.2f})",
+        "" if is_within else "OVER BUDGET",
+        sep="  ",
+        flush=True,
+    )
+    return is_within
+
+
+def main() -> int:
+    """Measures each cluster."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary", type=Path)
+    parser.add_argument("--nodes", type=int, choices=(1, 3), help="measure only this cluster")
+    parser.add_argument("--rounds", type=int, default=8, choices=range(2, 100), metavar="N")
+    parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the profiles there")
+    arguments = parser.parse_args()
+    if not shutil.which("valgrind"):
+        parser.error("valgrind is not installed")
+    if arguments.keep:
+        arguments.keep.mkdir(parents=True, exist_ok=True)
+    is_within = True
+    for size in [arguments.nodes] if arguments.nodes else [1, 3]:
+        with tempfile.TemporaryDirectory() as folder:
+            cluster = Profiled(arguments.binary, Path(folder), size)
+            try:
+                cluster.start()
+                until("the newest version is active", cluster.is_current)
+                is_within &= asyncio.run(measure(cluster, arguments.rounds, arguments.keep))
+            finally:
+                cluster.kill()
+    return 0 if is_within else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
