@@ -85,6 +85,10 @@ pub mod version {
 
     /// The fingerprint of a plain send is a BLAKE3 hash.
     pub const BLAKE3_FINGERPRINTS: u32 = 13;
+    /// A relayed message's file can follow it.
+    pub const LATE_MEDIA: u32 = 13;
+    /// A push token has the time of its registration.
+    pub const TOKEN_TIMES: u32 = 13;
 
     /// The newest version that this build supports.
     pub const NEWEST: u32 = 13;
@@ -163,6 +167,8 @@ pub(crate) enum Kind {
     SkippedIds = 85,
     GarbageQueue = 86,
     Garbage = 87,
+    AwaitedMedia = 95,
+    PushTokenTime = 96,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

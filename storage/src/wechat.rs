@@ -6,11 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::{Attempt, Effect, Rejection, Reply, copied};
 use crate::devices::DeviceKind;
+use crate::files::{FileId, FileRef, Files, holders};
+use crate::messages::revise::shown;
 use crate::messages::send::{Content, send};
-use crate::messages::{Extras, Target};
-use crate::model::{ClientId, DeviceId, UserId};
+use crate::messages::{Change, Extras, Message, Target};
+use crate::model::{ClientId, ConversationId, DeviceId, UserId};
 use crate::store::apply::check_size;
-use crate::store::lookup::Lookup as _;
+use crate::store::keys::{Parts, last_number};
+use crate::store::lookup::Lookup;
 use crate::store::metadata::Metadata;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, metadata};
@@ -104,6 +107,57 @@ fn relay(tx: &mut Tx<'_>, message: Relayed) -> Result<Reply, Refusal> {
     send(tx, &sender, Target::User(recipient), &client_id, attempt, content)
 }
 
+pub(crate) fn link_with_media(
+    tx: &mut Tx<'_>,
+    linking: Linking,
+    source: &str,
+) -> Result<Reply, Refusal> {
+    check_size("bytes of a source", source.len(), MAX_LINK_BYTES)?;
+    let reply = link(tx, linking)?;
+    if let Reply::Sent { conversation, seq, duplicate: false, .. } = &reply {
+        metadata::put_value(tx, keys::awaited(conversation, *seq), Some(&source))?;
+    }
+    Ok(reply)
+}
+
+/// The file must be the sender's, and the message still shown. Nothing else removes the record of the wait.
+pub(crate) fn attach_media(
+    tx: &mut Tx<'_>,
+    conversation: &ConversationId,
+    seq: u64,
+    file: Option<FileId>,
+) -> Result<Reply, Refusal> {
+    let key = keys::awaited(conversation, seq);
+    tx.metadata_at(&key)?.ok_or(Rejection::Changed)?;
+    if let Some(id) = file {
+        let old = shown(tx, conversation, &tx.live(conversation)?, seq)?;
+        if !old.files().is_empty() {
+            return Err(Rejection::Changed.into());
+        }
+        let files =
+            holders::attached(tx, &old.sender, &Files::Asked(vec![FileRef { id, from: None }]))?;
+        // The file is part of what was sent, so this change comes before every departure.
+        let mut new = Message { changed: old.changed.or(Some(Change::FIRST)), ..old.clone() };
+        new.more.get_or_insert_default().extras.files = files;
+        holders::hold(tx, id)?;
+        let slot = tx.conversation_slot(conversation)?;
+        tx.load_members(slot)?;
+        tx.write(|to| to.revise(slot, &old, new));
+    }
+    metadata::put(tx, key, None)?;
+    Ok(Reply::Done)
+}
+
+/// The first message of a conversation after this one that waits for its file.
+pub(crate) fn next_awaiting(
+    store: &impl Lookup,
+    id: &ConversationId,
+    after: u64,
+) -> Result<Option<u64>, Fault> {
+    let mut found = store.metadata_after(keys::awaited_in(id), &keys::awaited(id, after), 1)?;
+    found.pop().map(|(key, _)| last_number(&key)).transpose()
+}
+
 /// Whether a user's device is linked.
 pub(crate) fn is_linked(tx: &Tx<'_>, user: &UserId, device: &DeviceId) -> Result<bool, Fault> {
     Ok(tx.ledger.state.since(version::LINKS)
@@ -117,6 +171,26 @@ pub(crate) fn put(tx: &mut Tx<'_>, device: &DeviceId, link: Option<&Link>) -> Re
 }
 
 impl View<'_> {
+    /// At most so many messages above `after` that wait for their files, each with its source.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn awaited_media(
+        &self,
+        after: Option<&(ConversationId, u64)>,
+        limit: usize,
+    ) -> Result<Vec<(ConversationId, u64, String)>, Fault> {
+        let after = after.map(|(id, seq)| keys::awaited(id, *seq)).unwrap_or_default();
+        let awaited = |(key, value): (Vec<u8>, Bytes)| {
+            Ok((
+                Parts::of_metadata(&key)?.id()?,
+                last_number(&key)?,
+                metadata::read("a source", &value)?,
+            ))
+        };
+        self.metadata_after(keys::all_awaited(), &after, limit)?.into_iter().map(awaited).collect()
+    }
+
     /// A device's link.
     ///
     /// # Errors
@@ -148,8 +222,21 @@ impl View<'_> {
 mod keys {
 
     use crate::catalogue::Kind;
-    use crate::model::DeviceId;
-    use crate::store::keys::key_for;
+    use crate::model::{ConversationId, DeviceId};
+    use crate::store::keys::{all_of, key_for, with_number};
+
+    /// That a message waits for its file.
+    pub(super) fn awaited(id: &ConversationId, seq: u64) -> Vec<u8> {
+        with_number(awaited_in(id), seq)
+    }
+
+    pub(super) fn awaited_in(id: &ConversationId) -> Vec<u8> {
+        key_for(Kind::AwaitedMedia, id.as_str(), "")
+    }
+
+    pub(super) fn all_awaited() -> Vec<u8> {
+        all_of(Kind::AwaitedMedia)
+    }
 
     /// A device's link.
     pub(super) fn link(device: &DeviceId) -> Vec<u8> {

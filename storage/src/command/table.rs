@@ -22,7 +22,7 @@ use crate::members::{self, MuteOrBan, Role, moderation};
 use crate::messages::revise::{self, MessageRef};
 use crate::messages::{Amendment, PostRequest, Revision, Target, edit, send};
 use crate::model::{ClientId, ConversationId, DeviceId, UserId, WebhookId};
-use crate::notifications::{PreferencesUpdate, preferences};
+use crate::notifications::{PreferencesUpdate, preferences, tokens};
 use crate::receipts::{self, read};
 use crate::relations::{self, RelationUpdate};
 use crate::reports::{self, Reported};
@@ -409,5 +409,20 @@ commands! { |tx|
     CollectGarbage => {
         version: GARBAGE_COLLECTION, reach: Users(GARBAGE_PER_ENTRY), adds: false, retry: Repeats,
         apply: garbage::collect(tx),
+    }
+    /// [`Command::Link`] for a message whose file is still to be fetched from `source`.
+    LinkWithMedia { linking: Box<Linking>, source: String } => {
+        version: LATE_MEDIA, reach: Users(2), adds: true, retry: Repeats,
+        apply: wechat::link_with_media(tx, *linking, &source),
+    }
+    /// Internal: ends a message's wait for its file, and attaches that if there is one.
+    AttachMedia { conversation: ConversationId, seq: u64, file: Option<FileId> } => {
+        version: LATE_MEDIA, reach: Users(2), adds: false, retry: Repeats,
+        apply: wechat::attach_media(tx, &conversation, seq, file),
+    }
+    /// Internal: removes a device's push token, unless it was registered after this time.
+    ExpirePushToken { user: UserId, device: DeviceId, at_ms: u64 } => {
+        version: TOKEN_TIMES, reach: Users(0), adds: false, retry: Repeats,
+        apply: tokens::expire(tx, user, device, at_ms),
     }
 }

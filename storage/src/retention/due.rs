@@ -23,7 +23,7 @@ use crate::store::lookup::Lookup;
 use crate::store::records::State;
 use crate::users::UserRecord;
 use crate::webhooks::PAUSED_BY_RESTORE;
-use crate::{Fault, planted, signals, store, version};
+use crate::{Fault, planted, signals, store, version, wechat};
 
 /// Most queues that a [`Backlogs`] cache holds.
 const MAX_CACHED: usize = 10_000;
@@ -107,6 +107,12 @@ impl<'a, L: Lookup> Due<'a, L> {
                     .pop()
             {
                 last = last.min(store::keys::last_number(&key)? - 1);
+            }
+            // The same holds for its file.
+            if self.state.since(version::LATE_MEDIA)
+                && let Some(seq) = wechat::next_awaiting(self.store, id, to)?
+            {
+                last = last.min(seq - 1);
             }
             to = self.delivered_to(id, to, last, cache)?;
         }

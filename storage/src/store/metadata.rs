@@ -167,6 +167,7 @@ pub(crate) fn set_value(
     if let MetadataKey::User(user) = &about {
         before_change(tx, user, value.as_ref())?;
     }
+    notifications::tokens::stamp(tx, &about, value.is_some())?;
     put(tx, keys::metadata(&about), value)?;
     tx.write(|to| to.emit(Effect::Noted { about }));
     Ok(Reply::Done)
@@ -175,6 +176,7 @@ pub(crate) fn set_value(
 /// Removes the record about something that goes.
 pub(crate) fn forget(tx: &mut Tx<'_>, about: &MetadataKey) -> Result<(), Fault> {
     if tx.ledger.state.since(version::METADATA) {
+        notifications::tokens::stamp(tx, about, false)?;
         put(tx, keys::metadata(about), None)
     } else {
         Ok(())

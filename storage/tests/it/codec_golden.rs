@@ -271,6 +271,9 @@ fn commands(vectors: &mut Vectors) {
             Forwarded: Command::Forwarded(Forwarded::new(u64::MAX, 300, 2..7)),
             Restored: Command::Restored(1 << 40),
             CollectGarbage: Command::CollectGarbage,
+            LinkWithMedia: application::link_with_media(),
+            AttachMedia: application::attach_media(),
+            ExpirePushToken: application::expire_push_token(),
         }
     );
     variants!(

@@ -298,6 +298,13 @@ impl Model {
             Command::ExpireReports => self.expire_reports(),
             Command::Seen(users) => self.note_seen(users),
             Command::Link(linking) => self.link(*linking),
+            Command::LinkWithMedia { linking, source } => self.link_with_media(*linking, source),
+            Command::AttachMedia { conversation, seq, file } => {
+                self.attach(conversation, seq, file)
+            }
+            Command::ExpirePushToken { user, device, at_ms } => {
+                self.expire_token(user, device, at_ms)
+            }
             Command::Forwarded(_) => self.batches.done().and(Err(bad())),
             Command::Restored(skip) => self.restored(skip),
             Command::CollectGarbage => self.batches.done(),
@@ -336,6 +343,7 @@ impl Model {
                 self.uploads.is_known |= version >= version::FILES;
                 self.threads.is_known |= version >= version::THREADS;
                 self.links.is_known |= version >= version::LINKS;
+                self.links.knows_media |= version >= version::LATE_MEDIA;
                 self.batches.is_known |= version >= version::FORWARDED_BATCHES;
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);

@@ -83,7 +83,7 @@ impl Generator {
     }
 
     /// Mostly a complete file of this user.
-    fn own_file(&mut self, user: &UserId) -> FileId {
+    pub(crate) fn own_file(&mut self, user: &UserId) -> FileId {
         let own = self.rng.any(self.known.files.complete_of(user).into_iter());
         own.filter(|_| !self.errs(15)).unwrap_or_else(|| self.any_file())
     }

@@ -117,6 +117,9 @@ kinds! {
     Forwarded: Node, 16;
     Restored: Node, 1;
     CollectGarbage: Node, 4;
+    LinkWithMedia: BackEnd, 10;
+    AttachMedia: Node, 10;
+    ExpirePushToken: Node, 4;
 }
 
 impl Kind {

@@ -56,6 +56,8 @@ pub(crate) struct Known {
     pub(crate) busy: VecDeque<ConversationId>,
     pub(crate) devices: BTreeSet<(UserId, DeviceId)>,
     pub(crate) links: BTreeMap<DeviceId, Link>,
+    /// The messages that have waited for a file, with their senders.
+    pub(crate) awaited: Vec<(ConversationId, u64, UserId)>,
     /// Where queues end, at least.
     pub(crate) tails: BTreeMap<UserId, u64>,
     pub(crate) webhooks: BTreeMap<WebhookId, Hook>,
@@ -142,8 +144,11 @@ impl Known {
             (Command::Join { user, conversation }, _) => {
                 self.change(conversation, |chat| chat.members.extend([user.clone()]));
             }
-            (Command::Link(_), Reply::Sent { duplicate: true, .. }) => {}
-            (Command::Link(linking), reply) => {
+            (
+                Command::Link(_) | Command::LinkWithMedia { .. },
+                Reply::Sent { duplicate: true, .. },
+            ) => {}
+            (Command::Link(linking) | Command::LinkWithMedia { linking, .. }, reply) => {
                 self.links.remove(&linking.device);
                 self.links.extend(linking.link.clone().map(|link| (linking.device.clone(), link)));
                 let owner = linking.link.as_ref().and_then(|link| link.user.clone());
@@ -151,6 +156,9 @@ impl Known {
                 if let (Some(sent), Reply::Sent { conversation, seq, .. }) =
                     (&linking.message, reply)
                 {
+                    if matches!(command, Command::LinkWithMedia { .. }) {
+                        self.awaited.push((conversation.clone(), *seq, sent.sender.clone()));
+                    }
                     self.sent(
                         &sent.sender,
                         &Target::User(sent.recipient.clone()),

@@ -1,4 +1,4 @@
-//! The command of the eleventh rules, which links a device.
+//! The commands of bridges and push senders.
 
 use roost_storage::command::{Command, Link, Linking, Relayed, Target};
 use roost_storage::limits::MAX_LINK_BYTES;
@@ -8,7 +8,7 @@ use crate::Generator;
 
 impl Generator {
     /// Of a device that users also register and remove themselves; it mostly stays with its user.
-    pub(crate) fn linking(&mut self) -> Command {
+    pub(crate) fn linking(&mut self) -> Box<Linking> {
         let (user, device) = self.any_device();
         let known = self.known.links.get(&device).cloned();
         let owner = known.as_ref().and_then(|link| link.user.clone());
@@ -34,7 +34,28 @@ impl Generator {
             }
         });
         let cursor = self.number(self.known.tail(&owner) + 2);
-        Command::Link(Box::new(Linking { device, expected, link, cursor, message }))
+        Box::new(Linking { device, expected, link, cursor, message })
+    }
+
+    pub(crate) fn link_with_media(&mut self) -> Command {
+        Command::LinkWithMedia { linking: self.linking(), source: self.text(MAX_LINK_BYTES) }
+    }
+
+    /// Mostly for one of the latest messages that waited.
+    pub(crate) fn attach_media(&mut self) -> Command {
+        let awaited = self.rng.any(self.known.awaited.iter().rev().take(3)).cloned();
+        let (conversation, seq, sender) =
+            awaited.filter(|_| !self.errs(15)).unwrap_or_else(|| self.message());
+        Command::AttachMedia {
+            conversation,
+            seq,
+            file: self.maybe(85, |this| this.own_file(&sender)),
+        }
+    }
+
+    pub(crate) fn expire_push_token(&mut self, now_ms: u64) -> Command {
+        let (user, device) = self.device();
+        Command::ExpirePushToken { user, device, at_ms: self.number(2 * now_ms + 1) }
     }
 
     /// Often one of a few, as when the other service retries.

@@ -137,3 +137,18 @@ pub(super) fn link() -> Command {
         message: Some(message),
     }))
 }
+
+pub(super) fn link_with_media() -> Command {
+    let device = "d".parse().unwrap();
+    let linking = Linking { device, expected: None, link: None, cursor: 7, message: None };
+    Command::LinkWithMedia { linking: Box::new(linking), source: "ho".to_owned() }
+}
+
+pub(super) fn attach_media() -> Command {
+    let file = Some(roost_storage::model::FileId(Default::default()));
+    Command::AttachMedia { conversation: "g".parse().unwrap(), seq: 300, file }
+}
+
+pub(super) fn expire_push_token() -> Command {
+    Command::ExpirePushToken { user: user("bob"), device: "d".parse().unwrap(), at_ms: 300 }
+}

@@ -55,6 +55,9 @@ pub(super) fn all(
     lists(store, model);
     let links = store.view(|view| view.links("", None, usize::MAX)).unwrap();
     same("links", &links, &Vec::from_iter(model.links().clone()));
+    let mut awaited = store.view(|view| view.awaited_media(None, usize::MAX)).unwrap();
+    awaited.sort();
+    same("awaited media", &awaited, &model.awaited_media());
 }
 
 /// Compares some threads and single messages, for a reader who is `shown` these.

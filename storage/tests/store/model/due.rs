@@ -100,6 +100,11 @@ impl Model {
             let streaming =
                 streaming.map(|(_, seq, _)| seq as usize - 1).find(|place| *place >= to);
             let mut delivered = last.min(streaming.unwrap_or(last));
+            for (_, seq, _) in
+                self.awaited_media().iter().filter(|it| it.0 == *id && it.1 > to as u64)
+            {
+                delivered = delivered.min(*seq as usize - 1);
+            }
             for user in known.members.keys() {
                 delivered = self.delivered(id, to..delivered, &self.backlog(user), share);
             }

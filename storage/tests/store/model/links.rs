@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use roost_storage::command::{Link, Linking, Outcome, Rejection, Relayed, Reply, Target};
 use roost_storage::limits::MAX_LINK_BYTES;
-use roost_storage::model::{DeviceId, DeviceKind, UserId};
+use roost_storage::model::{ConversationId, DeviceId, DeviceKind, FileId, FileRef, Files, UserId};
 
 use super::messages::Said;
 use super::{Model, not_yet, too_large};
@@ -14,6 +14,9 @@ pub(super) struct Links {
     /// Whether the eleventh rules are in force.
     pub(super) is_known: bool,
     all: BTreeMap<DeviceId, Link>,
+    /// Whether version 13 is active.
+    pub(super) knows_media: bool,
+    awaited: BTreeMap<(ConversationId, u64), String>,
 }
 
 impl Links {
@@ -64,6 +67,52 @@ impl Model {
         self.links.all.remove(&device);
         self.links.all.extend(link.map(|link| (device, link)));
         Ok(reply)
+    }
+
+    pub(super) fn link_with_media(&mut self, linking: Linking, source: String) -> Outcome {
+        if !self.links.knows_media {
+            return Err(not_yet());
+        }
+        if source.len() > MAX_LINK_BYTES {
+            return Err(too_large());
+        }
+        let reply = self.link(linking)?;
+        if let Reply::Sent { conversation, seq, duplicate: false, .. } = reply.clone() {
+            self.links.awaited.insert((conversation, seq), source);
+        }
+        Ok(reply)
+    }
+
+    pub(super) fn attach(&mut self, id: ConversationId, seq: u64, file: Option<FileId>) -> Outcome {
+        if !self.links.knows_media {
+            return Err(not_yet());
+        }
+        self.links.awaited.get(&(id.clone(), seq)).ok_or(Rejection::Changed)?;
+        if let Some(file) = file {
+            self.live(&id)?;
+            let message = self.visible(None, &id, seq)?;
+            if !message.files().is_empty() {
+                return Err(Rejection::Changed);
+            }
+            let files = self
+                .attached(&message.sender, &Files::Asked(vec![FileRef { id: file, from: None }]))?;
+            let place = seq as usize - 1;
+            let known = self.live(&id)?;
+            known.changes.entry(place).or_insert(0);
+            known.messages[place].more.get_or_insert_default().extras.files = files;
+            self.uploads.messages.extend([(id.clone(), place)]);
+            self.tell_of_revision(&id, place, false);
+        }
+        self.links.awaited.remove(&(id, seq));
+        Ok(Reply::Done)
+    }
+
+    pub(crate) fn awaited_media(&self) -> Vec<(ConversationId, u64, String)> {
+        self.links
+            .awaited
+            .iter()
+            .map(|((id, seq), source)| (id.clone(), *seq, source.clone()))
+            .collect()
     }
 
     pub(crate) fn links(&self) -> &BTreeMap<DeviceId, Link> {

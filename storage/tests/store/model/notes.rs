@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use roost_storage::command::{Outcome, Rejection, Reply};
 use roost_storage::limits::{MAX_NOTE_BYTES, MAX_SETTINGS};
-use roost_storage::model::{UserChange, UserId};
+use roost_storage::model::{DeviceId, UserChange, UserId};
 use roost_storage::note::About;
 use roost_storage::version;
 
@@ -17,6 +17,8 @@ pub(super) struct Notes {
     /// Whether rules are in force that know any.
     pub(super) are_known: bool,
     all: BTreeMap<About, Bytes>,
+    /// When each was last set, since version 13.
+    times: BTreeMap<About, u64>,
     /// How often a setting changed, under rules that count it.
     pub(super) settings_version: Option<u64>,
 }
@@ -76,11 +78,25 @@ impl Model {
             self.uploads.profiles.remove(user);
             self.report_profile(user, value.as_ref());
         }
+        if self.links.knows_media {
+            self.notes.times.insert(about.clone(), self.now_ms);
+        }
         match value {
             Some(value) => drop(self.notes.all.insert(about, value)),
             None => drop(self.notes.all.remove(&about)),
         }
         Ok(Reply::Done)
+    }
+
+    pub(super) fn expire_token(&mut self, user: UserId, device: DeviceId, at_ms: u64) -> Outcome {
+        if !self.links.knows_media {
+            return Err(not_yet());
+        }
+        let about = About::Device(user, device);
+        if self.notes.all.contains_key(&about) && self.notes.times.get(&about) > Some(&at_ms) {
+            return Err(Rejection::Changed);
+        }
+        self.note(about, None)
     }
 
     /// Tells the feed if a user's profile is about to change.

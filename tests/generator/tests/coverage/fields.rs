@@ -226,6 +226,9 @@ impl Seen {
             Command::CloseReport(id) => self.number("id", *id),
             Command::Seen(users) => self.size("users", users.len(), MAX_MEMBERS_PER_COMMAND),
             Command::Link(linking) => self.linking(linking),
+            Command::LinkWithMedia { linking, source } => self.late_media(linking, source),
+            Command::AttachMedia { conversation: _, seq, file } => self.media(*seq, file.is_some()),
+            Command::ExpirePushToken { user, device, at_ms } => self.expiry(user, device, *at_ms),
             Command::ExpireReports | Command::IndexNames | Command::CollectGarbage => {}
             Command::Forwarded(run) => {
                 const LIMIT: u32 = MAX_BATCH_COMMANDS as u32;

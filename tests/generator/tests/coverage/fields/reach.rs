@@ -51,6 +51,22 @@ impl Seen {
         });
     }
 
+    pub(super) fn late_media(&mut self, linking: &Linking, source: &str) {
+        self.linking(linking);
+        self.size("source", source.len(), MAX_LINK_BYTES);
+    }
+
+    pub(super) fn media(&mut self, seq: u64, has_file: bool) {
+        self.number("seq", seq);
+        self.flag("has a file", has_file);
+    }
+
+    pub(super) fn expiry(&mut self, user: &UserId, device: &DeviceId, at_ms: u64) {
+        self.user("user", user);
+        self.id("device", device.as_str());
+        self.number("at_ms", at_ms);
+    }
+
     pub(super) fn full_delivery(&mut self, id: &WebhookId, ends: (u64, u64), all: &[FullAnswer]) {
         self.delivery(id, ends, all.iter().map(|full| &full.answer));
         for FullAnswer { answer: _, extras } in all {

@@ -1,0 +1,37 @@
+//! When each push token was registered, since a push service may report that it was invalid before that.
+
+use crate::catalogue::Kind;
+use crate::command::{Rejection, Reply};
+use crate::model::{DeviceId, UserId};
+use crate::store::keys::key_for;
+use crate::store::metadata::Metadata as _;
+use crate::store::tx::{Refusal, Tx};
+use crate::store::{MetadataKey, metadata};
+use crate::{Fault, version};
+
+fn key(user: &UserId, device: &DeviceId) -> Vec<u8> {
+    key_for(Kind::PushTokenTime, user.as_str(), device.as_str())
+}
+
+/// Keeps the time in step with a record that is set or removed, if that is a push token.
+pub(crate) fn stamp(tx: &mut Tx<'_>, about: &MetadataKey, is_set: bool) -> Result<(), Fault> {
+    match about {
+        MetadataKey::Device(user, device) if tx.ledger.state.since(version::TOKEN_TIMES) => {
+            let now_ms = tx.now_ms();
+            metadata::put_value(tx, key(user, device), is_set.then_some(&now_ms))
+        }
+        _ => Ok(()),
+    }
+}
+
+pub(crate) fn expire(
+    tx: &mut Tx<'_>,
+    user: UserId,
+    device: DeviceId,
+    at_ms: u64,
+) -> Result<Reply, Refusal> {
+    if tx.decoded("a push token's time", &key(&user, &device))? > Some(at_ms) {
+        return Err(Rejection::Changed.into());
+    }
+    metadata::set(tx, MetadataKey::Device(user, device), None)
+}
