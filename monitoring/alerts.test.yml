@@ -286,6 +286,18 @@ tests:
               to_do: 'WeChat retries only three times. The log says why they were not committed'
   - interval: 1m
     input_series:
+      - {series: 'roost_outbound_failing{instance="a",caller="push",name="ios"}', values: '1 1 0'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: RoostOutboundFailing
+        exp_alerts:
+          - exp_labels: {caller: 'push', name: 'ios', severity: 'warning'}
+            exp_annotations:
+              summary: 'Calls to an outside service keep failing: push ios'
+              to_do: 'roost status names the likely cause and the remedy'
+      - {eval_time: 2m, alertname: RoostOutboundFailing, exp_alerts: []}
+  - interval: 1m
+    input_series:
       - {series: 'roost_last_backup_time_ms{instance="a"}', values: '0x70 1000x10'}
       - {series: 'roost_backup_scheduled{instance="a"}', values: '1x80'}
       - {series: 'roost_backup_failing{instance="a"}', values: '1x70 0x10'}

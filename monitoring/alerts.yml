@@ -124,6 +124,13 @@ groups:
         annotations:
           summary: "The webhook {{ $labels.webhook }} is {{ $value }} events behind"
           to_do: "roost webhook status shows how its receiver responds"
+      - alert: RoostOutboundFailing
+        expr: max by (caller, name) (roost_outbound_failing) > 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "Calls to an outside service keep failing: {{ $labels.caller }} {{ $labels.name }}"
+          to_do: "roost status names the likely cause and the remedy"
       - alert: RoostPushCredentialsRejected
         expr: max by (name) (roost_push_credentials_rejected) > 0
         for: 5m

@@ -6,10 +6,12 @@
 
 mod boundary;
 mod cycles;
+mod names;
 mod sources;
 
 use std::fs;
 
+use names::{names_crate, words};
 use sources::{code_only, root, rust_files};
 
 /// A package of the workspace, and the packages of the workspace that it may name.
@@ -24,7 +26,7 @@ struct Package {
     must_not_use: &'static [&'static str],
 }
 
-const PACKAGES: [Package; 22] = [
+const PACKAGES: [Package; 23] = [
     Package {
         name: "roost-storage",
         folder: "storage/",
@@ -72,9 +74,21 @@ const PACKAGES: [Package; 22] = [
         must_not_use: &["axum"],
     },
     Package {
+        name: "roost-outbound",
+        folder: "src/outbound/",
+        may_import: &["roost-cluster", "roost-config"],
+        must_not_use: &["axum"],
+    },
+    Package {
         name: "roost-backups",
         folder: "src/backups/",
-        may_import: &["roost-storage", "roost-cluster", "roost-config", "roost-api"],
+        may_import: &[
+            "roost-storage",
+            "roost-cluster",
+            "roost-config",
+            "roost-outbound",
+            "roost-api",
+        ],
         must_not_use: &["axum"],
     },
     Package {
@@ -95,6 +109,7 @@ const PACKAGES: [Package; 22] = [
             "roost-backups",
             "roost-api",
             "roost-search",
+            "roost-outbound",
             "roost-reference",
         ],
         must_not_use: &["axum", "hyper", "tokio-tungstenite"],
@@ -219,6 +234,7 @@ const PACKAGES: [Package; 22] = [
             "roost-service",
             "roost-edge",
             "roost-node",
+            "roost-outbound",
             "roost-search",
             "roost-tools",
             "roost-launcher",
@@ -330,37 +346,6 @@ fn source_breaches(path: &str, text: &str) -> Vec<String> {
         }
     }
     breaches
-}
-
-/// Whether code names the crate: as the head of a path, or in a `use` of its own.
-fn names_crate(code: &str, krate: &str) -> bool {
-    let found: Vec<(usize, &str)> = words(code).collect();
-    let is_local_module = found.windows(2).any(|pair| pair[0].1 == "mod" && pair[1].1 == krate);
-    found.iter().enumerate().any(|(n, &(at, word))| {
-        if word != krate || is_local_module {
-            return false;
-        }
-        let before = code[..at].trim_end();
-        let after = code[at + word.len()..].trim_start();
-        let heads_path = after.starts_with("::") && !is_inner_segment(before);
-        let previous = n.checked_sub(1).map_or("", |n| found[n].1);
-        heads_path || matches!(previous, "use" | "crate") && after.starts_with([';', ' ', 'a'])
-    })
-}
-
-/// Whether what stands before a word makes it an inner segment of a path. A leading `::`, with no
-/// word before it, makes it a crate's name all the more.
-fn is_inner_segment(before: &str) -> bool {
-    before
-        .strip_suffix("::")
-        .is_some_and(|head| head.ends_with(|c: char| c.is_alphanumeric() || c == '_' || c == '>'))
-}
-
-/// The words of code, with where each begins.
-fn words(code: &str) -> impl Iterator<Item = (usize, &str)> {
-    code.split(|c: char| !c.is_alphanumeric() && c != '_')
-        .filter(|word| !word.is_empty())
-        .map(|word| (word.as_ptr() as usize - code.as_ptr() as usize, word))
 }
 
 #[test]

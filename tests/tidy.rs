@@ -87,12 +87,10 @@ fn what_cargo_run_hands_on_looks_like_no_setting() {
 fn the_service_and_the_edge_read_the_clusters_time() {
     let exempt = [
         "src/edge/src/session/spans.rs",
-        "src/service/src/acme/order.rs",
         "src/service/src/notifications/senders/apns.rs",
         "src/service/src/notifications/senders/fcm.rs",
         "src/service/src/notifications/senders/web.rs",
         "src/service/src/tls.rs",
-        "src/service/src/vendor.rs",
         "src/service/src/warnings.rs",
         "src/service/src/webhooks/call.rs",
     ];

@@ -15,8 +15,9 @@ use roost_backups::{
     is_cluster_id, name_files, name_of_keys, save_files, seal_keys,
 };
 use roost_cluster::host::{self, unix_ms};
-use roost_config::path_parser;
+use roost_config::{Settings, path_parser};
 use roost_node::Restored;
+use roost_outbound::Network;
 use roost_storage::model::Part;
 use roost_storage::store::Lineage;
 use roost_tools::api::ApiError;
@@ -173,9 +174,27 @@ struct Draft {
     key: Option<Key>,
 }
 
+/// Has buckets reached as the node's settings say. A folder needs none of that, so a missing file only warns.
+pub(super) fn reach_buckets(proxy: Option<reqwest::Url>, authorities: &[PathBuf]) {
+    let network = Network::new(proxy.clone(), authorities).or_else(|why| {
+        note!("webhook_authorities is not used: {why}");
+        Network::new(proxy, &[])
+    });
+    roost_backups::reach_buckets(network.unwrap_or_default(), Default::default());
+}
+
 impl Backup {
     /// Saves, lists, verifies, or sees to the cluster's own ones.
     pub(crate) async fn run(mut self) -> anyhow::Result<()> {
+        // As for a node that is started here.
+        let file = Settings::default().merged(None).unwrap_or_default();
+        let proxy = std::env::var("ROOST_OUTBOUND_PROXY").ok().or(file.outbound_proxy);
+        let named = std::env::var("ROOST_WEBHOOK_AUTHORITIES").ok();
+        let named = named.map(|all| all.split_terminator(',').map(|it| it.trim().into()).collect());
+        reach_buckets(
+            proxy.and_then(|url| url.parse().ok()),
+            &named.or(file.webhook_authorities).unwrap_or_default(),
+        );
         match self.command.take() {
             Some(BackupCommand::Schedule(schedule)) => schedule.run().await,
             Some(BackupCommand::List(list)) => list.run().await,

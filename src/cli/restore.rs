@@ -15,7 +15,7 @@ use roost_storage::model::FileId;
 use roost_tools::output::{note, number, say, time};
 
 use self::chosen::{Chosen, fetch};
-use super::backup::interruption;
+use super::backup::{interruption, reach_buckets};
 use super::serve::Serve;
 
 /// Restore a backup as a new single-node cluster
@@ -61,6 +61,7 @@ impl Restore {
         let keys = config.keys_folder();
         let key = || Ok(self.backup_key.clone().unwrap_or_else(|| keys.join(KEY_FILE)));
         check_empty(&config.data)?;
+        reach_buckets(config.outbound_proxy.clone(), &config.webhook_authorities);
         let chosen = Chosen::find(&self.file, self.cluster.as_deref(), self.until).await?;
         let mut old_keys = None;
         if self.with_keys {

@@ -9,7 +9,8 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::{TcpListener, TcpStream};
 
 use crate::bots::{ask, upgraded};
 use crate::cluster::Cluster;
@@ -56,8 +57,8 @@ impl Api {
     }
 }
 
-/// Posts a callback of the follower `o1`, again until it is committed.
-async fn call(node: &TestNode, created_s: u64, fields: &str) {
+/// Posts a callback of the follower `o1`.
+async fn call_once(node: &TestNode, created_s: u64, fields: &str) -> reqwest::StatusCode {
     let timestamp = jsonwebtoken::get_current_timestamp().to_string();
     let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, format!("{timestamp}noncesigning").as_bytes());
     let signature = data_encoding::HEXLOWER.encode(hash.as_ref());
@@ -69,9 +70,13 @@ async fn call(node: &TestNode, created_s: u64, fields: &str) {
         "<xml><FromUserName>o1</FromUserName><CreateTime>{created_s}</CreateTime>{fields}</xml>"
     );
     let client = reqwest::Client::builder().tls_built_in_root_certs(false).timeout(PATIENCE);
-    let client = client.build().unwrap();
+    client.build().unwrap().post(url).body(body).send().await.unwrap().status()
+}
+
+/// The same, again until it is committed.
+async fn call(node: &TestNode, created_s: u64, fields: &str) {
     eventually("the callback is committed", async || {
-        let status = client.post(&url).body(body.clone()).send().await.unwrap().status();
+        let status = call_once(node, created_s, fields).await;
         assert!(!status.is_client_error(), "{status}");
         status.is_success()
     })
@@ -208,5 +213,28 @@ async fn malformed_credentials_are_refused_by_name_and_good_ones_never_shown() {
     assert!(!["hush", "signing"].iter().any(|secret| shown.to_string().contains(secret)));
     let unsigned = "/v1/wechat/shop?signature=0&timestamp=0&nonce=0&echostr=hi";
     assert_eq!(node.http("GET", unsigned, None, None).await.0, 403);
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_signed_callback_is_stored_while_other_requests_are_turned_away() {
+    let node = TestNode::start_with(|options| options.max_http_connections = 2).await;
+    Api::bridged(&node).await;
+    let feed = node.administer("GET", "/v1/events", None).await;
+    let poll = format!(
+        "GET /v1/events?after={}&wait=60s HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {}\r\n\r\n",
+        feed["next"].as_str().unwrap(),
+        node.admin()
+    );
+    let mut polls = Vec::new();
+    while node.http("GET", "/v1/wechat/shop?signature=0", None, None).await.0 != 503 {
+        assert!(polls.len() < 100, "the places are never taken");
+        let mut stream = TcpStream::connect(node.address()).await.unwrap();
+        stream.write_all(poll.as_bytes()).await.unwrap();
+        polls.push(stream);
+    }
+    let text = "<MsgType>text</MsgType><Content>hi</Content><MsgId>1</MsgId>";
+    assert_eq!(call_once(&node, 1, text).await, 200);
+    drop(polls);
     node.node.shutdown().await;
 }

@@ -110,12 +110,13 @@ def web_push_rate(cluster: Cluster, seconds: int) -> None:
     installed = cluster.folder / "node"
     npm = ["npm", "install", "--silent", "--no-audit", "--prefix", str(installed), WEB_PUSH]
     subprocess.run(npm, check=True)
-    # Past 10,000 a sender would collapse them.
     each = min(4 * seconds, 45)
     with closing(Counter(cluster)) as mock:
         assert mock.set().status == 200
         devices = [mock.device() for _ in range(RATE)]
-        group = cluster.backend.create_conversation(["ann", *(it.user for it in devices)])
+        # Notifications of one conversation would be merged.
+        members = ["ann", *(it.user for it in devices)]
+        groups = [cluster.backend.create_conversation(members) for _ in range(each)]
 
         def rate() -> float:
             until("all are sent", lambda: len(mock.times) >= each * RATE, 300)
@@ -125,7 +126,7 @@ def web_push_rate(cluster: Cluster, seconds: int) -> None:
 
         def built_in() -> float:
             cluster.command("push", "pause", mock.name)
-            for _ in range(each):
+            for group in groups:
                 cluster.backend.send(TEXT, sender="ann", conversation=group)
             time.sleep(GRACE_S)
             cluster.command("push", "resume", mock.name)

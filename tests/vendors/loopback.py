@@ -10,7 +10,7 @@ import json
 import ssl
 import threading
 import time
-from collections.abc import Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -87,6 +87,8 @@ class Request:
     target: str
     headers: dict[str, str]
     body: bytes = b""
+    #: The same for all requests of one connection.
+    connection: object = None
 
     @property
     def path(self) -> str:
@@ -106,6 +108,8 @@ class Response:
     status: int
     body: bytes = b""
     headers: dict[str, str] = field(default_factory=dict)
+    #: How long the body takes, over HTTP/1.1.
+    seconds: int = 0
 
     @classmethod
     def of(cls, status: int, value: Json) -> Response:
@@ -139,6 +143,8 @@ class Server:
         self.url = f"{'https' if tls else 'http'}://{HOST}:{self.port}"
         #: Those that were opened, with or without a handshake.
         self.connections = 0
+        #: Answers in place of `handle`.
+        self.intercept: Callable[[Request], Awaitable[Response]] | None = None
         self._faults: list[Exception] = []
         self._tasks: set[asyncio.Task[None]] = set()
 
@@ -173,7 +179,7 @@ class Server:
 
     async def _answer(self, request: Request) -> Response:
         try:
-            return await self.handle(request)
+            return await (self.intercept or self.handle)(request)
         except Exception as fault:  # noqa: BLE001 - `close` raises it
             self._faults.append(fault)
             return Response(500)
@@ -195,8 +201,13 @@ class Server:
         """Serves a connection that did not choose HTTP/2."""
         while True:
             (method, target, _), headers, body = await _read(reader)
-            response = await self._answer(Request(method, target, headers, body))
-            writer.write(_encode(f"HTTP/1.1 {response.status} -", response.headers, response.body))
+            response = await self._answer(Request(method, target, headers, body, writer))
+            data = _encode(f"HTTP/1.1 {response.status} -", response.headers, response.body)
+            at_once = len(data) - min(response.seconds, len(response.body))
+            writer.write(data[:at_once])
+            for byte in data[at_once:]:
+                await asyncio.sleep(1)
+                writer.write(bytes([byte]))
             await writer.drain()
 
     async def _http2(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -219,7 +230,7 @@ class Server:
                 if isinstance(event, RequestReceived):
                     headers = {str(name): str(value) for name, value in event.headers}
                     method, target = headers[":method"], headers[":path"]
-                    requests[event.stream_id] = Request(method, target, headers)
+                    requests[event.stream_id] = Request(method, target, headers, b"", writer)
                 elif isinstance(event, DataReceived):
                     requests[event.stream_id].body += event.data
                     size = event.flow_controlled_length

@@ -183,6 +183,15 @@ class Cluster:
             if line.startswith(f"roost_{metric}{{") and all(label in line for label in wanted)
         )
 
+    def warnings(self) -> str:
+        """What the running nodes warn of."""
+        views = (self.call("GET", "/v1/cluster", node=node).json() for node in self._running)
+        return json.dumps([it for view in views for it in view["warnings"]])
+
+    def log(self, node: int = 0) -> str:
+        """All that a node has logged."""
+        return self._nodes[node].log.read_text()
+
     def check_secrets(self) -> None:
         """Fails for a secret or a panic in what was logged, printed or answered since last time."""
         for node in self.nodes:

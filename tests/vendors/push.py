@@ -255,7 +255,8 @@ class Apns(Sender):
 
     kind, protocols = "apns", ("h2",)
     accepted = Response(200)
-    dead = Response.of(410, {"reason": "Unregistered", "timestamp": 1_760_000_000_000})
+    #: Its time is after every registration.
+    dead = Response.of(410, {"reason": "Unregistered", "timestamp": 4_000_000_000_000})
     rejected = Response.of(403, {"reason": "InvalidProviderToken"})
     key_id, team_id, topic = "ABC123DEFG", "DEF123GHIJ", "com.shop.app"
 

@@ -51,7 +51,11 @@ def test_each_service_gets_notifications_and_badges(
     backend.send("hi", sender=ann, to=bob)
 
     for device in devices:
-        first, second, direct = device.gets("安娜: 吃面吗？😀", f"安娜: {'汉' * 120}", "hi")
+        device.is_tried(3)
+        # Another conversation's may overtake the second one.
+        first, second, direct = sorted(device.alerts(), key=lambda it: it.alert["body"] == "hi")
+        bodies = [it.alert["body"] for it in (first, second, direct)]
+        assert bodies == ["安娜: 吃面吗？😀", f"安娜: {'汉' * 120}", "hi"]
         assert [it.alert["title"] for it in (first, direct)] == ["Lunch", "安娜"]
         event = {"user": bob, "device": device.name, "conversation": lunch, "sender": ann}
         event |= {"seq": str(sent.seq), "at_ms": str(sent.at_ms), "badge": "3"}

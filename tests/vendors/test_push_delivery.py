@@ -86,9 +86,11 @@ def test_pauses_between_attempts(cluster: Cluster, senders: list[Sender]) -> Non
         device.is_tried(2)
         assert device.attempts[1].at - device.attempts[0].at >= 10
     for device in failing:
+        until("it is accepted", device.alerts, 150)
         device.gets("一")
         pauses = [second.at - first.at for first, second in pairwise(device.attempts)]
         assert all(pause >= least for pause, least in zip(pauses, (1, 2, 4), strict=True))
+        assert pauses[1] >= 60 or device.sender.kind != "fcm"
     for device in dated:
         assert device.gets("一")[0].at - time.monotonic() + time.time() >= later_s - 0.1
 
@@ -144,16 +146,18 @@ def test_only_a_dead_token_is_removed(
 def test_rejected_credentials_are_reported_and_remove_nothing(
     cluster: Cluster, senders: list[Sender]
 ) -> None:
-    devices = [sender.device() for sender in senders]
+    # One alone may be a stale subscription.
+    devices = [sender.device() for sender in senders * 2]
     for device in devices:
         device.answer = device.sender.rejected
     write_to_all(cluster, devices, "一")
     for device in devices:
         sender = device.sender
-        sender.reaches(credentials_rejected=True, waiting=1, removed=0, dropped=0)
+        sender.reaches(credentials_rejected=True, waiting=2, removed=0, dropped=0)
         assert f"`{sender.name}` are rejected" in cluster.attempt("status").stderr
         assert cluster.metric("push_credentials_rejected", name=sender.name) == 1
         assert device.stored_token() == sender.token(device)
+    for device in devices:
         device.answer = None
     for device in devices:
         device.gets("一")
@@ -166,12 +170,12 @@ def test_what_waits_is_sent_with_corrected_credentials(web: WebPush, apns: Apns)
     assert [web.set().status, apns.set().status] == [200, 200]
     web.key, apns.key = apns.key, web.key
     assert web.public_key == point(web.key)
-    devices = [web.device(), apns.device()]
+    devices = [web.device(), web.device(), apns.device()]
     for device in devices:
         device.write("一")
-    for device in devices:
-        device.sender.reaches(credentials_rejected=True)
-        assert device.sender.set().status == 200
+    for sender in (web, apns):
+        sender.reaches(credentials_rejected=True)
+        assert sender.set().status == 200
     for device in devices:
         device.gets("一")
 
@@ -218,7 +222,7 @@ def test_the_message_is_read_again_before_a_retry(cluster: Cluster, web: WebPush
 
 
 @pytest.mark.nightly
-def test_a_failing_device_keeps_the_newest_twenty(cluster: Cluster, web: WebPush) -> None:
+def test_a_failing_device_gets_only_the_newest_of_a_burst(cluster: Cluster, web: WebPush) -> None:
     assert web.set().status == 200
     device = web.device()
     device.answer = FAILURE
@@ -226,13 +230,11 @@ def test_a_failing_device_keeps_the_newest_twenty(cluster: Cluster, web: WebPush
     device.is_tried()
     for number in range(1, 31):
         cluster.backend.send(str(number), sender="ann", conversation=group)
-    collapsed = {"name": web.name, "outcome": "collapsed"}
-    until("all are due", lambda: cluster.metric("push_notifications_total", **collapsed) >= 10)
+    until("the newest is tried", lambda: device.attempts[-1].alert["body"] == "30")
     device.answer = None
-    until("the newest arrives", lambda: "30" in device.bodies())
-    # The one that is being attempted is not counted.
-    assert device.bodies()[-20:] == [str(number) for number in range(11, 31)]
-    assert len(device.bodies()) <= 21
+    web.reaches(waiting=0)
+    device.gets("30")
+    assert cluster.metric("push_notifications_total", name=web.name, outcome="collapsed") == 30
 
 
 def test_a_killed_leader_loses_no_notification(cluster: Cluster, senders: list[Sender]) -> None:
@@ -261,9 +263,10 @@ def test_a_stream_of_notifications_through_kills_and_a_restart(
     cluster: Cluster, senders: list[Sender]
 ) -> None:
     devices = [sender.device() for sender in senders for _ in range(4)]
-    group, texts = write_to_all(cluster, devices), [str(number) for number in range(100)]
+    # Each in its own conversation, so that none is merged.
+    texts = [str(number) for number in range(100)]
     for number, text in enumerate(texts):
-        cluster.backend.send(text, sender="ann", conversation=group)
+        write_to_all(cluster, devices, text)
         time.sleep(0.2)
         if number in (35, 70):
             cluster.start()
@@ -324,3 +327,36 @@ def test_a_restore_pauses_the_senders(
             restored.command("push", "resume", sender.name)
         for device in devices:
             device.gets("before", "after")
+
+
+@pytest.mark.nightly
+def test_each_vendors_own_rules(cluster: Cluster, web: WebPush, apns: Apns) -> None:
+    assert [web.set().status, apns.set().status] == [200, 200]
+    edge, stale, back, down, late = (it.device() for it in (web, web, apns, apns, apns))
+    edge.script.append(Response(406, headers={"retry-after": "3"}))
+    stale.answer = web.rejected
+    before_ms = int(time.time() - 3600) * 1000
+    back.script.append(Response.of(410, {"reason": "Unregistered", "timestamp": before_ms}))
+    down.script.append(Response.of(503, {"reason": "ServiceUnavailable"}))
+    late.answer = Response.of(403, {"reason": "ExpiredProviderToken"})
+    for device in (edge, stale, back, down, late):
+        device.write("一")
+    assert edge.gets("一")[0].at - edge.attempts[0].at >= 3
+    stale.is_tried(6)
+    assert f"`{web.name}`" not in cluster.warnings()
+    assert (len(apns.authorizations), len(down.attempts)) == (2, 1)
+    for device in (back, down):
+        device.write("二")
+        device.gets("二")
+
+
+@pytest.mark.nightly
+def test_a_warning_names_the_remedy(cluster: Cluster, apns: Apns, fcm: Fcm) -> None:
+    assert [apns.set().status, fcm.set().status] == [200, 200]
+    sandboxed, (iphone, *androids) = ([it.device() for _ in range(4)] for it in (apns, fcm))
+    for device in sandboxed:
+        device.answer = Response.of(400, {"reason": "BadDeviceToken"})
+    iphone.answer = fcm_error(401, "UNAUTHENTICATED", "THIRD_PARTY_AUTH_ERROR")
+    write_to_all(cluster, [*sandboxed, iphone, *androids], "一")
+    words = "4 of 4 recent devices", "--sandbox", "1 of 4 recent devices", "APNs or Web Push key"
+    until("both are reported", lambda: all(map(cluster.warnings().__contains__, words)))

@@ -14,6 +14,7 @@ from roost_im import BadRequest
 from loopback import Authority, Json, Proxy, Response, Server, pem
 from nodes import Cluster, secret
 from push import Apns, Device, Fcm, Sender, WebPush, encode, rsa_key
+from services import Receiver
 from wechat import PICTURES, Bridge, Follower
 
 TEST = "This is a test notification"
@@ -220,11 +221,13 @@ def test_requests_use_the_proxy_and_the_most_detailed_log_has_no_secret(
         closing(Apns(node)) as apns,
         closing(Fcm(node)) as fcm,
         closing(Bridge(node)) as bridge,
+        closing(Receiver(authority)) as local,
         closing(Proxy(web, apns, fcm, bridge.wechat)) as proxy,
     ):
         node.settings = ["--outbound-proxy", proxy.url, "--log", "trace"]
         node.restart()
         assert [it.set().status for it in (web, apns, fcm, bridge)] == [200] * 4
+        node.admin.set_webhook("local", local.url)
         for sender in (web, apns, fcm):
             device = sender.device()
             node.command("push", "test", sender.name, "--user", device.user)
@@ -236,3 +239,4 @@ def test_requests_use_the_proxy_and_the_most_detailed_log_has_no_secret(
         follower.sees("一")
         for mock in (web, apns, fcm, bridge.wechat):
             assert proxy.tunnels.count(mock.port) == mock.connections > 0
+        until("a webhook on the local network is called directly", lambda: local.bodies)

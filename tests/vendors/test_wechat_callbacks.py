@@ -13,6 +13,7 @@ from urllib.parse import urlencode
 
 import pytest
 from launcher import until
+from roost_im import Client
 from wechatpy.crypto.base import WeChatCipher
 
 from loopback import Authority, Json, Request, Response, Server
@@ -160,6 +161,8 @@ def test_other_messages_and_events_keep_their_fields(bridge: Bridge, follower: F
         follower.does("event", Event="scancode_push", EventKey="6", ScanCodeInfo=scan),
         click,
         click | {"EventKey": "another in the same second"},
+        click | {"OpenID": "one"},
+        click | {"OpenID": "another"},
         click | {"CreateTime": click["CreateTime"] + 1},
     ]
     for callback in callbacks:
@@ -182,6 +185,7 @@ def test_media_become_files(cluster: Cluster, bridge: Bridge, follower: Follower
         at_all_nodes(follower, follower.does(kind, MediaId=media_id))
     follower.deliver(follower.does("image", MediaId="expired"))
 
+    until("the media follow", lambda: all(it.files for it in bridge.inbox()[:-1]))
     *fetched, missing = bridge.inbox()
     assert len(fetched) == len(media)
     for message, (kind, content_type, content) in zip(fetched, media, strict=True):
@@ -201,6 +205,46 @@ def test_media_that_do_not_come_leave_the_message(bridge: Bridge, follower: Foll
     at_all_nodes(follower, follower.does("image", MediaId=media_id))
     (message,) = bridge.inbox()
     assert (json.loads(message.body or "")["MediaId"], list(message.files)) == (media_id, [])
+
+
+def test_media_follow_through_a_change_of_leader(
+    cluster: Cluster, bridge: Bridge, follower: Follower
+) -> None:
+    wechat, backend = bridge.wechat, cluster.backend
+    wechat.media_gate.is_shut = True
+    for kind in ("png", "gif"):
+        at_all_nodes(
+            follower, follower.does("image", MediaId=wechat.keep(PICTURES[kind], f"image/{kind}"))
+        )
+    follower.says("看到了吗")
+    picture, recalled, text = bridge.inbox()
+    assert (list(picture.files), text.body) == ([], "看到了吗")
+    backend.recall(recalled.conversation, recalled.seq)
+    cluster.kill(cluster.leader())
+    token = backend.create_token(bridge.shop).token
+    with Client(cluster.addresses, token=token, device="desk", timeout=60) as desk:
+        assert not getattr(desk.next(60), "files", None)
+        wechat.media_gate.is_shut = False
+        until("the device is told", lambda: "image.png" in repr(desk.next(60)))
+    (file,) = (file for it in bridge.inbox() for file in it.files)
+    assert b"".join(backend.stream(file, user=bridge.shop)) == PICTURES["png"]
+
+
+def test_a_wrong_key_is_reported_and_the_previous_one_works(
+    cluster: Cluster, bridge: Bridge, follower: Follower
+) -> None:
+    document, leader = xml(follower.does("text", Content="lost")), cluster.leader()
+    assert bridge.post(*bridge.wechat.seal(document, token="stranger"), leader).status == 403
+    assert bridge.status()["last_error"] is None
+    assert bridge.post(*bridge.wechat.seal(document, key=word(43)), leader - 1).status == 400
+    until("it is reported", lambda: f"`{bridge.name}` is failing" in cluster.warnings())
+    key = word(43)
+    assert [bridge.set(aes_key=key).status for _ in range(2)] == [200, 200]
+    until("it is forgotten", lambda: f"`{bridge.name}`" not in cluster.warnings())
+    follower.says("old key")
+    bridge.wechat.aes_key = key
+    follower.says("new key")
+    assert len(bridge.texts()) == 2
 
 
 class Filter(Server):

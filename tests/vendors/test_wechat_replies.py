@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from launcher import until
 
-from loopback import Response
+from loopback import Request, Response
 from nodes import Cluster, unique
 from wechat import PICTURES, Bridge, Follower
 
@@ -85,7 +85,13 @@ def test_a_reply_before_the_first_message_waits_for_it(follower: Follower) -> No
 
 @pytest.mark.nightly
 @pytest.mark.parametrize(
-    ("code", "held"), [(45015, "window_closed"), (45047, "allowance_spent"), (48002, "unreachable")]
+    ("code", "held"),
+    [
+        (45015, "window_closed"),
+        (45047, "allowance_spent"),
+        (48002, "unreachable"),
+        (43019, "unreachable"),
+    ],
 )
 def test_what_wechat_refuses_waits_for_the_follower(
     bridge: Bridge, follower: Follower, code: int, held: str
@@ -238,7 +244,7 @@ def test_failures_are_retried_and_delay_no_other_follower(
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("code", [48001, 40164, 40001])
+@pytest.mark.parametrize("code", [48001, 40164, 40001, 40243])
 def test_a_rejected_account_is_reported_and_loses_nothing(
     cluster: Cluster, bridge: Bridge, follower: Follower, code: int
 ) -> None:
@@ -306,3 +312,48 @@ def test_a_restore_pauses_the_replies(
         assert (follower.phone.shown, follower.state()["waiting"]) == ([], 1)
         bridge.cluster.command("wechat", "resume", bridge.name)
         follower.sees("六")
+
+
+def test_only_the_accounts_user_writes_markup(
+    cluster: Cluster, bridge: Bridge, follower: Follower
+) -> None:
+    backend, ann, link = cluster.backend, unique("ann"), '<a href="x">'
+    backend.act(ann, "set_profile", name=link)
+    group = backend.create_conversation([ann, follower.user], name=link)
+    follower.says("你好")
+    file = backend.upload(b"1", name=link, user=ann)
+    backend.send(link, sender=ann, conversation=group, files=[file])
+    follower.sees(f"[{link}] {link}: {link}\n[{link}]".replace("<", "＜"))
+    follower.reply(link)
+    follower.sees(link)
+    assert bridge.wechat.errors == []
+
+
+@pytest.mark.nightly
+def test_an_unknown_error_holds_a_reply_once_and_then_drops_it(
+    bridge: Bridge, follower: Follower
+) -> None:
+    follower.says("你好")
+    follower.phone.script.extend([99999] * 12)
+    follower.reply("一")
+    follower.reaches(held="unreachable", waiting=1)
+    assert len(bridge.wechat.errors) == 6
+    follower.says("在吗")
+    follower.reaches(held=None, waiting=0)
+    follower.reply("二")
+    follower.sees("二")
+
+
+@pytest.mark.nightly
+def test_a_picture_that_cannot_be_uploaded_is_named(
+    cluster: Cluster, bridge: Bridge, follower: Follower
+) -> None:
+    async def refuse(request: Request) -> Response:
+        return Response(502) if "upload" in request.path else await bridge.wechat.handle(request)
+
+    bridge.wechat.intercept = refuse
+    follower.says("有图吗")
+    file = cluster.backend.upload(PICTURES["png"], name="a.png", user=bridge.shop)
+    cluster.backend.send(sender=bridge.shop, to=follower.user, files=[file])
+    follower.reply("一")
+    follower.sees("[a.png]", "一")

@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 
 use limits::MAX_SAVED_KEYS_BYTES;
 
-pub use bucket::ABORT_GRACE;
+pub use bucket::{ABORT_GRACE, reach_buckets};
 pub use catalog::{Catalog, Chain, Span, up_to};
 pub use check::{SHARD, check_backup, check_part};
 pub use files::{ReadPart, SavedFiles, Stop, Unsaved, name_files, prune_files, save_files};

@@ -242,14 +242,14 @@ pub struct Settings {
     /// The networks that webhooks may call, such as 10.0.0.0/8 [default: all except link-local ones]
     #[arg(long, env = "ROOST_WEBHOOK_NETWORKS", value_name = "NETWORK,…", value_delimiter = ',')]
     pub webhook_networks: Option<Vec<String>>,
-    /// PEM files with CA certificates to trust for webhook receivers, besides the system's
+    /// PEM files with CA certificates to trust for webhook receivers and all other outside services, besides the system's
     #[arg(
         long, env = "ROOST_WEBHOOK_AUTHORITIES", value_name = "FILE,…", value_delimiter = ',',
         value_parser = path_parser()
     )]
     #[serde(deserialize_with = "paths::all_in_file")]
     pub webhook_authorities: Option<Vec<PathBuf>>,
-    /// An HTTP proxy for requests to the ACME directory, identity providers, push services and WeChat: `http://proxy:3128` [default: none]
+    /// An HTTP proxy for requests to outside services; webhooks, the filter, buckets and collectors at private addresses bypass it: `http://proxy:3128` [default: none]
     #[arg(long, env = "ROOST_OUTBOUND_PROXY", value_name = "URL", hide_env_values = true)]
     pub outbound_proxy: Option<String>,
     /// The log filter, such as warn or info,roost=debug [default: info,openraft=error,fjall=warn,lsm_tree=warn]

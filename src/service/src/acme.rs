@@ -17,6 +17,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rcgen::{CertificateParams, CustomExtension, KeyPair};
+use roost_outbound::{Backoff, Problem, Scope};
 use roost_protocol::ErrorBody;
 use roost_storage::model::SettingId;
 use roost_storage::note::About;
@@ -29,7 +30,7 @@ use tokio::time::Instant;
 use self::order::{Attempt, Kept};
 use self::stored::Issued;
 use crate::Service;
-use crate::outbound::with_cause;
+use crate::outbound::{ACME, with_cause};
 use crate::settings::change::change;
 use crate::settings::{next_look, read};
 use crate::tls::Certificates;
@@ -39,9 +40,8 @@ pub use self::stored::MAX_CHAIN_BYTES;
 
 /// Between two looks where nothing said that a setting changed.
 const LOOK_EVERY: Duration = Duration::from_secs(3);
-/// The pause after an attempt; four times as long after each further one that fails, since authorities count them.
-const FIRST_PAUSE: Duration = Duration::from_secs(10);
-const LONGEST_PAUSE: Duration = Duration::from_secs(6 * 3_600);
+/// Pauses after attempts. Each failure takes two steps, since authorities count them.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(6 * 3_600));
 /// The longest `Retry-After` that is honoured, in milliseconds.
 const LONGEST_HOLD_MS: u64 = 86_400_000;
 
@@ -89,7 +89,7 @@ fn leads(service: &Service) -> bool {
 async fn renew(service: &Service, shown: &Certificates) {
     let names = service.options.acme_domains.join(", ");
     let mut noted = service.hub.settings_changed();
-    let (mut next, mut pause) = (Instant::now(), FIRST_PAUSE);
+    let (mut next, mut steps) = (Instant::now(), 0);
     loop {
         noted.mark_unchanged();
         // Older rules of the log know no settings.
@@ -111,11 +111,11 @@ async fn renew(service: &Service, shown: &Certificates) {
                     let outcome = Box::pin(Attempt::run(service, shown)).await;
                     if outcome.is_ok() {
                         tracing::info!("a certificate for {names} was issued");
-                        pause = FIRST_PAUSE;
+                        steps = 0;
                     }
-                    next = Instant::now() + pause;
+                    next = Instant::now() + BACKOFF.pause(steps, Duration::ZERO);
                     outcome.err().map(|why| {
-                        pause = (pause * 4).min(LONGEST_PAUSE);
+                        steps += 2;
                         with_cause(&*why)
                     })
                 }
@@ -126,6 +126,9 @@ async fn renew(service: &Service, shown: &Certificates) {
                 tracing::warn!("no certificate for {names}: {why}");
             }
         }
+        let remedy = "Check acme_directory, and that port 443 of each name reaches the nodes";
+        let problem = shown.problem().map(|why| Problem::new(Scope::Service, why, remedy));
+        service.health.of(ACME, "").device("", (), problem);
         if next_look(service, &mut noted, LOOK_EVERY).await.is_none() {
             return;
         }

@@ -62,7 +62,6 @@ pub mod tls;
 mod backups;
 mod timed;
 mod outbound;
-mod vendor;
 mod access_token;
 mod process;
 pub mod metrics;
@@ -76,6 +75,7 @@ use std::time::Duration;
 use opentelemetry::trace::SpanContext;
 use roost_cluster::{Cluster, NodeId, host};
 use roost_config::auth::Auth;
+use roost_outbound::{Health, Network};
 use roost_storage::command::Rejection;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -87,7 +87,7 @@ use self::presence::typing::Typists;
 use self::reads::Reads;
 use self::requests::budget::Budget;
 use self::traces::Traces;
-use self::webhooks::delivery::{self, CallStatuses, Networks};
+use self::webhooks::delivery::{self, CallStatuses};
 
 pub use hub::registry::Hub;
 pub use options::{EdgeOptions, Supervisor};
@@ -118,6 +118,9 @@ pub struct Service {
     typists: Typists,
     searches: search::Searches,
     transfers: files::Slots,
+    /// How outside services are reached, and how calls to them go.
+    network: Network,
+    health: Health,
     /// How the calls of each webhook went.
     webhooks: CallStatuses,
     bridges: wechat::Bridges,
@@ -162,12 +165,14 @@ impl Service {
         https: Arc<tls::Certificates>,
         on_renewal: OnRenewal,
     ) -> Result<Arc<Self>, StartError> {
-        let networks = Networks::new(&options.webhook_networks);
-        let client = delivery::Caller::new(networks, &options.webhook_authorities);
-        let client = client.map_err(StartError::Authority)?;
-        let traces = options.otlp.as_ref().map(|otlp| Traces::start(otlp, &cluster));
+        let network = Network::new(options.outbound_proxy.clone(), &options.webhook_authorities);
+        let (network, health) = (network.map_err(StartError::Authority)?, Health::default());
+        let client = delivery::Caller::new(&network, &options).map_err(StartError::Authority)?;
+        roost_backups::reach_buckets(network.clone(), health.of(outbound::BUCKET, ""));
+        let traces =
+            options.otlp.as_ref().map(|otlp| Traces::start(otlp, &cluster, &network, &health));
         let traces = traces.transpose().map_err(StartError::Traces)?;
-        let service = Self::new(cluster, hub, auth, options, traces);
+        let service = Self::new(cluster, hub, auth, options, traces, (network, health));
         service.certificates.get_or_init(|| Arc::clone(&https));
         service.filter.call_with(client.clone());
         // A key that was retired before this start counts for nobody. If this fails, each request tries again.
@@ -184,6 +189,8 @@ impl Service {
         host::spawn(delivery::run(Arc::clone(&service), client));
         host::spawn(host::job(notifications::senders::run(Arc::clone(&service))));
         host::spawn(host::job(wechat::replies::run(Arc::clone(&service))));
+        host::spawn(host::job(wechat::media::run(Arc::clone(&service))));
+        host::spawn(outbound::follow(Arc::clone(&service)));
         host::spawn(presence::run(Arc::clone(&service)));
         Ok(service)
     }
@@ -195,7 +202,7 @@ impl Service {
         auth: Auth,
         options: EdgeOptions,
     ) -> Arc<Self> {
-        let service = Self::new(cluster, hub, auth, options, None);
+        let service = Self::new(cluster, hub, auth, options, None, Default::default());
         host::spawn(presence::run(Arc::clone(&service)));
         service
     }
@@ -211,6 +218,7 @@ impl Service {
         auth: Auth,
         options: EdgeOptions,
         traces: Option<Traces>,
+        (network, health): (Network, Health),
     ) -> Arc<Self> {
         let service = Arc::new(Self {
             reads: Reads::new(cluster.clone()),
@@ -222,7 +230,7 @@ impl Service {
             transfers: files::Slots::default(),
             webhooks: CallStatuses::default(),
             bridges: wechat::Bridges::default(),
-            filter: Filter::default(),
+            filter: Filter::new(health.of(outbound::FILTER, "")),
             settings: settings::active::Cache::default(),
             changing_settings: tokio::sync::Mutex::default(),
             uploading: tokio::sync::Mutex::default(),
@@ -237,6 +245,8 @@ impl Service {
             auth,
             options,
             traces,
+            network,
+            health,
             shutdown: watch::Sender::new(false),
         });
         let waking = Arc::clone(&service);

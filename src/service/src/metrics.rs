@@ -35,7 +35,6 @@ use crate::timed::Timed;
 use crate::webhooks::delivery::{self, lag};
 
 pub use self::format::as_prometheus_text;
-pub(crate) use self::outlets::Outlet;
 
 type Gauge64 = Gauge<u64, AtomicU64>;
 

@@ -39,7 +39,7 @@ pub struct EdgeOptions {
     pub token_jwks: Vec<String>,
     /// What the settings leave open by not checking the issuer of those tokens.
     pub unchecked_issuer: Option<String>,
-    /// The HTTP proxy for requests to the ACME directory, identity providers, push services and WeChat.
+    /// The HTTP proxy for requests to outside services.
     pub outbound_proxy: Option<Url>,
     /// The key folder, which may have the cluster's authority.
     pub keys: Option<PathBuf>,

@@ -1,33 +1,123 @@
-//! The HTTP client for services that the node's own settings name: the ACME directory and identity providers.
+//! This node's use of [`roost_outbound`]: its callers, their warnings, and the JSON responses of vendors.
 
 use std::error::Error;
+use std::sync::Arc;
 use std::time::Duration;
 
-use reqwest::{Client, Proxy, Response};
+use reqwest::{RequestBuilder, StatusCode};
+use roost_api::Warning;
 use roost_config::quote::remote_error;
+use roost_outbound::{Client, Finding, Reach};
+use roost_protocol::ErrorBody;
+use roost_storage::limits::MAX_URL_BYTES;
+use serde_json::Value;
+use tokio::time::timeout;
 
-use crate::EdgeOptions;
-use crate::webhooks::call::public_client;
+use crate::errors::{bad_request, field};
+use crate::limits::{MAX_VENDOR_RESPONSE_BYTES, check_bytes};
+use crate::{EdgeOptions, Service};
 
-/// A client that uses `outbound_proxy`, if that is set, and gives each request this much time.
-pub(crate) fn client(options: &EdgeOptions, timeout: Duration) -> reqwest::Result<Client> {
-    let mut http = public_client().timeout(timeout);
-    if let Some(proxy) = &options.outbound_proxy {
-        http = http.proxy(Proxy::all(proxy.clone())?);
+/// How long no byte may move, for most callers.
+pub(crate) const STALL: Duration = Duration::from_secs(10);
+
+// The kinds of callers, as metrics and warnings name them.
+pub(crate) const WEBHOOK: &str = "webhook";
+pub(crate) const FILTER: &str = "filter";
+pub(crate) const PUSH: &str = "push";
+pub(crate) const WECHAT: &str = "wechat";
+pub(crate) const BUCKET: &str = "bucket";
+pub(crate) const TRACES: &str = "traces";
+pub(crate) const ACME: &str = "acme";
+pub(crate) const JWKS: &str = "jwks";
+
+/// Reviews each caller's health until the node stops.
+pub(crate) async fn follow(service: Arc<Service>) {
+    while timeout(Duration::from_secs(1), service.stopping()).await.is_err() {
+        for ((caller, name), monitor) in service.health.all() {
+            monitor.review(caller, &name);
+        }
     }
-    http.build()
 }
 
-/// Reads a response's body; `None` as soon as it has more than `most` bytes.
-pub(crate) async fn read(mut response: Response, most: usize) -> reqwest::Result<Option<Vec<u8>>> {
-    let mut body = Vec::new();
-    while let Some(piece) = response.chunk().await? {
-        if body.len() + piece.len() > most {
-            return Ok(None);
+/// A warning for each lasting failure. Certificates and key sets have their own, which say what is at stake.
+pub(crate) fn warnings(service: &Service) -> Vec<Warning> {
+    let mut all = Vec::new();
+    for ((caller, name), monitor) in service.health.all() {
+        let (who, unit) = match caller {
+            ACME | JWKS => continue,
+            PUSH => (format!("the push sender `{name}`"), "devices"),
+            WECHAT => (format!("the WeChat bridge `{name}`"), "followers or callbacks"),
+            WEBHOOK => (format!("the webhook `{name}`"), "requests"),
+            TRACES => ("the export of traces".to_owned(), "requests"),
+            _ => (format!("the {caller}"), "requests"),
+        };
+        for Finding { destination, problem, share: (failed, of), .. } in monitor.findings() {
+            let (code, what) = match problem.is_rejection && [PUSH, WECHAT].contains(&caller) {
+                true => ("rejected", format!("the credentials of `{name}` are rejected")),
+                false => ("failing", format!("{who} is failing")),
+            };
+            let place = if destination.is_empty() { destination } else { destination + ", " };
+            let message = format!("{what}: {problem} ({place}{failed} of {of} recent {unit})");
+            all.push(Warning::new(&format!("{caller}_{code}"), message, problem.remedy, false));
         }
-        body.extend_from_slice(&piece);
     }
-    Ok(Some(body))
+    all
+}
+
+/// Where webhooks and the filter may be.
+pub(crate) fn receivers(options: &EdgeOptions) -> Reach {
+    Reach::Within(options.webhook_networks.as_slice().into())
+}
+
+/// Where a vendor may be: on the internet, and perhaps where webhooks may.
+pub(crate) fn vendors(options: &EdgeOptions, allows_private: bool) -> Reach {
+    if allows_private {
+        Reach::PublicOr(options.webhook_networks.as_slice().into())
+    } else {
+        Reach::Public
+    }
+}
+
+/// Refuses a URL that an administrator may not have this node call.
+pub(crate) fn check_url(options: &EdgeOptions, name: &str, url: &str) -> Result<(), ErrorBody> {
+    let checked =
+        url.parse().or(Err("not a valid URL")).and_then(|url| receivers(options).check(&url));
+    field(name, checked.map_err(bad_request))
+}
+
+/// Checks a base URL that an administrator gave, and returns it without a final slash.
+pub(crate) fn base_url(options: &EdgeOptions, name: &str, url: &str) -> Result<String, ErrorBody> {
+    check_bytes(name, url.len(), MAX_URL_BYTES / 8)?;
+    check_url(options, name, url)?;
+    Ok(url.trim().trim_end_matches('/').to_owned())
+}
+
+/// A vendor's response.
+pub(crate) struct Answer {
+    pub(crate) status: StatusCode,
+    pub(crate) retry_after: Option<Duration>,
+    /// `null` if the body is not JSON.
+    pub(crate) json: Value,
+}
+
+/// Makes a request to a vendor.
+pub(crate) async fn ask(
+    http: &Client,
+    request: RequestBuilder,
+) -> Result<Answer, roost_outbound::Error> {
+    let mut response = http.send(request).await?;
+    // The status counts, also if the body breaks off.
+    let body = response.read(MAX_VENDOR_RESPONSE_BYTES).await.unwrap_or_default();
+    let json = serde_json::from_slice(&body).unwrap_or_default();
+    Ok(Answer { status: response.head.status(), retry_after: response.retry_after(), json })
+}
+
+/// Another service's name for an error, if it looks like one. Its free text is never shown: that may repeat a secret.
+pub(crate) fn error_code(value: &Value) -> &str {
+    let is_code = |code: &&str| {
+        code.len() <= 40 && code.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'_')
+    };
+    value.as_str().filter(is_code).unwrap_or_default()
 }
 
 /// An error with its root cause, which is the part that names a refused connection or an unknown certificate.

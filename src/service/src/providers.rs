@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use reqwest::Client;
 use roost_config::auth::{AuthError, Identity, Verifier};
 use roost_config::read_text;
+use roost_outbound::{Backoff, Client, Error, Monitor, Problem, Profile, Reach, Scope, get};
 use roost_protocol::limits::MAX_TOKEN_BYTES;
 use roost_protocol::{ErrorBody, ErrorCode};
 use tokio::sync::{Notify, watch};
@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::Service;
 use super::errors::error;
 use super::limits::MAX_JWKS_BYTES;
-use super::outbound::{self, with_cause};
+use super::outbound::{JWKS, STALL};
 use super::settings::active;
 
 /// Between two fetches.
@@ -25,10 +25,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(5 * 60);
 /// Whatever tokens name, a set is fetched once in this time on average, after a burst of [`BURST`] fetches.
 const PAUSE: Duration = Duration::from_secs(10);
 const BURST: u32 = 4;
-/// The pause after a first failed fetch. It doubles up to [`PAUSE`].
-const FIRST_RETRY: Duration = Duration::from_secs(1);
-/// Time for an answer.
-const PATIENCE: Duration = Duration::from_secs(10);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), PAUSE);
 /// How long a token waits for a fetch.
 const WAIT: Duration = Duration::from_secs(2);
 /// When a client should try again, in milliseconds.
@@ -89,15 +86,19 @@ impl Source {
         state.is_ok_and(|state| state.is_ok_and(|state| state.failure.is_none()))
     }
 
-    async fn follow(&self, verifier: &Verifier, http: &Client) {
+    async fn follow(&self, verifier: &Verifier, http: &Client, monitor: &Monitor) {
         // A leaky bucket: each fetch moves this on by a pause.
         let mut drained_at = Instant::now();
-        let mut retry = FIRST_RETRY;
+        let mut failures = 0;
         loop {
             let location = &self.location;
-            let found = look(http, location).await;
+            let mut least = Duration::ZERO;
+            let found = look(http, location, &mut least).await;
             let taken = found.and_then(|set| verifier.accept_set(location, &set));
             let failure = taken.err().map(|why| format!("{location} {why}"));
+            let problem =
+                |why| Problem::new(Scope::Service, why, "Check the provider and the network");
+            monitor.device(location, (), failure.as_ref().map(problem));
             let (has_failed, now) = (failure.is_some(), Instant::now());
             if !has_failed {
                 drained_at = drained_at.max(now) + PAUSE;
@@ -115,11 +116,11 @@ impl Source {
                 *state = State { fetches, loaded, failure, throttled: !throttle.is_zero() };
             });
             if has_failed {
-                sleep(retry).await;
-                retry = (retry * 2).min(PAUSE);
+                sleep(BACKOFF.pause(failures, least)).await;
+                failures += 1;
                 continue;
             }
-            retry = FIRST_RETRY;
+            failures = 0;
             if !throttle.is_zero() {
                 sleep_until(now + throttle).await;
                 self.state.send_modify(|state| state.throttled = false);
@@ -220,31 +221,37 @@ pub(crate) async fn follow(service: Arc<Service>) {
     if sources.is_empty() {
         return;
     }
-    let http = match outbound::client(&service.options, PATIENCE) {
+    let http = match Client::new(&service.network, Profile::vendor(Reach::Any, STALL)) {
         Ok(http) => http,
         Err(why) => {
             return tracing::error!(%why, "cannot create the HTTP client for identity providers");
         }
     };
-    let all = join_all(sources.iter().map(|source| source.follow(&service.auth.verifier, &http)));
+    let monitor = service.health.of(JWKS, "");
+    let all = join_all(
+        sources.iter().map(|source| source.follow(&service.auth.verifier, &http, &monitor)),
+    );
     tokio::select! {
         _ = all => {}
         () = service.stopping() => {}
     }
 }
 
-async fn look(http: &Client, source: &str) -> Result<String, String> {
+/// Reads a set. `pause` becomes what the provider asks for.
+async fn look(http: &Client, source: &str, pause: &mut Duration) -> Result<String, String> {
     if !is_address(source) {
         return read(Path::new(source));
     }
-    let unreached =
-        |why: reqwest::Error| format!("does not respond: {}", with_cause(&why.without_url()));
-    let answer = http.get(source).send().await.map_err(unreached)?;
-    if !answer.status().is_success() {
-        return Err(format!("returned {}", answer.status()));
+    let unreached = |why| match why {
+        Error::TooLong(most) => format!("is longer than {most} bytes"),
+        why => format!("does not respond: {why}"),
+    };
+    let mut answer = http.send(get(source)).await.map_err(unreached)?;
+    if !answer.head.status().is_success() {
+        *pause = answer.retry_after().unwrap_or_default();
+        return Err(format!("returned {}", answer.head.status()));
     }
-    let set = outbound::read(answer, MAX_JWKS_BYTES).await.map_err(unreached)?;
-    let set = set.ok_or_else(|| format!("is longer than {MAX_JWKS_BYTES} bytes"))?;
+    let set = answer.read(MAX_JWKS_BYTES).await.map_err(unreached)?.into();
     String::from_utf8(set).map_err(|_| "is not text".to_owned())
 }
 

@@ -45,22 +45,7 @@ pub fn all(service: &Service) -> Vec<Warning> {
             "Start the nodes that are down. Otherwise recall the messages that have those files";
         all.push(Warning::new("files_unavailable", message, action, true));
     }
-    let outlets = &service.metrics.outlets;
-    for (outlet, command, code) in
-        [(&outlets.push, "push", "push_rejected"), (&outlets.wechat, "wechat", "wechat_rejected")]
-    {
-        for (name, why) in outlet.rejected() {
-            let action = format!(
-                "Check them in the vendor's console, and run `roost {command} set {name}` again"
-            );
-            all.push(Warning::new(
-                code,
-                format!("the credentials of `{name}` are rejected: {why}"),
-                &action,
-                false,
-            ));
-        }
-    }
+    all.extend(crate::outbound::warnings(service));
     all.extend(crate::search::warning(service));
     let failures = service.providers.failures();
     if !failures.is_empty() {

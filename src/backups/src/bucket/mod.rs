@@ -27,11 +27,14 @@ use object_store::{
 use reqwest::Method;
 use roost_cluster::host;
 use roost_config::{duration, quote};
+use roost_outbound::Backoff;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::transport::{Connector, Transient, is_on};
 use super::limits::MAX_LISTING_PAGES;
 use super::sealed::create;
+
+pub use self::transport::reach_buckets;
 
 /// How long no byte may move, unless `AWS_TIMEOUT` says otherwise.
 const STALL: Duration = Duration::from_secs(30);
@@ -43,8 +46,7 @@ const PART_BYTES: u64 = 5 << 20;
 const MAX_PARTS: u64 = 10_000;
 /// Parts that are uploaded at a time.
 const PARALLEL: usize = 2;
-/// The pause between two attempts doubles from the first of these to the second.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 /// How long a process that is told to stop waits for the abort of its upload.
 pub const ABORT_GRACE: Duration = Duration::from_secs(10);
 
@@ -128,13 +130,14 @@ impl Bucket {
         let Failures { count, stalls, .. } = *failures;
         let is_hopeless = match why {
             _ if !self.has_answered.load(Ordering::Relaxed) => count >= 6 || stalls >= 2,
-            Transient::Status(_) => count >= 10,
+            Transient::Status(..) => count >= 10,
             _ => elapsed >= self.stall.saturating_mul(STALLS) && (count >= 8 || stalls >= 3),
         };
         if is_hopeless {
             bail!("{why} ({count} attempts)");
         }
-        sleep(PAUSE.0.saturating_mul(1 << (count - 1).min(16)).min(PAUSE.1)).await;
+        let least = if let Transient::Status(_, least) = why { least } else { Duration::ZERO };
+        sleep(BACKOFF.pause(count - 1, least)).await;
         Ok(())
     }
 

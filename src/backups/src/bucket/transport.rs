@@ -1,33 +1,30 @@
-//! The HTTP client under `object_store`. A request may take any time, but fails once no byte moves for the stall limit.
-//!
-//! The library's own limit covers a whole request, and its client does not report the progress of an upload.
+//! Puts the [shared client](roost_outbound) under `object_store`, whose own time limit covers a whole request.
 
-use std::future::poll_fn;
-use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use bytes::Bytes;
-use futures_util::{StreamExt as _, stream};
-use hyper::body::Body as _;
+use http_body_util::BodyExt as _;
 use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
-    ReqwestConnector,
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
+    HttpResponseBody, HttpService,
 };
 use object_store::{ClientConfigKey, ClientOptions};
+use parking_lot::Mutex;
 use reqwest::header::RANGE;
-use reqwest::{Certificate, Method, NoProxy, Proxy, StatusCode};
-use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use reqwest::{Certificate, ClientBuilder, Method, NoProxy, Proxy, StatusCode, redirect};
+use roost_outbound::{
+    Client, Error, Monitor, Network, Problem, Profile, Reach, Scope, is_temporary,
+};
 
 use crate::limits::MAX_BUCKET_RESPONSE_BYTES;
 
-/// An upload reports progress after each piece of this size.
-const PIECE_BYTES: usize = 16 * 1024;
-/// How often the limit for uploads may double.
-const MAX_DOUBLINGS: u32 = 4;
+static NETWORK: Mutex<Option<(Network, Arc<Monitor>)>> = Mutex::new(None);
+
+/// Says how buckets are reached, and who is told of failures. Like the `AWS_*` variables, it holds for the whole process.
+pub fn reach_buckets(network: Network, monitor: Arc<Monitor>) {
+    *NETWORK.lock() = Some((network, monitor));
+}
 
 /// A failure that another attempt may not have.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -36,8 +33,9 @@ pub(super) enum Transient {
     Connection(String),
     #[error("nothing was transferred for {}; AWS_TIMEOUT sets this limit", humantime::format_duration(*.0))]
     Stall(Duration),
+    /// With its `Retry-After`.
     #[error("the server answered {0}")]
-    Status(StatusCode),
+    Status(StatusCode, Duration),
 }
 
 impl Transient {
@@ -53,20 +51,6 @@ impl From<Transient> for HttpError {
     }
 }
 
-/// A response past its limit. The request is not repeated.
-#[derive(Debug, thiserror::Error)]
-#[error("the response is longer than the limit of {MAX_BUCKET_RESPONSE_BYTES} bytes")]
-struct TooLong;
-
-/// Adds a piece to a response's body, within the limit.
-fn append(body: &mut Vec<u8>, piece: &[u8]) -> Result<(), HttpError> {
-    if body.len() + piece.len() > MAX_BUCKET_RESPONSE_BYTES {
-        return Err(HttpError::new(HttpErrorKind::Unknown, TooLong));
-    }
-    body.extend_from_slice(piece);
-    Ok(())
-}
-
 /// Whether an option is on, as the library reads it.
 pub(super) fn is_on(options: &ClientOptions, key: ClientConfigKey) -> bool {
     let value = options.get_config_value(&key).unwrap_or_default().to_lowercase();
@@ -79,119 +63,86 @@ pub(super) struct Connector(pub(super) Duration);
 
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        let uploads = upload_client(options)
+        let (network, monitor) = NETWORK.lock().clone().unwrap_or_default();
+        let client = profile(options, self.0)
+            .map_err(|why| why.to_string())
+            .and_then(|profile| Client::new(&network, profile))
             .map_err(|why| object_store::Error::Generic { store: "S3", source: why.into() })?;
-        let others = ReqwestConnector::default().connect(options)?;
-        let doublings = AtomicU32::new(0);
-        Ok(HttpClient::new(Transport { uploads, others, limit: self.0, doublings }))
+        Ok(HttpClient::new(Transport { client, monitor }))
     }
 }
 
-fn upload_client(options: &ClientOptions) -> reqwest::Result<reqwest::Client> {
+fn profile(options: &ClientOptions, stall: Duration) -> reqwest::Result<Profile> {
+    use ClientConfigKey as Key;
     let option = |key| options.get_config_value(&key);
-    let mut builder = reqwest::Client::builder()
-        .http1_only()
-        .https_only(!is_on(options, ClientConfigKey::AllowHttp))
-        .danger_accept_invalid_certs(is_on(options, ClientConfigKey::AllowInvalidCertificates));
-    if let Some(url) = option(ClientConfigKey::ProxyUrl) {
-        let excludes = option(ClientConfigKey::ProxyExcludes);
-        let excludes = excludes.and_then(|excludes| NoProxy::from_string(&excludes));
-        builder = builder.proxy(Proxy::all(url)?.no_proxy(excludes));
-        if let Some(pem) = option(ClientConfigKey::ProxyCaCertificate) {
-            builder = builder.add_root_certificate(Certificate::from_pem(pem.as_bytes())?);
-        }
-    }
-    builder.build()
+    let excludes = option(Key::ProxyExcludes).and_then(|it| NoProxy::from_string(&it));
+    let proxy = option(Key::ProxyUrl).map(Proxy::all).transpose()?.map(|it| it.no_proxy(excludes));
+    let authority = option(Key::ProxyCaCertificate)
+        .map(|pem| Certificate::from_pem(pem.as_bytes()))
+        .transpose()?;
+    let connect = option(Key::ConnectTimeout).and_then(|it| humantime::parse_duration(&it).ok());
+    let [is_plain, is_unchecked] =
+        [Key::AllowHttp, Key::AllowInvalidCertificates].map(|key| is_on(options, key));
+    let is_set = |name| std::env::var_os(name).is_some_and(|it| !it.is_empty());
+    let mut variables =
+        "HTTPS_PROXY https_proxy HTTP_PROXY http_proxy ALL_PROXY all_proxy".split(' ');
+    let mut profile = Profile::own(Reach::Any, stall);
+    profile.has_system_proxy = proxy.is_some() || variables.any(is_set);
+    profile.adapt = Box::new(move |http| {
+        let http = proxy.iter().cloned().fold(http, ClientBuilder::proxy);
+        let http = authority.iter().cloned().fold(http, ClientBuilder::add_root_certificate);
+        http.http1_only()
+            .tls_built_in_webpki_certs(true)
+            .connect_timeout(connect.unwrap_or(stall))
+            .redirect(redirect::Policy::default())
+            .https_only(!is_plain)
+            .danger_accept_invalid_certs(is_unchecked)
+    });
+    Ok(profile)
 }
 
 #[derive(Debug)]
 struct Transport {
-    uploads: reqwest::Client,
-    others: HttpClient,
-    limit: Duration,
-    /// Bytes in the socket's buffer move unseen, which can look like a stall on a slow link: each one doubles the limit.
-    doublings: AtomicU32,
+    client: Client,
+    monitor: Arc<Monitor>,
 }
 
 #[async_trait]
 impl HttpService for Transport {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        match request.method() == Method::PUT && request.body().content_length() > 0 {
-            true => self.upload(request).await,
-            false => self.exchange(request).await,
-        }
-    }
-}
-
-impl Transport {
-    async fn upload(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let (head, mut body) = request.into_parts();
-        let mut pieces = Vec::new();
-        while let Some(frame) = poll_fn(|task| Pin::new(&mut body).poll_frame(task)).await {
-            let data = frame.map_err(Transient::connection)?.into_data().unwrap_or_default();
-            pieces.extend(data.chunks(PIECE_BYTES).map(|piece| data.slice_ref(piece)));
-        }
-        let moved = Arc::new(Notify::new());
-        let notify = Arc::clone(&moved);
-        let pieces = stream::iter(pieces).map(move |piece: Bytes| {
-            notify.notify_one();
-            Ok::<_, std::io::Error>(piece)
-        });
-        let request = self.uploads.put(head.uri.to_string()).headers(head.headers);
-        let mut sent = pin!(async {
-            let answer = request.body(reqwest::Body::wrap_stream(pieces)).send().await;
-            let mut answer = answer.map_err(Transient::connection)?;
-            let mut head = HttpResponse::new(Bytes::new().into());
-            (*head.status_mut(), *head.headers_mut()) = (answer.status(), answer.headers().clone());
-            let mut body = Vec::new();
-            while let Some(piece) = answer.chunk().await.map_err(Transient::connection)? {
-                append(&mut body, &piece)?;
-            }
-            judge(head, body.into())
-        });
-        let doublings = self.doublings.load(Ordering::Relaxed).min(MAX_DOUBLINGS);
-        let limit = self.limit.saturating_mul(1 << doublings);
-        loop {
-            tokio::select! {
-                answer = &mut sent => return answer,
-                () = moved.notified() => {}
-                () = sleep(limit) => {
-                    self.doublings.store(doublings + 1, Ordering::Relaxed);
-                    return Err(Transient::Stall(limit).into());
-                }
-            }
-        }
-    }
-
     /// Reads the whole answer, unless it is a download: the caller watches that one.
-    async fn exchange(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let stall = |_| Transient::Stall(self.limit);
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let failed = |why: Error| {
+            self.monitor.request("", Some(why.clone().into()));
+            match why {
+                Error::Stall(limit) => Transient::Stall(limit).into(),
+                Error::Connection(why) => Transient::Connection(why).into(),
+                why => HttpError::new(HttpErrorKind::Unknown, why),
+            }
+        };
         let is_download = request.headers().contains_key(RANGE);
-        let answer = timeout(self.limit, self.others.execute(request)).await.map_err(stall)?;
-        let answer = answer.map_err(Transient::connection)?;
-        if is_download && answer.status().is_success() {
-            return Ok(answer);
+        let may_be_refused =
+            is_download || [Method::HEAD, Method::DELETE].contains(request.method());
+        let mut answer = self.client.forward(request).await.map_err(failed)?;
+        let status = answer.head.status();
+        let has_failed = is_temporary(status) || !status.is_success() && !may_be_refused;
+        let why = Transient::Status(status, answer.retry_after().unwrap_or_default());
+        self.monitor.request(
+            "",
+            has_failed.then(|| Problem::of_status(Scope::Service, why.to_string(), status)),
+        );
+        if is_download && status.is_success() {
+            return Ok(hyper::Response::from(answer.head).map(|body| {
+                HttpResponseBody::new(body.map_err(|why| Transient::connection(why).into()))
+            }));
         }
-        let (head, body) = answer.into_parts();
-        let (mut pieces, mut body) = (body.bytes_stream(), Vec::new());
-        while let Some(piece) = timeout(self.limit, pieces.next()).await.map_err(stall)? {
-            append(&mut body, &piece.map_err(Transient::connection)?)?;
+        let body = answer.read(MAX_BUCKET_RESPONSE_BYTES).await.map_err(failed)?;
+        let names = |code| String::from_utf8_lossy(&body).contains(code);
+        if is_temporary(status)
+            || status == StatusCode::BAD_REQUEST
+                && (names("RequestTimeout") || names("IncompleteBody"))
+        {
+            return Err(why.into());
         }
-        judge(HttpResponse::from_parts(head, Bytes::new().into()), body.into())
+        Ok(hyper::Response::from(answer.head).map(|_| body.into()))
     }
-}
-
-fn judge(head: HttpResponse, body: Bytes) -> Result<HttpResponse, HttpError> {
-    let status = head.status();
-    let is_cut = || {
-        let body = String::from_utf8_lossy(&body);
-        ["RequestTimeout", "IncompleteBody"].iter().any(|code| body.contains(code))
-    };
-    if status.is_server_error()
-        || [StatusCode::TOO_MANY_REQUESTS, StatusCode::REQUEST_TIMEOUT].contains(&status)
-        || status == StatusCode::BAD_REQUEST && is_cut()
-    {
-        return Err(Transient::Status(status).into());
-    }
-    Ok(head.map(|_| body.into()))
 }

@@ -109,8 +109,12 @@ impl Visit {
                 .with_status(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE)
                 .into_response());
         }
-        let at_door = AT_THE_DOOR.contains(&request.uri().path());
-        let seated = self.seat(if at_door { Duration::ZERO } else { PLACE_PATIENCE }).await;
+        let seated = self.seat(Duration::ZERO).await;
+        // WeChat does not repeat a callback that is turned away.
+        let at_door = !seated
+            && (AT_THE_DOOR.contains(&request.uri().path())
+                || super::wechat::is_signed(&self.context, request.uri()));
+        let seated = seated || !at_door && self.seat(PLACE_PATIENCE).await;
         let mut response = if seated || at_door {
             self.routes.call(request).await?
         } else {

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use axum::body::to_bytes;
-use axum::extract::{Request, State};
+use axum::extract::{Query, Request, State};
+use axum::http::Uri;
 use axum::http::header::X_CONTENT_TYPE_OPTIONS;
 use axum::response::{IntoResponse as _, Response};
 use roost_api::wechat::{
@@ -71,6 +72,14 @@ pub(super) fn routes() -> Vec<Route> {
     group("wechat", routes)
 }
 
+/// Whether a request is to a bridge's callback URL, with WeChat's signature.
+pub(super) fn is_signed(context: &Context, uri: &Uri) -> bool {
+    let name = uri.path().strip_prefix(ACCOUNTS_PATH).and_then(|rest| rest.strip_prefix('/'));
+    name.is_some_and(|name| {
+        Query::try_from_uri(uri).is_ok_and(|Query(query)| context.is_from_wechat(name, &query))
+    })
+}
+
 async fn echo(
     State(context): State<Arc<Context>>,
     Path(name): Path<String>,
@@ -89,10 +98,11 @@ async fn receive(
 ) -> Result<Response, ApiError> {
     // A client whose body ends early does not hear this.
     let body = to_bytes(request.into_body(), MAX_WECHAT_CALLBACK_BYTES).await.map_err(|_| {
-        ApiError::new(
-            ErrorCode::TooLarge,
-            format!("the callback is longer than {MAX_WECHAT_CALLBACK_BYTES} bytes"),
-        )
+        let why = format!("the callback is longer than {MAX_WECHAT_CALLBACK_BYTES} bytes");
+        if context.is_from_wechat(&name, &query) {
+            context.report_lost_callback(&name, &format!("{why}, or incomplete"));
+        }
+        ApiError::new(ErrorCode::TooLarge, why)
     })?;
     context.receive_wechat(&name, &query, &body).await?;
     Ok(().into_response())

@@ -4,20 +4,19 @@ use std::collections::BTreeSet;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use http::header::RETRY_AFTER;
-use http::{HeaderMap, Request, Response};
+use http::{Request, Response};
 use instant_acme::{
     Account, AuthorizationStatus, BodyWrapper, BytesResponse, ChallengeStatus, ChallengeType,
     HttpClient, Identifier, NewAccount, NewOrder, Order, OrderStatus, Problem,
 };
 use parking_lot::Mutex;
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
-use reqwest::Client;
+use roost_outbound::{Client, Profile, Reach};
 use rustls::crypto::ring;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -34,10 +33,10 @@ use super::{
 use crate::limits::MAX_ACME_RESPONSE_BYTES;
 use crate::outbound::with_cause;
 use crate::tls::Certificates;
-use crate::{EdgeOptions, Service, outbound};
+use crate::{EdgeOptions, Service};
 
-/// Time for one call of the authority.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// How long no byte may move.
+const STALL: Duration = Duration::from_secs(30);
 /// How long one attempt waits for the authority to validate and issue.
 const ATTEMPT: Duration = Duration::from_secs(120);
 /// The shortest pause between two looks at an order.
@@ -96,7 +95,7 @@ pub(super) struct Attempt<'a> {
 impl<'a> Attempt<'a> {
     /// Gets a certificate, and gives it to all nodes.
     pub(super) async fn run(service: &'a Service, shown: &'a Certificates) -> Result<(), Failure> {
-        let http = outbound::client(&service.options, PATIENCE)?;
+        let http = Arc::new(Client::new(&service.network, Profile::vendor(Reach::Any, STALL))?);
         let attempt = Self { service, shown, caller: Caller { http, retry_after: Arc::default() } };
         let outcome = attempt.obtain().await;
         if let Err(why) = &outcome {
@@ -352,7 +351,7 @@ fn is_gone(problem: &Problem) -> bool {
 /// The HTTP client that everything here uses.
 #[derive(Clone)]
 struct Caller {
-    http: Client,
+    http: Arc<Client>,
     /// The `Retry-After` of the last response.
     retry_after: Arc<Mutex<Option<Duration>>>,
 }
@@ -364,57 +363,31 @@ impl HttpClient for Caller {
     ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, instant_acme::Error>> + Send>> {
         let caller = self.clone();
         Box::pin(async move {
-            let other = |why: reqwest::Error| instant_acme::Error::Other(why.into());
-            let request = request.map(reqwest::Body::wrap);
-            let request = reqwest::Request::try_from(request).map_err(other)?;
-            let response = caller.http.execute(request).await.map_err(other)?;
-            *caller.retry_after.lock() = retry_after(response.headers(), SystemTime::now());
-            let status = response.status();
+            let other = |why: roost_outbound::Error| instant_acme::Error::Other(why.into());
+            let mut response = caller.http.forward(request).await.map_err(other)?;
+            *caller.retry_after.lock() = response.retry_after().filter(|it| !it.is_zero());
+            let status = response.head.status();
             // Only the authority's own errors are JSON; a proxy's page would be reported as bad syntax.
             let is_json = response
+                .head
                 .headers()
                 .get("content-type")
                 .is_some_and(|kind| kind.to_str().is_ok_and(|kind| kind.contains("json")));
             if (status.is_client_error() || status.is_server_error()) && !is_json {
-                let message = format!("{} answers {status}", response.url());
+                let message = format!("{} answers {status}", response.head.url());
                 return Err(instant_acme::Error::Other(message.into()));
             }
-            let mut head = Response::new(());
-            (*head.status_mut(), *head.headers_mut()) = (status, response.headers().clone());
-            let body = outbound::read(response, MAX_ACME_RESPONSE_BYTES).await.map_err(other)?;
-            let body = body.ok_or_else(|| {
-                let message =
-                    format!("the response is longer than {MAX_ACME_RESPONSE_BYTES} bytes");
-                instant_acme::Error::Other(message.into())
-            })?;
-            Ok(BytesResponse::from(head.map(|()| reqwest::Body::from(body))))
+            let body = response.read(MAX_ACME_RESPONSE_BYTES).await.map_err(other)?;
+            Ok(BytesResponse::from(
+                Response::from(response.head).map(|_| reqwest::Body::from(body)),
+            ))
         })
     }
-}
-
-/// The header's value, which is seconds or a date (RFC 9110, section 10.2.3).
-fn retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
-    let value = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
-    let date = || httpdate::parse_http_date(value).ok()?.duration_since(now).ok();
-    value.parse().map(Duration::from_secs).ok().or_else(date)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn retry_after_is_seconds_or_a_date() {
-        let now = SystemTime::UNIX_EPOCH + Duration::from_secs(60);
-        let seconds = |value: &str| {
-            let headers = HeaderMap::from_iter([(RETRY_AFTER, value.parse().unwrap())]);
-            retry_after(&headers, now).map(|pause| pause.as_secs())
-        };
-        assert_eq!(seconds("3600"), Some(3_600));
-        assert_eq!(seconds("Thu, 01 Jan 1970 00:03:00 GMT"), Some(120));
-        assert_eq!(seconds("Thu, 01 Jan 1970 00:00:30 GMT"), None);
-        assert_eq!(seconds("soon"), None);
-    }
 
     #[tokio::test]
     async fn an_endless_response_fails_the_request() {
@@ -428,7 +401,8 @@ mod tests {
             stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
             while stream.write_all(&[b' '; 16 * 1024]).await.is_ok() {}
         });
-        let http = Client::builder().no_proxy().build().unwrap();
+        let http =
+            Arc::new(Client::new(&Default::default(), Profile::vendor(Reach::Any, STALL)).unwrap());
         let caller = Caller { http, retry_after: Arc::default() };
         let why =
             caller.request(request.body(BodyWrapper::default()).unwrap()).await.err().unwrap();

@@ -107,6 +107,7 @@ impl Service {
         // Off the async threads: this reads files.
         let text = host::apart(move || {
             self.metrics.certificate.refresh(&self);
+            self.metrics.outlets.refresh(&self.health);
             self.metrics.files(&self.cluster, self.transfers.taken());
             self.metrics.search.refresh(&self.hub.search_index().status());
             self.metrics.exposition(&self.cluster, self.hub.devices())

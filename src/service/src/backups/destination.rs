@@ -21,6 +21,8 @@ pub(crate) async fn admit(service: &Service, old: &Schedule, new: &Schedule) -> 
         let place = Place::parse(to)?;
         // A slow destination may work all the same; the first backup will tell.
         if starts && let Ok(Err(why)) = timeout(PATIENCE, place.probe()).await {
+            // The administrator is told, and this destination is not used.
+            service.health.of(crate::outbound::BUCKET, "").reset();
             let hint = match why.downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
                 Some(std::io::ErrorKind::ReadOnlyFilesystem) => {
                     "; under systemd, add the directory to the unit's ReadWritePaths"

@@ -19,6 +19,7 @@ use tokio::time::Instant;
 
 use self::round::Round;
 use crate::Service;
+use crate::outbound::BUCKET;
 use crate::settings::{keep, next_look, read};
 
 /// How often a node checks whether it leads, and whether something is due.
@@ -42,6 +43,7 @@ async fn run(service: &Arc<Service>) {
         // A changed schedule is tried at once: the change may be the fix.
         if scheduler.as_ref().map(|scheduler| &scheduler.schedule) != schedule.as_ref() {
             scheduler = schedule.and_then(Scheduler::new);
+            service.health.of(BUCKET, "").reset();
             if scheduler.as_ref().is_none_or(|it| it.schedule.log_ms.is_none()) {
                 service.cluster.keep_for_backup(None);
             }

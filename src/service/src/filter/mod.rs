@@ -9,12 +9,13 @@ pub(crate) mod question;
 mod admin;
 
 use std::collections::BTreeSet;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_api::filter::{FilterKind as Kind, Otherwise};
 use roost_config::quote::{remote_error, truncate};
+use roost_outbound::{Monitor, Problem, Scope};
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES};
 use roost_storage::model::{ConversationId, Message, SettingId, UserId};
@@ -30,7 +31,7 @@ use crate::errors::error;
 use crate::limits::{MAX_FILTER_REASON_BYTES, check_bytes, check_text};
 use crate::messages::message_body;
 use crate::settings::active::{self, Active};
-use crate::webhooks::call::{Call, Caller, Outcome};
+use crate::webhooks::call::{Call, Caller};
 
 /// Failures in a row after which nobody waits for the filter any more.
 const FAILURES: u32 = 5;
@@ -106,13 +107,7 @@ pub(crate) struct Filter {
     caller: OnceLock<Caller>,
     standing: Mutex<CallStatus>,
     calls: Semaphore,
-}
-
-impl Default for Filter {
-    fn default() -> Self {
-        let (caller, standing) = Default::default();
-        Self { caller, standing, calls: Semaphore::new(MAX_CALLS) }
-    }
+    monitor: Arc<Monitor>,
 }
 
 /// Who wants to send or edit.
@@ -138,6 +133,11 @@ pub(crate) struct Rewrite {
 }
 
 impl Filter {
+    pub(crate) fn new(monitor: Arc<Monitor>) -> Self {
+        let (caller, standing) = Default::default();
+        Self { caller, standing, calls: Semaphore::new(MAX_CALLS), monitor }
+    }
+
     /// Says once how the filter is called.
     pub(crate) fn call_with(&self, caller: Caller) {
         self.caller.get_or_init(|| caller);
@@ -146,6 +146,7 @@ impl Filter {
     /// Forgets how calls went: the filter has changed.
     pub(crate) fn reset(&self) {
         *self.standing.lock() = CallStatus::default();
+        self.monitor.reset();
     }
 
     /// How this node's calls of the filter went.
@@ -165,7 +166,13 @@ impl Filter {
         };
         self.standing.lock().admit()?;
         let found = call(settings, caller, question).await;
-        let found = found.and_then(|answer| read(kind, question, &answer));
+        let invalid = |why| Problem::new(Scope::Request, why, "Correct the filter's response");
+        let found = found.and_then(|answer| read(kind, question, &answer).map_err(invalid));
+        // Nothing repeats a question, so one failure says little.
+        let problem =
+            found.as_ref().err().map(|it| Problem::new(Scope::Device, &it.why, it.remedy));
+        self.monitor.request("", problem);
+        let found = found.map_err(|problem| problem.why);
         self.standing.lock().heard(found.as_ref().err());
         found
     }
@@ -243,15 +250,17 @@ async fn consult(
     result
 }
 
-async fn call(settings: &Settings, caller: &Caller, question: &Value) -> Result<Vec<u8>, String> {
+async fn call(settings: &Settings, caller: &Caller, question: &Value) -> Result<Vec<u8>, Problem> {
     let id = format!("flt_{:032x}", rand::random::<u128>());
     let Settings { url, secrets, timeout_ms, .. } = settings;
     let call = Call { url, secrets, id: &id, body: question.to_string(), is_asked: true };
-    match timeout(Duration::from_millis(*timeout_ms), caller.call(call)).await {
-        Ok(Outcome::Taken { answer }) => Ok(answer),
-        Ok(Outcome::Gone) => Err("the endpoint returned 410 Gone".to_owned()),
-        Ok(Outcome::Failed(why)) => Err(why),
-        Err(_) => Err(format!("no response within {timeout_ms} ms")),
+    match timeout(Duration::from_millis(*timeout_ms), caller.attempt(call)).await {
+        Ok(answer) => answer.map_err(|why| why.problem()),
+        Err(_) => Err(Problem::new(
+            Scope::Request,
+            format!("no response within {timeout_ms} ms"),
+            "Check that the filter runs, or raise its timeout",
+        )),
     }
 }
 

@@ -92,9 +92,9 @@ impl Service {
             (self.reads.queue_bounds(&UserId::feed())?.tail, &self.metrics.outlets.push);
         let mut all = Vec::new();
         for (name, (_, hook)) in senders::all(self) {
-            let (settings, health) = (senders::stored(self, &name)?, outlet.health(&name));
-            let (settings, count) =
-                (settings.as_ref(), |outcome| outlet.outcomes.get(&name, outcome));
+            let (settings, health) =
+                (senders::stored(self, &name)?, self.health.get(crate::outbound::PUSH, &name));
+            let (settings, count) = (settings.as_ref(), |outcome| outlet.get(&name, outcome));
             all.push(Sender {
                 kind: settings.map(Settings::kind),
                 context: settings.is_some_and(|it| it.context),
@@ -106,13 +106,13 @@ impl Service {
                     .unwrap_or_default(),
                 paused: hook.settings.paused,
                 lag: tail.saturating_sub(hook.next),
-                waiting: health.waiting,
+                waiting: self.metrics.outlets.waiting(&name).get(),
                 delivered: count("delivered"),
                 failed: count("failed"),
                 dropped: count("dropped"),
                 removed: count("removed"),
-                credentials_rejected: health.rejected.is_some(),
-                last_error: health.last_error,
+                credentials_rejected: health.is_rejected(),
+                last_error: health.last_error.lock().clone(),
                 name,
             });
         }
@@ -173,8 +173,7 @@ impl Service {
     }
 
     fn transport(&self, settings: Settings) -> Result<Transport, ErrorBody> {
-        Transport::new(&self.options, settings.credentials)
-            .map_err(|why| error(ErrorCode::Internal, why))
+        Transport::new(self, settings.credentials).map_err(|why| error(ErrorCode::Internal, why))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The way of spans to the collector: OTLP over HTTP, in batches, from a thread of the SDK's. Its queue is bounded, so a
 //! collector that is slow or gone costs spans and nothing else.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -10,22 +10,34 @@ use opentelemetry_http::{Bytes, HttpClient, HttpError, Request, Response};
 use opentelemetry_otlp::{Protocol, SpanExporter, WithExportConfig as _, WithHttpConfig as _};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::{Sampler, SdkTracerProvider};
+use parking_lot::Mutex;
+use roost_outbound::{Backoff, Client, Health, Monitor, Network, Problem, Profile, Reach, Scope};
 use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep_until};
 use url::Url;
 
-use crate::webhooks::call::public_client;
+use crate::outbound::{STALL, TRACES};
 
-/// Time for the collector to take a batch.
-const PATIENCE: Duration = Duration::from_secs(10);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(10));
 
 /// What sends the spans of this node there.
-pub(super) fn provider(url: &Url, node: u64) -> Result<SdkTracerProvider, String> {
-    let http = public_client().timeout(PATIENCE).build().map_err(|why| why.to_string())?;
+pub(super) fn provider(
+    url: &Url,
+    node: u64,
+    network: &Network,
+    health: &Health,
+) -> Result<SdkTracerProvider, String> {
+    let collector = Collector {
+        http: Arc::new(Client::new(network, Profile::own(Reach::Any, STALL))?),
+        runtime: Handle::current(),
+        monitor: health.of(TRACES, ""),
+        pause: Mutex::new((0, Instant::now())),
+    };
     let exporter = SpanExporter::builder()
         .with_http()
         .with_protocol(Protocol::HttpBinary)
         .with_endpoint(url.as_str())
-        .with_http_client(Collector { http, runtime: Handle::current(), fails: false.into() })
+        .with_http_client(collector)
         .build()
         .map_err(|why| why.to_string())?;
     let name = std::env::var("OTEL_SERVICE_NAME").ok().filter(|name| !name.is_empty());
@@ -41,30 +53,41 @@ pub(super) fn provider(url: &Url, node: u64) -> Result<SdkTracerProvider, String
         .build())
 }
 
-/// Calls the collector on the node's runtime, and says in the log when that begins to fail and works again.
+/// Calls the collector on the node's runtime.
 #[derive(Debug)]
 struct Collector {
-    http: reqwest::Client,
+    http: Arc<Client>,
     runtime: Handle,
-    fails: AtomicBool,
+    monitor: Arc<Monitor>,
+    /// The failures in a row, and when the next request may be made.
+    pause: Mutex<(u32, Instant)>,
 }
 
 #[async_trait]
 impl HttpClient for Collector {
     async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
-        let (http, request) = (self.http.clone(), request.try_into()?);
-        let call = self.runtime.spawn(async move { http.execute(request).await });
-        let answer = call.await?.map_err(|why| anyhow::Error::new(why.without_url()));
-        let failure = match &answer {
-            Ok(answer) if answer.status().is_success() => None,
-            Ok(answer) => Some(format!("the collector returned {}", answer.status())),
-            Err(why) => Some(why.root_cause().to_string()),
+        let (http, (failures, at)) = (Arc::clone(&self.http), *self.pause.lock());
+        let call = self.runtime.spawn(async move {
+            sleep_until(at).await;
+            http.forward(request.map(reqwest::Body::from)).await
+        });
+        let answer = call.await?;
+        let problem = match answer.as_ref().map(|it| it.head.status()) {
+            Ok(status) if status.is_success() => None,
+            Ok(status) => Some(Problem::of_status(
+                Scope::Request,
+                format!("the collector returned {status}"),
+                status,
+            )),
+            Err(why) => Some(why.clone().into()),
         };
-        match (self.fails.swap(failure.is_some(), Ordering::Relaxed), failure) {
-            (false, Some(why)) => tracing::warn!("cannot export traces to otlp_endpoint: {why}"),
-            (true, None) => tracing::info!("exporting traces to otlp_endpoint again"),
-            _ => {}
+        if let (0, Some(why)) = (failures, &problem) {
+            tracing::warn!("cannot export traces to otlp_endpoint: {why}");
         }
-        Ok(Response::from(answer?).map(|_| Bytes::new()))
+        let least = answer.as_ref().ok().and_then(|it| it.retry_after()).unwrap_or_default();
+        let paused = (failures + 1, Instant::now() + BACKOFF.pause(failures, least));
+        *self.pause.lock() = if problem.is_some() { paused } else { (0, at) };
+        self.monitor.request("", problem);
+        Ok(Response::from(answer?.head).map(|_| Bytes::new()))
     }
 }

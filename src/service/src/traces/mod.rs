@@ -17,6 +17,7 @@ use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider};
 use parking_lot::Mutex;
 use roost_cluster::{Cluster, Step, Traced, TracedStep, host};
 use roost_config::Otlp;
+use roost_outbound::{Health, Network};
 use tokio::time::Instant;
 
 use crate::policies::rates::Pace;
@@ -36,8 +37,13 @@ pub struct Traces {
 
 impl Traces {
     /// Begins to send traces.
-    pub(crate) fn start(otlp: &Otlp, cluster: &Cluster) -> Result<Self, String> {
-        let provider = export::provider(&otlp.url, cluster.node_id())?;
+    pub(crate) fn start(
+        otlp: &Otlp,
+        cluster: &Cluster,
+        network: &Network,
+        health: &Health,
+    ) -> Result<Self, String> {
+        let provider = export::provider(&otlp.url, cluster.node_id(), network, health)?;
         let tracer = provider.tracer("roost");
         let of_steps = tracer.clone();
         cluster.report_steps(Box::new(move |step| report(&of_steps, &step)));

@@ -14,7 +14,7 @@ use roost_storage::store::MetadataKey;
 use roost_storage::version;
 
 use super::FeedPosition;
-use super::delivery::{Networks, check, lag, new_secret};
+use super::delivery::{lag, new_secret};
 use super::feed::check_kinds;
 use super::receiver::{Options, drops};
 use crate::convert::user_id;
@@ -178,8 +178,7 @@ impl Service {
 /// Refuses a URL that this node may not call.
 pub(crate) fn validate_url(service: &Service, url: &str) -> Result<(), ErrorBody> {
     check_bytes("url", url.len(), MAX_URL_BYTES)?;
-    let networks = Networks::new(&service.options.webhook_networks);
-    field("url", check(url, &networks).map_err(bad_request)).map(drop)
+    crate::outbound::check_url(&service.options, "url", url)
 }
 
 /// Makes `new` the newest of these secrets.

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_cluster::{Committed, SubmitError, host};
+use roost_outbound::Backoff;
 use roost_storage::command::{Command, Condition, Rejection, Reply};
 use roost_storage::feed::{FeedStatus, FullAnswer, Webhook, WebhookSettings};
 use roost_storage::limits::MAX_ANSWERS;
@@ -30,10 +31,11 @@ use crate::bots::chain::Chains;
 use crate::bots::replies::{self, Answered};
 use crate::notifications::badges::Badges;
 use crate::notifications::{backlog, notify, push, senders};
+use crate::outbound::WEBHOOK;
 use crate::requests::submit;
 use crate::settings::change::guarded;
 
-pub(crate) use super::call::{Caller, Networks, check, new_secret};
+pub(crate) use super::call::{Caller, new_secret};
 
 /// Most events of one call.
 const BATCH: usize = 100;
@@ -45,8 +47,7 @@ const CALLS_TO_GROW: u32 = 32;
 const LOOK: Duration = Duration::from_millis(500);
 /// Between two attempts to submit a bot's replies.
 const REPLY_PAUSE: Duration = Duration::from_millis(100);
-/// Waits after a call that failed: the first, and the longest.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5 * 60));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(5 * 60));
 
 /// How calls of a webhook went at this node, since it leads.
 #[derive(Debug, Clone, Default)]
@@ -106,13 +107,13 @@ pub(crate) async fn run(service: Arc<Service>, caller: Caller) {
 
 /// Calls one webhook as long as it is there and this node leads.
 async fn serve(service: Arc<Service>, caller: Caller, id: WebhookId) {
-    let (mut backoff, mut memory) = (PAUSES.0, Memory::default());
+    let (mut failures, mut memory) = (0, Memory::default());
     while let Some((hook, status)) = current(&service, &id) {
         let mut grown = service.hub.queue_grew(&hook.settings.queue());
         let source = Source::of(&id, &hook, status, service.version());
         let to = Receiver { service: &service, caller: &caller, id: &id, settings: &hook.settings };
         match (Turn { to, hook: &hook, source, memory: &mut memory }).take().await {
-            Ok(Step::Done) => backoff = PAUSES.0,
+            Ok(Step::Done) => failures = 0,
             Ok(Step::Nothing) => drop(timeout(LOOK, grown.changed()).await),
             Err(Failure::Gone) => {
                 pause(&service, &id, hook).await;
@@ -120,8 +121,8 @@ async fn serve(service: Arc<Service>, caller: Caller, id: WebhookId) {
             }
             Err(why) => {
                 let delay = match why {
-                    Failure::Other { retry_after, .. } => backoff.max(retry_after),
-                    _ => backoff,
+                    Failure::Other { retry_after, .. } => BACKOFF.pause(failures, retry_after),
+                    _ => BACKOFF.pause(failures, Duration::ZERO),
                 };
                 let next_try_ms = service.cluster.unix_ms()
                     + u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
@@ -132,10 +133,11 @@ async fn serve(service: Arc<Service>, caller: Caller, id: WebhookId) {
                     standing.next_try_ms = Some(next_try_ms);
                 });
                 wait(&service, &id, delay).await;
-                backoff = (backoff * 2).min(PAUSES.1);
+                failures += 1;
             }
         }
     }
+    service.health.forget(WEBHOOK, id.as_str());
 }
 
 /// What came of one step that did not fail.

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::call::{Call, Caller, Failure};
+use crate::outbound::WEBHOOK;
 use crate::{Service, settings};
 
 /// A webhook's settings that are kept as a note.
@@ -68,6 +69,8 @@ impl Receiver<'_> {
         let body = json!({ "webhook": id, "events": events, "missed": missed }).to_string();
         let call = Call { url, secrets, id: name, body, is_asked: user.is_some() };
         let answer = caller.attempt(call).await;
+        let failure = answer.as_ref().err().filter(|why| matches!(why, Failure::Other { .. }));
+        service.health.of(WEBHOOK, id.as_str()).request("", failure.map(Failure::problem));
         if matches!(answer, Ok(_) | Err(Failure::LongAnswer)) {
             service.metrics.webhook_called(id, "taken");
             service.webhooks.note(id, |status| {

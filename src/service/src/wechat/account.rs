@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::envelope;
 use crate::convert::user_id;
 use crate::errors::{bad_request, error, field};
-use crate::{EdgeOptions, Service, settings, vendor};
+use crate::{EdgeOptions, Service, outbound, settings};
 
 /// What the names of these settings begin with.
 const SETTING: &str = "wechat/";
@@ -31,6 +31,9 @@ pub(crate) struct Account {
     pub(super) secret: String,
     pub(super) token: String,
     pub(super) aes_key: Option<String>,
+    /// The key before the last change, which WeChat may still use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) previous_key: Option<String>,
     pub(crate) allow_plain: bool,
     /// Another base URL than WeChat's.
     pub(super) url: Option<String>,
@@ -75,11 +78,12 @@ impl Account {
             secret: word("secret", &wanted.secret, 1, 64)?,
             token: word("token", &wanted.token, 3, 32)?,
             aes_key: aes_key.map(str::to_owned),
+            previous_key: None,
             allow_plain: wanted.allow_plain,
             url: wanted
                 .url
                 .as_deref()
-                .map(|url| vendor::base_url(options, "url", url))
+                .map(|url| outbound::base_url(options, "url", url))
                 .transpose()?,
             paused: None,
         })

@@ -26,8 +26,7 @@ impl Service {
         check_name(&name)?;
         let (account, mut unchecked) = (Account::new(&self.options, &name, &request)?, None);
         if !request.skip_check {
-            let api =
-                Api::new(&self.options, &account).map_err(|why| error(ErrorCode::Internal, why))?;
+            let api = Api::new(self, &account).map_err(|why| error(ErrorCode::Internal, why))?;
             if let Err(why) = api.access_token(None).await {
                 if let Some(field) = why.wrong_field() {
                     return Err(bad_request(format!("`{field}`: {why}")));
@@ -40,6 +39,11 @@ impl Service {
             // Before the others are read, so that none can be added unseen.
             let version = self.cluster.store().settings_version().unwrap_or(0);
             let mut others = self.reads.look(Account::all)?;
+            let known = others.iter().find(|it| it.name == name && it.app_id == account.app_id);
+            let previous_key = known.and_then(|it| {
+                if it.aes_key == account.aes_key { &it.previous_key } else { &it.aes_key }.clone()
+            });
+            let account = Account { previous_key, ..account.clone() };
             others.retain(|other| other.name != name);
             if others.len() >= MAX_WECHAT_ACCOUNTS {
                 return Err(error(
@@ -98,7 +102,7 @@ impl Service {
         let (callbacks, replies) = (&self.metrics.outlets.callbacks, &self.metrics.outlets.wechat);
         let accounts = self.reads.view(Account::all).await?.into_iter().map(|account| {
             let Account { name, user, app_id, allow_plain, paused, .. } = account;
-            let health = replies.health(&name);
+            let health = self.health.get(crate::outbound::WECHAT, &name);
             WeChatAccount {
                 user: user.to_string(),
                 app_id,
@@ -106,11 +110,11 @@ impl Service {
                 paused,
                 received: callbacks.get(&name, "stored"),
                 uncommitted: callbacks.get(&name, "uncommitted"),
-                delivered: replies.outcomes.get(&name, "delivered"),
-                failed: replies.outcomes.get(&name, "failed"),
-                dropped: replies.outcomes.get(&name, "dropped"),
-                credentials_rejected: health.rejected.is_some(),
-                last_error: health.last_error,
+                delivered: replies.get(&name, "delivered"),
+                failed: replies.get(&name, "failed"),
+                dropped: replies.get(&name, "dropped"),
+                credentials_rejected: health.is_rejected(),
+                last_error: health.last_error.lock().clone(),
                 name,
             }
         });

@@ -3,6 +3,7 @@
 //! A retry may reach any node, also after the follower was bound to another user. So the message is sent in the command
 //! that records the callback in the follower's link, on the condition that the link is the one that was read.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use roost_api::wechat::WeChatQuery;
 use roost_cluster::{SubmitError, host};
+use roost_outbound::{Problem, Scope};
 use roost_protocol::current::{FileRef, SendMessage, Target};
 use roost_protocol::{ErrorBody, ErrorCode, build};
 use roost_storage::command::{
@@ -17,6 +19,7 @@ use roost_storage::command::{
 };
 use roost_storage::feed::FullAnswer;
 use roost_storage::model::{DeviceId, FileId, UserId};
+use roost_storage::version;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::oneshot;
@@ -25,10 +28,12 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::account::Account;
 use super::fields::Fields;
 use super::follower::{Follower, Occasion};
+use super::media::Source;
 use super::{compose, envelope};
 use crate::Service;
 use crate::errors::{bad_request, error, submit_error};
 use crate::messages::send::validate;
+use crate::outbound::WECHAT;
 use crate::requests::caller::Caller;
 use crate::settings::active::{self, Active};
 
@@ -39,8 +44,11 @@ const RETRIED_AFTER: Duration = Duration::from_millis(5_500);
 /// How long a callback that the cluster turns away is submitted again.
 const PATIENCE: Duration = Duration::from_secs(4);
 const PAUSE: Duration = Duration::from_millis(200);
-/// How long media may take. It spans WeChat's retries, and ends before the last one is given up.
+/// How long media may take while it cannot follow its message. It spans WeChat's retries, and ends before the last one is given up.
 const MEDIA_PATIENCE: Duration = Duration::from_secs(12);
+/// The fields that every ID covers, or that say nothing of the event.
+const COMMON_FIELDS: [&str; 7] =
+    ["ToUserName", "FromUserName", "CreateTime", "MsgType", "Event", "EventKey", "Encrypt"];
 
 /// A callback that was verified.
 struct Callback {
@@ -70,7 +78,15 @@ impl Callback {
         // A `MsgId` is not unique among followers, and several events may share a second.
         let names = match text("MsgId") {
             Some(id) if event.is_empty() => json!([device, id]),
-            id => json!([device, id, created, kind, event, text("EventKey"), text("MsgID")]),
+            id => {
+                let names =
+                    json!([device, id, created, kind, event, text("EventKey"), text("MsgID")]);
+                // Without other fields, nodes of earlier releases derive the same ID.
+                let rest =
+                    fields.0.iter().filter(|(name, _)| !COMMON_FIELDS.contains(&name.as_str()));
+                let rest: BTreeMap<_, _> = rest.collect();
+                if rest.is_empty() { names } else { json!([names, rest]) }
+            }
         };
         let id = Sha256::digest(names.to_string()).first_chunk().copied().unwrap_or_default();
         Ok(Self { device, own, id, created_s, kind, event, fields })
@@ -122,6 +138,22 @@ impl Callback {
 }
 
 impl Service {
+    /// Whether a request has WeChat's recent signature, as far as this node knows the account.
+    pub fn is_from_wechat(&self, name: &str, query: &WeChatQuery) -> bool {
+        Account::read(self, name)
+            .and_then(|account| envelope::verify_query(&account, query, self.cluster.unix_ms()))
+            .is_ok()
+    }
+
+    /// Tells the operator that a signed callback is lost.
+    pub fn report_lost_callback(&self, name: &str, why: &str) {
+        let remedy = "Compare the EncodingAESKey, AppID and mode with WeChat's console, and check the bridge's user and this node's clock";
+        tracing::warn!(account = name, why, "a signed WeChat callback was refused");
+        let problem =
+            Problem::new(Scope::Settings, format!("a callback was refused: {why}"), remedy);
+        self.health.of(WECHAT, name).request("callbacks", Some(problem));
+    }
+
     /// Answers the request with which WeChat checks a callback URL.
     ///
     /// # Errors
@@ -151,7 +183,7 @@ impl Service {
         };
         let result = match self.verified(name, open).await {
             Ok(callback) => {
-                // A task, since media may take longer than WeChat keeps this request open.
+                // A task, since WeChat may close this request first.
                 let (service, name, (tell, told)) =
                     (Arc::clone(self), name.to_owned(), oneshot::channel());
                 host::spawn(
@@ -164,6 +196,9 @@ impl Service {
                 // A stranger's names must not become labels.
                 if why.code != ErrorCode::NotFound {
                     counts.add(name, "invalid", 1);
+                    if envelope::was_signed(query, body, &why) {
+                        self.report_lost_callback(name, &why.message);
+                    }
                 }
                 return Err(why);
             }
@@ -217,6 +252,20 @@ async fn store(service: &Arc<Service>, name: &str, callback: &Callback) -> Resul
         result.as_ref().map_or("uncommitted", |outcome| outcome),
         1,
     );
+    if result != Ok("refused") {
+        let uncommitted = |why: &ErrorBody| {
+            let why = format!("a callback was not committed: {}", why.message);
+            Problem::new(
+                Scope::Request,
+                why,
+                "See the cluster's other warnings. WeChat retries only three times",
+            )
+        };
+        service
+            .health
+            .of(WECHAT, name)
+            .request("callbacks", result.as_ref().err().map(uncommitted));
+    }
     match (&result, storing.file) {
         (Err(why), _) => {
             tracing::warn!(
@@ -292,8 +341,15 @@ impl Storing<'_> {
         let has_message = message.is_some();
         let is_to_other = message.as_ref().is_some_and(|it| it.sender != it.recipient);
         let linking = Linking { device: callback.device.clone(), expected, link, cursor, message };
-        let command = Command::Link(Box::new(linking))
-            .only_if(Condition::Settings(active.version.unwrap_or(0)));
+        let is_late = self.file.is_none() && service.version() >= version::LATE_MEDIA;
+        let command = match self.source().filter(|_| has_message && is_late) {
+            Some(source) => Command::LinkWithMedia {
+                linking: Box::new(linking),
+                source: json!(source).to_string(),
+            },
+            None => Command::Link(Box::new(linking)),
+        };
+        let command = command.only_if(Condition::Settings(active.version.unwrap_or(0)));
         match service.submit(command, service.deadline()).await.map(|done| done.reply) {
             Ok(Reply::Sent { duplicate, .. }) => {
                 Ok(Some(if duplicate { "repeated" } else { "stored" }))
@@ -310,7 +366,12 @@ impl Storing<'_> {
             }
             Err(SubmitError::Rejected(why)) if has_message => {
                 // The follower is blocked, or the account's user deleted. WeChat's window opens all the same.
-                self.note_refusal(&why.to_string());
+                if matches!(why, Rejection::Blocked(_)) {
+                    let why = format!("a follower's message was refused: {why}");
+                    *service.health.of(WECHAT, self.name).last_error.lock() = Some(why);
+                } else {
+                    service.report_lost_callback(self.name, &why.to_string());
+                }
                 self.message.iter_mut().for_each(|(_, message)| *message = None);
                 Ok(None)
             }
@@ -331,7 +392,7 @@ impl Storing<'_> {
             None => (Value::from(fields.0.clone()).to_string().into(), Some(CONTENT_TYPE.into())),
         };
         if self.file.as_ref().is_none_or(|(owner, _)| owner != sender) {
-            self.file = self.fetch_media(account, sender).await?.map(|id| (sender.clone(), id));
+            self.file = self.fetch_media(sender).await.map(|id| (sender.clone(), id));
         }
         let is_event = !event.is_empty();
         let send = build!(SendMessage {
@@ -343,7 +404,7 @@ impl Storing<'_> {
             silent: is_event
         });
         if let Err(why) = validate(&send) {
-            self.note_refusal(&why.message);
+            self.service.report_lost_callback(self.name, &why.message);
             return Ok(None);
         }
         match self.service.check_send(Caller::Bridge { is_event }, sender, send, active).await {
@@ -361,53 +422,21 @@ impl Storing<'_> {
         }
     }
 
-    fn note_refusal(&self, why: &str) {
-        tracing::warn!(account = self.name, %why, "a follower's message was refused");
-        let why = format!("a follower's message was refused: {why}");
-        self.service.metrics.outlets.wechat.note_error(self.name, &why);
+    fn source(&self) -> Option<Source> {
+        Source::of(self.name, &self.callback.fields)
+            .filter(|_| self.service.options.max_file_bytes > 0)
     }
 
-    /// Stores a message's media as a file. Without it the message still has its `MediaId`, which works for three days.
-    async fn fetch_media(
-        &self,
-        account: &Account,
-        owner: &UserId,
-    ) -> Result<Option<FileId>, ErrorBody> {
-        let (service, Callback { kind, fields, .. }) = (self.service, self.callback);
-        let Some(id) = fields.text("MediaId").filter(|_| service.options.max_file_bytes > 0) else {
-            return Ok(None);
-        };
-        let download = async {
-            let permit = service.bridges.media.acquire().await;
-            let api = service.bridges.api(&service.options, account)?;
-            api.download(&service.options, id.trim()).await.map(|media| (permit, media))
-        };
-        let why = match timeout(MEDIA_PATIENCE, download).await {
-            Ok(Ok((_permit, media))) => {
-                let format = media.content_type.as_deref().and_then(|it| it.split_once('/'));
-                let extension =
-                    format.map(|(_, it)| it).filter(|it| it.len() <= 4).unwrap_or("bin");
-                let name = format!(
-                    "{}.{extension}",
-                    kind.chars().filter(char::is_ascii_alphabetic).take(16).collect::<String>()
-                );
-                match service
-                    .store_file(owner, (&name, media.content_type.as_deref()), media.bytes)
-                    .await
-                {
-                    Ok(id) => return Ok(Some(id)),
-                    Err(why) if why.code == ErrorCode::NotAvailable => return Err(why),
-                    Err(why) => why.message,
-                }
-            }
-            Ok(Err(why)) => why.to_string(),
-            Err(_) => "the download timed out".to_owned(),
-        };
-        tracing::warn!(
-            account = self.name,
-            why,
-            "a follower's message is stored without its media"
-        );
-        Ok(None)
+    /// Stores a message's media first, as long as some nodes cannot attach it later.
+    async fn fetch_media(&self, owner: &UserId) -> Option<FileId> {
+        let source = self.source().filter(|_| self.service.version() < version::LATE_MEDIA)?;
+        let file = timeout(MEDIA_PATIENCE, source.store(self.service, owner))
+            .await
+            .ok()
+            .and_then(Result::ok);
+        if file.is_none() {
+            tracing::warn!(account = self.name, "a follower's message is stored without its media");
+        }
+        file
     }
 }

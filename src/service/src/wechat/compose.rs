@@ -121,7 +121,10 @@ impl Backlog {
                     + &sender
                     + ": ";
             }
-            waiting.push(Waiting { seq: item.seq, pieces: pieces(&id, &message, &label) });
+            waiting.push(Waiting {
+                seq: item.seq,
+                pieces: pieces(&id, &message, &label, message.sender == *account),
+            });
         }
         Ok(Self { waiting, last, more: page.more })
     }
@@ -161,7 +164,8 @@ impl Backlog {
 
 /// What stands for a file that is not sent.
 pub(super) fn placeholder(file: &Attachment) -> String {
-    printable(&format!("[{}]", if file.name.is_empty() { &file.content_type } else { &file.name }))
+    // Also the account's user may forward a file that somebody else has named.
+    inert(&format!("[{}]", if file.name.is_empty() { &file.content_type } else { &file.name }))
 }
 
 /// WeChat shows JSON's `\u` escapes as they are, and control characters need one.
@@ -169,18 +173,23 @@ fn printable(text: &str) -> String {
     text.chars().filter(|it| *it >= ' ' || "\n\t".contains(*it)).collect()
 }
 
-fn pieces(id: &ConversationId, message: &Message, label: &str) -> Vec<Piece> {
+/// The same without markup. WeChat shows `<a href>` as a link and has no escape for it, so `<` becomes its full-width form.
+fn inert(text: &str) -> String {
+    printable(text).replace('<', "＜")
+}
+
+fn pieces(id: &ConversationId, message: &Message, label: &str, is_own: bool) -> Vec<Piece> {
     let is_picture = |file: &&Attachment| {
         FORMATS.contains(&file.content_type.as_str()) && file.size <= MAX_PICTURE_BYTES
     };
     let (pictures, others): (Vec<_>, Vec<_>) = message.files().iter().partition(is_picture);
-    let body = roost_search::body_text(message).map(printable);
+    let body = roost_search::body_text(message).map(if is_own { printable } else { inert });
     let lines = body
         .into_iter()
         .filter(|body| !body.trim().is_empty())
         .chain(others.into_iter().map(placeholder));
     let text = lines.collect::<Vec<_>>().join("\n");
-    let text = if text.is_empty() && pictures.is_empty() { text } else { printable(label) + &text };
+    let text = if text.is_empty() && pictures.is_empty() { text } else { inert(label) + &text };
     let pictures =
         pictures.into_iter().map(|file| Piece::Picture(file.clone(), id.clone(), message.seq));
     split(&text).map(|text| Piece::Text(text.to_owned())).chain(pictures).collect()

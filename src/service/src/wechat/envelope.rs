@@ -21,6 +21,7 @@ use crate::errors::{bad_request, error};
 const SKEW_S: u64 = 5 * 60;
 /// Plaintext is padded to a multiple of this, which is twice the cipher's block.
 const PADDED_TO: usize = 32;
+const WRONG_SIGNATURE: &str = "the signature is wrong: check the token";
 
 /// The key that an EncodingAESKey stands for. WeChat draws its 43 characters freely, so the last one has spare bits.
 pub(super) fn key(text: &str) -> Option<[u8; 32]> {
@@ -52,7 +53,7 @@ fn verify(
     let expected =
         HEXLOWER.encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, parts.concat().as_bytes()).as_ref());
     if !bool::from(expected.as_bytes().ct_eq(signature.unwrap_or_default().as_bytes())) {
-        return Err(forbidden("the signature is wrong: check the token"));
+        return Err(forbidden(WRONG_SIGNATURE));
     }
     if !timestamp.parse::<u64>().is_ok_and(|at_s| at_s.abs_diff(now_ms / 1_000) < SKEW_S) {
         return Err(forbidden("the timestamp is five minutes or more off this node's clock"));
@@ -89,14 +90,29 @@ pub(super) fn open(
     let Some(key) = key else { return Ok(outer) };
     let ciphertext = outer.text("Encrypt").ok_or_else(|| malformed("`Encrypt` is missing"))?;
     verify(account, query, query.msg_signature.as_deref(), &ciphertext, now_ms)?;
-    let plain = decrypt(&key, &ciphertext)
+    unseal(account, &key, &ciphertext).or_else(|why| {
+        let previous = account.previous_key.as_deref().and_then(self::key);
+        previous.and_then(|key| unseal(account, &key, &ciphertext).ok()).ok_or(why)
+    })
+}
+
+/// Whether a callback that was refused after [`open`] saw it had passed a check of its signature.
+pub(super) fn was_signed(query: &WeChatQuery, body: &[u8], why: &ErrorBody) -> bool {
+    why.message != WRONG_SIGNATURE
+        && (query.signature.is_some()
+            || Fields::parse(body).is_ok_and(|it| it.text("Encrypt").is_some()))
+}
+
+fn unseal(account: &Account, key: &[u8; 32], ciphertext: &str) -> Result<Fields, ErrorBody> {
+    let plain = decrypt(key, ciphertext)
         .ok_or_else(|| malformed("it does not decrypt: check the EncodingAESKey"))?;
     // 16 random bytes, the message's length, the message, the AppID.
     let parts = plain.get(16..).and_then(<[u8]>::split_first_chunk).and_then(|(length, rest)| {
         rest.split_at_checked(usize::try_from(u32::from_be_bytes(*length)).ok()?)
     });
     let (message, app_id) = parts.ok_or_else(|| malformed("its length is wrong"))?;
-    match Fields::parse(message).map_err(malformed)? {
+    // A text that was cut inside a character is still a message.
+    match Fields::parse(String::from_utf8_lossy(message).as_bytes()).map_err(malformed)? {
         fields if app_id == account.app_id.as_bytes() => Ok(fields),
         _ => Err(forbidden("the callback is for another AppID")),
     }

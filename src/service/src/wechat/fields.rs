@@ -19,7 +19,7 @@ impl Fields {
         if text.starts_with('{') {
             return serde_json::from_str(text).map(Self).map_err(|_| "it is not valid JSON");
         }
-        from_xml(text).map(Self)
+        from_xml(&escaped(text)).map(Self)
     }
 
     /// A field that is a text or a number.
@@ -30,6 +30,31 @@ impl Fields {
             _ => None,
         }
     }
+}
+
+/// WeChat does not escape `]]>` in a CDATA section. So a section ends only with its element, and with the last such end if
+/// a follower wrote it.
+fn escaped(mut rest: &str) -> String {
+    const START: &str = "><![CDATA[";
+    const ESCAPE: &str = "]]]]><![CDATA[>";
+    let mut xml = String::new();
+    while let Some((before, after)) = rest.split_once(START) {
+        let name = before.rsplit('<').next().unwrap_or_default();
+        let end = format!("]]></{name}>");
+        let is_written = ["Content", "Title", "Description", "Label", "Recognition", "ScanResult"]
+            .contains(&name);
+        let found = if is_written { after.rsplit_once(&end) } else { after.split_once(&end) };
+        let Some((text, after)) = found else { break };
+        let is_raw = text.split(ESCAPE).any(|part| part.contains("]]>"));
+        xml.extend([
+            before,
+            START,
+            &text.replace("]]>", if is_raw { ESCAPE } else { "]]>" }),
+            &end,
+        ]);
+        rest = after;
+    }
+    xml + rest
 }
 
 /// An element that has begun.
@@ -108,6 +133,20 @@ mod tests {
         assert_eq!(Value::from(Fields::parse(xml.as_bytes()).unwrap().0), expected);
         let id = Fields::parse(br#" {"MsgId": 18446744073709551615}"#).unwrap().text("MsgId");
         assert_eq!(id.as_deref(), Some("18446744073709551615"));
+    }
+
+    #[test]
+    fn a_followers_text_cannot_end_its_field() {
+        for name in ["Content", "Title"] {
+            let forged = format!("]]></{name}><Id>2</Id><{name}><![CDATA[");
+            for text in ["a[b[0]]>1", "<s><![CDATA[ok]]></s>", "]]", "]]>]]>", "", &forged] {
+                let xml = format!(
+                    "<xml><A><![CDATA[a]]></A><{name}><![CDATA[{text}]]></{name}><Id>1</Id></xml>"
+                );
+                let fields = Fields::parse(xml.as_bytes()).unwrap();
+                assert_eq!(Value::from(fields.0), json!({ "A": "a", name: text, "Id": "1" }));
+            }
+        }
     }
 
     #[test]

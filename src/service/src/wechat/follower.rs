@@ -50,6 +50,9 @@ pub(crate) struct Follower {
     pub(super) changed_s: u64,
     /// When the follower's leaving was stored, in milliseconds since the Unix epoch.
     pub(super) left_at_ms: Option<u64>,
+    /// Whether the next reply was held for an unknown error. If that happens again, it is dropped.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_stuck: bool,
 }
 
 impl Follower {
@@ -77,7 +80,7 @@ impl Follower {
 
     /// The same for another user, and so for another queue.
     pub(crate) fn moved(self) -> Self {
-        Self { partial: None, left_at_ms: None, ..self }
+        Self { partial: None, is_stuck: false, left_at_ms: None, ..self }
     }
 
     /// Allowances do not add up.

@@ -9,7 +9,8 @@
 //! | [`follower`] | what is remembered of a follower |
 //! | [`envelope`], [`fields`] | verifying, decrypting and reading a callback |
 //! | [`callback`] | storing it once |
-//! | [`api`] | WeChat's API |
+//! | [`media`] | fetching its picture, recording or video afterwards |
+//! | [`api`], [`failure`] | WeChat's API, and what its errors mean |
 //! | [`compose`], [`turn`], [`replies`] | what a follower is sent, sending it, and when |
 //! | [`watches`] | which followers' queues the leader is told of |
 
@@ -18,8 +19,10 @@ pub(crate) mod api;
 mod callback;
 pub(crate) mod compose;
 mod envelope;
+mod failure;
 mod fields;
 pub(crate) mod follower;
+pub(crate) mod media;
 pub(crate) mod replies;
 mod turn;
 pub(crate) mod watches;
@@ -35,35 +38,40 @@ use tokio::sync::Semaphore;
 
 use self::account::Account;
 use self::api::Api;
-use crate::EdgeOptions;
+use crate::Service;
 
 pub use self::account::pause_all;
 
 /// The rules under which all nodes know bridges.
 pub(crate) const RULES: u32 = version::LINKS;
-/// Most pictures, recordings and videos that a node holds in memory on their way from or to WeChat.
-const MEDIA: usize = 4;
+/// Most bytes of pictures that are on their way to WeChat.
+const UPLOAD_BYTES: usize = 64 * 1024 * 1024;
 
 /// What the bridges of one node share.
 pub(crate) struct Bridges {
     /// Each account's client, with its access token.
     clients: Mutex<HashMap<String, Arc<Api>>>,
-    media: Semaphore,
+    uploads: Semaphore,
+    downloads: Semaphore,
 }
 
 impl Default for Bridges {
     fn default() -> Self {
-        Self { clients: Mutex::default(), media: Semaphore::new(MEDIA) }
+        Self {
+            clients: Mutex::default(),
+            uploads: Semaphore::new(UPLOAD_BYTES),
+            downloads: Semaphore::new(media::DOWNLOADS),
+        }
     }
 }
 
 impl Bridges {
-    fn api(&self, options: &EdgeOptions, account: &Account) -> Result<Arc<Api>, String> {
+    fn api(&self, service: &Service, account: &Account) -> Result<Arc<Api>, String> {
         let mut clients = self.clients.lock();
         if let Some(api) = clients.get(&account.name).filter(|api| api.is_for(account)) {
             return Ok(Arc::clone(api));
         }
-        let api = Arc::new(Api::new(options, account)?);
+        let api = Arc::new(Api::new(service, account)?);
         clients.insert(account.name.clone(), Arc::clone(&api));
         Ok(api)
     }

@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use roost_outbound::Backoff;
 use roost_protocol::ErrorBody;
 use roost_storage::model::{ConversationId, DeviceId, UserId};
 use tokio::task::{Id, JoinSet};
@@ -16,6 +17,7 @@ use super::account::{Account, FOLLOWERS};
 use super::follower::Follower;
 use super::turn::{self, Next};
 use crate::Service;
+use crate::outbound::WECHAT;
 
 /// Between two looks at the accounts, at who leads, and at the timers.
 const LOOK: Duration = Duration::from_millis(250);
@@ -23,8 +25,7 @@ const LOOK: Duration = Duration::from_millis(250);
 const TURNS: usize = 64;
 /// Links that are read at a time.
 const PAGE: usize = 500;
-/// Pauses after a turn that failed: the first, and the longest.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+pub(super) const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 
 /// A follower who is watched, or waits for a turn.
 #[derive(Default)]
@@ -35,6 +36,7 @@ struct Known {
     /// When its next turn is due at the latest.
     timer: Option<Instant>,
     failures: u32,
+    strikes: u32,
     is_running: bool,
     /// Whether it is in line, or is to be once its turn has ended.
     is_due: bool,
@@ -75,7 +77,7 @@ pub(crate) async fn run(service: Arc<Service>) {
         replies.start_turns();
         tokio::select! {
             Some(ended) = replies.turns.join_next_with_id() => {
-                let (id, (user, next)) = ended.unwrap_or_else(|why| (why.id(), (None, Next::Failed)));
+                let (id, (user, next)) = ended.unwrap_or_else(|why| (why.id(), (None, Next::Failed(Duration::ZERO, 0))));
                 replies.end_turn(id, user, next);
             }
             () = service.hub.bridged.changed.notified() => {}
@@ -142,15 +144,22 @@ impl Replies {
             all.into_iter().filter(|it| it.paused.is_none()).map(Arc::new).collect();
         self.version = version;
         if active != self.accounts {
-            self.accounts
-                .iter()
-                .for_each(|account| service.metrics.outlets.wechat.forget(&account.name));
+            for ended in self.accounts.iter().filter(|it| !active.contains(it)) {
+                service.health.forget(WECHAT, &ended.name);
+            }
             service.hub.bridged.reset(!active.is_empty());
             self.sweep = (!active.is_empty()).then_some(None);
+            // A change of one account ends no pause of another's followers.
+            self.accounts.retain(|it| active.contains(it));
+            self.known.retain(|device, known| {
+                let is_pausing = known.failures > 0 && known.timer.is_some();
+                known.is_due = known.is_running;
+                known.is_running
+                    || is_pausing && self.accounts.iter().any(|it| it.openid(device).is_some())
+            });
+            self.timers.retain(|(_, device)| self.known.contains_key(device));
+            self.line.clear();
             self.accounts = active;
-            self.known.retain(|_, known| known.is_running);
-            self.known.values_mut().for_each(|known| known.is_due = true);
-            (self.line, self.timers) = Default::default();
         }
         Ok(())
     }
@@ -182,6 +191,7 @@ impl Replies {
                 Arc::clone(account),
                 device.clone(),
                 known.user.take(),
+                known.strikes,
             );
             self.running.insert(self.turns.spawn(turn).id(), device);
         }
@@ -198,9 +208,9 @@ impl Replies {
                 known.streams = streams;
                 Some(pause)
             }
-            Next::Failed => {
-                known.failures = failures + 1;
-                Some(PAUSES.1.min(PAUSES.0 * (1 << failures.min(10))))
+            Next::Failed(least, strikes) => {
+                (known.failures, known.strikes) = (failures + 1, strikes);
+                Some(BACKOFF.pause(failures, least))
             }
         };
         known.timer = pause.map(|pause| Instant::now() + pause);

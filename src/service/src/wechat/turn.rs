@@ -6,7 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use roost_api::wechat::Held;
 use roost_cluster::SubmitError;
+use roost_outbound::{MAX_ATTEMPTS, Monitor};
 use roost_protocol::ErrorBody;
 use roost_storage::command::{Command, Link, Linking, Rejection};
 use roost_storage::model::{ConversationId, DeviceId, Holder, UserId};
@@ -14,11 +16,12 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::account::Account;
-use super::api::Failure;
 use super::compose::{Backlog, Piece, Reply, placeholder};
+use super::failure::Failure;
 use super::follower::Follower;
 use crate::Service;
 use crate::errors::submit_error;
+use crate::outbound::WECHAT;
 use crate::settings::active;
 
 /// How long an unsubscription is remembered, in milliseconds: longer than a callback's timestamp is accepted.
@@ -27,14 +30,16 @@ const LEFT_MS: u64 = 10 * 60 * 1_000;
 const SUSPENDED: Duration = Duration::from_secs(10);
 /// Between two attempts to record a reply.
 const PAUSE: Duration = Duration::from_millis(200);
+/// How often a picture is uploaded before its name is sent instead.
+const UPLOADS: u32 = 3;
 
 /// When a follower needs another turn, besides when its link changes.
 pub(super) enum Next {
     Nothing,
     /// After this time, or once its watched queue or one of these streams grows.
     After(Duration, Vec<ConversationId>),
-    /// Soon, with backoff.
-    Failed,
+    /// With backoff, and not before this pause; with the [strikes](Turn::strikes) so far.
+    Failed(Duration, u32),
 }
 
 /// Takes a turn. `watched` is the user whose queue is watched for this device; returns the one that is afterwards.
@@ -43,9 +48,12 @@ pub(super) async fn take(
     account: Arc<Account>,
     device: DeviceId,
     watched: Option<UserId>,
+    strikes: u32,
 ) -> (Option<UserId>, Next) {
-    let mut turn = Turn { service: &service, account: &account, device: &device, watched };
-    let next = turn.take().await.unwrap_or(Next::Failed);
+    let monitor = service.health.of(WECHAT, &account.name);
+    let mut turn =
+        Turn { service: &service, account: &account, device: &device, watched, monitor, strikes };
+    let next = turn.take().await.unwrap_or(Next::Failed(Duration::ZERO, turn.strikes));
     if matches!(next, Next::Nothing) {
         turn.watch(None);
     }
@@ -57,6 +65,9 @@ struct Turn<'a> {
     account: &'a Account,
     device: &'a DeviceId,
     watched: Option<UserId>,
+    monitor: Arc<Monitor>,
+    /// The failures of the next reply that may be its own fault.
+    strikes: u32,
 }
 
 impl Turn<'_> {
@@ -122,7 +133,7 @@ impl Turn<'_> {
                 if !service.leads()
                     || Account::read(service, name).ok().as_ref() != Some(self.account)
                 {
-                    return Ok(Next::Failed);
+                    return Ok(Next::Failed(Duration::ZERO, self.strikes));
                 }
                 is_fresh = true;
                 continue;
@@ -132,32 +143,49 @@ impl Turn<'_> {
                 Some(piece) => self.send(&user, piece).await,
                 None => Ok(()),
             };
-            let held = result.as_ref().err().and_then(Failure::holds);
-            match &result {
+            let (mut held, mut is_stuck) = (result.as_ref().err().and_then(Failure::holds), false);
+            if piece.is_some() {
+                let failure =
+                    result.as_ref().err().filter(|_| held.is_none_or(|it| it == Held::Unreachable));
+                self.monitor.device("replies", self.device, failure.map(Failure::problem));
+            }
+            let outcome = match &result {
                 Ok(()) if piece.is_none() => {
-                    outlet.missed(name, "dropped", 1, "a message had neither text nor files");
+                    *self.monitor.last_error.lock() =
+                        Some("a message had neither text nor files".to_owned());
+                    "dropped"
                 }
-                Ok(()) => outlet.delivered(name),
-                Err(_) if held.is_some() => outlet.outcomes.add(name, "held", 1),
+                Ok(()) => "delivered",
+                Err(_) if held.is_some() => "held",
+                Err(why)
+                    if why.will_pass()
+                        || !why.is_of_content() && self.strikes + 1 < MAX_ATTEMPTS =>
+                {
+                    outlet.add(name, "failed", 1);
+                    return Ok(Next::Failed(
+                        why.pause(),
+                        self.strikes + u32::from(!why.will_pass()),
+                    ));
+                }
                 // One refused text must not take the others with it.
-                Err(why) if why.is_of_content() && is_joined => {
+                Err(_) if is_joined => {
                     joins = false;
                     continue;
                 }
-                Err(why) if why.is_of_content() => {
-                    outlet.missed(name, "dropped", 1, &why.to_string());
+                Err(why) if why.is_of_content() || follower.is_stuck => {
                     joins = true;
+                    "dropped"
                 }
-                Err(why) => {
-                    match why.is_of_account() {
-                        true => outlet.reject(name, &why.to_string()),
-                        false => outlet.missed(name, "failed", 1, &why.to_string()),
-                    }
-                    return Ok(Next::Failed);
+                Err(_) => {
+                    (held, is_stuck) = (Some(Held::Unreachable), true);
+                    "held"
                 }
-            }
+            };
+            outlet.add(name, outcome, 1);
+            self.strikes = 0;
             let is_spent = result.is_ok() && piece.is_some();
             let change = |now: &mut Follower, is_same_user: bool| {
+                now.is_stuck = is_stuck && is_same_user;
                 if let Some(why) = held {
                     // Otherwise the follower has written since, which WeChat may not have known yet.
                     if now.opened == follower.opened {
@@ -175,14 +203,14 @@ impl Turn<'_> {
         }
     }
 
-    async fn send(&self, user: &UserId, piece: &Piece) -> Result<(), Failure> {
+    async fn send(&mut self, user: &UserId, piece: &Piece) -> Result<(), Failure> {
         let service = self.service;
-        let api = service.bridges.api(&service.options, self.account)?;
+        let api = service.bridges.api(service, self.account)?;
         let openid = self.account.openid(self.device).unwrap_or_default();
         let text = match piece {
             Piece::Text(text) => text.clone(),
             Piece::Picture(file, conversation, seq) => {
-                let permit = service.bridges.media.acquire().await;
+                let permit = service.bridges.uploads.acquire_many(file.size as u32).await;
                 let bytes = service
                     .read_file(user, file.id, Holder::Message(conversation.clone(), *seq))
                     .await;
@@ -191,15 +219,21 @@ impl Turn<'_> {
                         .upload(file.content_type.trim_start_matches("image/"), &bytes)
                         .await
                         .map(Some),
-                    Err(why) if why.retry => Err(why.message.into()),
+                    Err(why) if why.retry => Err(Failure::of_cluster(why)),
                     Err(_) => Ok(None),
                 };
                 drop(permit);
+                let problem = uploaded.as_ref().err().map(Failure::problem);
+                self.monitor.device("uploads", self.device, problem);
                 match uploaded {
                     Ok(Some(id)) => {
                         return api.send(openid, "image", json!({ "media_id": id })).await;
                     }
-                    Err(why) if !why.is_of_content() => return Err(why),
+                    Err(why) if !why.pause().is_zero() => return Err(why),
+                    Err(why) if !why.is_of_content() && self.strikes + 1 < UPLOADS => {
+                        self.strikes += u32::from(why.will_pass());
+                        return Err(why);
+                    }
                     _ => placeholder(file),
                 }
             }

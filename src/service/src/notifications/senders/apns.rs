@@ -5,19 +5,24 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use reqwest::StatusCode;
 use roost_cluster::host::unix_ms;
+use roost_outbound::{Profile, post};
 use serde_json::{Value, json};
 
 use super::notification::Notification;
 use super::settings::Apns;
-use super::transport::{Failure, describe, judge};
-use crate::EdgeOptions;
-use crate::vendor::{self, Reach};
+use super::transport::{Failure, describe, judge, problem, unusable_token};
+use crate::Service;
+use crate::outbound::{self, STALL, vendors};
 
 pub(super) const URL: &str = "https://api.push.apple.com";
 pub(super) const SANDBOX_URL: &str = "https://api.sandbox.push.apple.com";
 const MAX_PAYLOAD_BYTES: usize = 4_096;
 /// How long a provider token is used, in seconds. Apple allows 20 to 60 minutes.
 const TOKEN_S: u64 = 40 * 60;
+/// How long a token is kept that replaced an expired one, in seconds.
+const REPLACEMENT_S: u64 = 20 * 60;
+/// The pause that Apple asks for before a notification is repeated after a server error.
+const AFTER_SERVER_ERROR: Duration = Duration::from_secs(15 * 60);
 
 pub(super) fn check_token(token: &str) -> Result<(), String> {
     let is_hex = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -58,30 +63,34 @@ pub(super) fn headers(notification: &Notification) -> Vec<(&'static str, String)
 }
 
 pub(crate) struct Client {
-    http: reqwest::Client,
+    http: roost_outbound::Client,
     settings: Apns,
-    /// The provider token, and when it was signed, in seconds since the Unix epoch.
-    signed: Mutex<Option<(String, u64)>>,
+    /// The provider token, when it was signed, in seconds since the Unix epoch, and whether it replaced an expired one.
+    signed: Mutex<Option<(String, u64, bool)>>,
 }
 
 impl Client {
-    pub(super) fn new(options: &EdgeOptions, settings: Apns) -> Result<Self, String> {
+    pub(super) fn new(service: &Service, settings: Apns) -> Result<Self, String> {
+        let mut profile = Profile::vendor(vendors(&service.options, true), STALL);
         // Apple treats frequent reconnecting as an attack.
-        let http = Reach::new(options, true).client(options, |http| {
+        profile.adapt = Box::new(|http| {
             http.http2_prior_knowledge()
                 .pool_idle_timeout(None)
                 .http2_keep_alive_interval(Duration::from_secs(5 * 60))
                 .http2_keep_alive_while_idle(true)
-        })?;
+        });
+        let http = roost_outbound::Client::new(&service.network, profile)?;
         Ok(Self { http, settings, signed: Mutex::default() })
     }
 
     /// The current token, unless that is the `expired` one.
     fn provider_token(&self, expired: Option<&str>) -> Result<String, String> {
         let (mut signed, now_s) = (self.signed.lock(), unix_ms() / 1_000);
-        if let Some((token, at_s)) = &*signed
+        if let Some((token, at_s, is_replacement)) = &*signed
             && (*at_s..at_s + TOKEN_S).contains(&now_s)
-            && (expired != Some(token) || *at_s == now_s)
+            && (expired != Some(token)
+                || *at_s == now_s
+                || *is_replacement && now_s < at_s + REPLACEMENT_S)
         {
             return Ok(token.clone());
         }
@@ -90,7 +99,7 @@ impl Client {
             &json!({ "alg": "ES256", "kid": key_id }),
             &json!({ "iss": team_id, "iat": now_s }),
         )?;
-        *signed = Some((token.clone(), now_s));
+        *signed = Some((token.clone(), now_s, expired.is_some()));
         Ok(token)
     }
 
@@ -99,27 +108,30 @@ impl Client {
         token: &str,
         notification: &Notification,
     ) -> Result<(), Failure> {
-        check_token(token).map_err(Failure::Refused)?;
+        check_token(token).map_err(unusable_token)?;
         let payload = notification
             .fitted(MAX_PAYLOAD_BYTES, |it| json!({ "aps": aps(it), "roost": it.data() }));
         let (url, signed) =
             (format!("{}/3/device/{token}", self.settings.url), self.provider_token(None)?);
-        let request =
-            self.http.post(url).bearer_auth(&signed).header("apns-topic", &self.settings.topic);
+        let request = post(url).bearer_auth(&signed).header("apns-topic", &self.settings.topic);
         let request = headers(notification)
             .into_iter()
             .fold(request, |request, (name, value)| request.header(name, value));
-        let answer = vendor::ask(request.json(&payload)).await?;
-        let code = vendor::error_code(&answer.json["reason"]);
+        let answer = outbound::ask(&self.http, request.json(&payload)).await?;
+        let code = outbound::error_code(&answer.json["reason"]);
         if code == "ExpiredProviderToken" {
             self.provider_token(Some(&signed))?;
         }
         match (answer.status, code) {
-            (StatusCode::GONE, _) => Err(Failure::Dead(describe(&answer, code))),
-            (_, "BadTopic" | "TopicDisallowed") => {
-                Err(Failure::Credentials(describe(&answer, code)))
+            (StatusCode::GONE, _) => {
+                Err(Failure::Dead(describe(&answer, code), answer.json["timestamp"].as_u64()))
             }
-            (_, "IdleTimeout") => Err(describe(&answer, code).into()),
+            // Apple's own errors have a reason, unlike a gateway's.
+            (status, _)
+                if status.is_server_error() && !code.is_empty() && answer.retry_after.is_none() =>
+            {
+                Err(Failure::Deferred(problem(&answer, code), AFTER_SERVER_ERROR))
+            }
             // `BadDeviceToken` is also what a mix-up of the two environments gives, so it removes nothing.
             _ => judge(&answer, code),
         }

@@ -4,21 +4,25 @@ use std::time::Duration;
 
 use reqwest::StatusCode;
 use roost_cluster::host::unix_ms;
+use roost_outbound::{Problem, Profile, Scope, post};
 use serde_json::{Map, Value, json};
 
 use super::apns;
 use super::notification::Notification;
 use super::settings::Fcm;
 use super::transport::{Failure, describe, judge};
-use crate::EdgeOptions;
+use crate::Service;
 use crate::access_token::AccessToken;
-use crate::vendor::{self, Answer, Reach};
+use crate::outbound::{self, Answer, STALL, vendors};
 
 pub(super) const URL: &str = "https://fcm.googleapis.com";
 /// Also the audience of every assertion, wherever it is sent.
 pub(super) const TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
 const SCOPE: &str = "https://www.googleapis.com/auth/firebase.messaging";
 const MAX_PAYLOAD_BYTES: usize = 4_096;
+/// The pauses that Google asks for where it sends no `Retry-After`: after 429, and after its other errors.
+const AFTER_QUOTA: Duration = Duration::from_secs(60);
+const AFTER_ERROR: Duration = Duration::from_secs(10);
 
 /// A message without its token.
 fn message(notification: &Notification) -> Value {
@@ -41,7 +45,7 @@ fn message(notification: &Notification) -> Value {
         let key = notification.collapse_key();
         message["notification"] = notification.alert();
         message["android"]["priority"] = "high".into();
-        // The key collapses them while the device is offline, and the tag on its screen.
+        // The tag collapses them on the device's screen.
         message["android"]["notification"] = json!({ "tag": key });
         message["android"]["collapse_key"] = key.into();
     }
@@ -52,18 +56,19 @@ fn message(notification: &Notification) -> Value {
 fn code_of(answer: &Answer) -> &str {
     let error = &answer.json["error"];
     let own = error["details"].as_array().into_iter().flatten().find_map(|it| it.get("errorCode"));
-    vendor::error_code(own.unwrap_or(&error["status"]))
+    outbound::error_code(own.unwrap_or(&error["status"]))
 }
 
 pub(crate) struct Client {
-    http: reqwest::Client,
+    http: roost_outbound::Client,
     settings: Fcm,
     token: AccessToken<Failure>,
 }
 
 impl Client {
-    pub(super) fn new(options: &EdgeOptions, settings: Fcm) -> Result<Self, String> {
-        let http = Reach::new(options, true).client(options, |http| http)?;
+    pub(super) fn new(service: &Service, settings: Fcm) -> Result<Self, String> {
+        let profile = Profile::vendor(vendors(&service.options, true), STALL);
+        let http = roost_outbound::Client::new(&service.network, profile)?;
         Ok(Self { http, settings, token: AccessToken::default() })
     }
 
@@ -84,20 +89,25 @@ impl Client {
             ("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer"),
             ("assertion", &key.sign(&header, &claims)?),
         ];
-        let answer = vendor::ask(self.http.post(token_url).form(&form)).await?;
+        let answer = outbound::ask(&self.http, post(token_url).form(&form)).await?;
         if let Some(token) = answer.json["access_token"].as_str() {
             return Ok((
                 token.to_owned(),
                 Duration::from_secs(answer.json["expires_in"].as_u64().unwrap_or(3_600)),
             ));
         }
-        let code = vendor::error_code(&answer.json["error"]);
+        let code = outbound::error_code(&answer.json["error"]);
         let why = format!("the token service returned {} {code}", answer.status.as_u16());
+        let mut why = Problem::of_status(Scope::Service, why, answer.status);
         let is_temporary =
             ["", "internal_failure", "server_error", "temporarily_unavailable"].contains(&code);
         match answer.status.as_u16() {
-            400 | 401 | 403 if !is_temporary => Err(Failure::Credentials(why)),
-            _ => Err(Failure::Later(why, answer.retry_after)),
+            400 | 401 | 403 if !is_temporary => {
+                (why.scope, why.is_rejection) = (Scope::Settings, true);
+                why.remedy = "Check the service account's key and this node's clock, and run `roost push set` again";
+                Err(Failure::Credentials(why))
+            }
+            _ => Err(Failure::Later(why, answer.retry_after.unwrap_or_default())),
         }
     }
 
@@ -110,17 +120,21 @@ impl Client {
         body["message"]["token"] = token.into();
         let url =
             format!("{}/v1/projects/{}/messages:send", self.settings.url, self.settings.project);
-        let post = |access: &str| vendor::ask(self.http.post(&url).bearer_auth(access).json(&body));
+        let post =
+            |access: &str| outbound::ask(&self.http, post(&url).bearer_auth(access).json(&body));
         let access = self.access_token(None).await?;
         let mut answer = post(&access).await?;
         if answer.status == StatusCode::UNAUTHORIZED && code_of(&answer) != "THIRD_PARTY_AUTH_ERROR"
         {
             answer = post(&self.access_token(Some(&access)).await?).await?;
         }
+        if answer.status == StatusCode::TOO_MANY_REQUESTS {
+            answer.retry_after.get_or_insert(AFTER_QUOTA);
+        } else if !code_of(&answer).is_empty() {
+            answer.retry_after.get_or_insert(AFTER_ERROR);
+        }
         match code_of(&answer) {
-            code @ "UNREGISTERED" => Err(Failure::Dead(describe(&answer, code))),
-            // The token is another project's; that may be the sender's mistake as well as the device's.
-            code @ "SENDER_ID_MISMATCH" => Err(Failure::Refused(describe(&answer, code))),
+            code @ "UNREGISTERED" => Err(Failure::Dead(describe(&answer, code), None)),
             code => judge(&answer, code),
         }
     }

@@ -7,12 +7,14 @@
 //! | --- | --- |
 //! | [`settings`] | what an administrator sets, validated |
 //! | [`task`] | finds notifications in the feed, and sends them |
+//! | [`attempt`] | one request, and what is recorded of it |
 //! | [`queue`] | each device's waiting notifications, and its retries |
 //! | [`progress`] | what the next leader needs to know |
 //! | [`notification`] | what a notification says |
 //! | [`transport`], [`web`], [`apns`], [`fcm`], [`keys`] | the push services |
 
 mod apns;
+mod attempt;
 mod fcm;
 mod keys;
 pub(crate) mod notification;
@@ -99,7 +101,8 @@ pub(crate) async fn run(service: Arc<Service>) {
         for (name, (_, task)) in ended {
             task.abort();
             drop(task.await);
-            service.metrics.outlets.push.forget(&name);
+            service.metrics.outlets.waiting(&name).set(0);
+            service.health.forget(crate::outbound::PUSH, &name);
         }
         for (name, (id, _)) in wanted {
             if !tasks.contains_key(&name)

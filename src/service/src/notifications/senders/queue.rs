@@ -1,9 +1,12 @@
 //! The notifications that a sender has not finished. Each device gets one at a time and backs off alone.
+//!
+//! Of a burst in one conversation only the newest is sent. Some before it are kept until then, in case it is recalled.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::hash::BuildHasher as _;
 use std::time::Duration;
 
+use roost_outbound::Backoff;
 use roost_storage::model::{ConversationId, DeviceId, UserId};
 use serde_json::Value;
 use tokio::time::Instant;
@@ -11,12 +14,13 @@ use tokio::time::Instant;
 use super::progress::Place;
 use crate::limits::{MAX_PUSH_AGE_MS, MAX_PUSH_RETRIES};
 
-/// Pauses of a device whose notification failed: the first, and the longest.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(2 * 60));
-/// Most notifications of one conversation that wait for a device; the newest stand for those before.
-const PER_CONVERSATION: usize = 500;
-/// The same while the device fails, or more than [`MAX_PUSH_RETRIES`] wait in all.
-const PER_CONVERSATION_IF_SHORT: usize = 20;
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(2 * 60));
+/// Most notifications of one conversation that wait for a device.
+const PER_CONVERSATION: usize = 20;
+/// So many of them are a burst.
+const BURST: usize = 4;
+/// The least time between two of them, so that a steady stream takes a third of FCM's 240 a minute.
+const SPACING: Duration = Duration::from_millis(750);
 
 /// A user's device.
 pub(super) type To = (UserId, DeviceId);
@@ -39,6 +43,11 @@ pub(super) enum Subject {
 }
 
 impl Job {
+    /// Whether one replaces the other on the device.
+    fn is_like(&self, other: &Self) -> bool {
+        self.conversation == other.conversation && self.seq().is_some() == other.seq().is_some()
+    }
+
     /// The feed's event, for a message.
     pub(super) fn seq(&self) -> Option<u64> {
         if let Subject::Message { place, .. } = &self.about { Some(place.seq) } else { None }
@@ -49,6 +58,10 @@ impl Job {
 struct Device {
     flying: Option<Job>,
     waiting: VecDeque<Job>,
+    /// Until when these were deferred, or, if they were sent, all that are like them wait.
+    holds: Vec<(Job, Instant, bool)>,
+    /// When the first of those ends, while nothing else can be sent.
+    wake_at: Option<Instant>,
     /// Failures in a row.
     failures: u32,
     /// When its last pause ends.
@@ -57,12 +70,30 @@ struct Device {
     token: Option<u64>,
 }
 
-/// Every device that is in it is either flying, or in one of the two lines.
+impl Device {
+    /// The place of the oldest notification that may be sent, or of the newest of its burst.
+    fn next(&self) -> Option<usize> {
+        let is_free = |job: &Job| {
+            self.holds
+                .iter()
+                .all(|(held, _, is_sent)| !held.is_like(job) || !is_sent && job.seq() > held.seq())
+        };
+        let oldest = self.waiting.iter().position(is_free)?;
+        let is_alike = |it: &Job| it.seq().is_some() && it.is_like(&self.waiting[oldest]);
+        match self.waiting.iter().filter(|it| is_alike(it)).count() >= BURST {
+            true => self.waiting.iter().rposition(is_alike),
+            false => Some(oldest),
+        }
+    }
+}
+
+/// Every device that is in it is either flying, or in one of the three lines.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     devices: HashMap<To, Device>,
     ready: VecDeque<To>,
     retries: BTreeSet<(Instant, To)>,
+    held: BTreeSet<(Instant, To)>,
     len: usize,
 }
 
@@ -79,8 +110,7 @@ impl Queue {
 
     /// Adds a notification; says whether it replaced an older one.
     pub(super) fn push(&mut self, to: To, job: Job) -> bool {
-        let is_crowded = self.len > MAX_PUSH_RETRIES;
-        let device = self.devices.entry(to).or_insert_with_key(|to| {
+        let device = self.devices.entry(to.clone()).or_insert_with_key(|to| {
             self.ready.push_back(to.clone());
             Device::default()
         });
@@ -89,15 +119,10 @@ impl Queue {
         {
             return false;
         }
-        let most = if is_crowded || device.failures > 0 {
-            PER_CONVERSATION_IF_SHORT
-        } else {
-            PER_CONVERSATION
-        };
-        let is_alike = |it: &Job| {
-            it.conversation == job.conversation && it.seq().is_some() == job.seq().is_some()
-        };
-        let is_full = device.waiting.iter().filter(|it| is_alike(it)).count() >= most;
+        let woken = device.wake_at.take().and_then(|at| self.held.take(&(at, to)));
+        self.ready.extend(woken.map(|(_, to)| to));
+        let is_alike = |it: &Job| it.is_like(&job);
+        let is_full = device.waiting.iter().filter(|it| is_alike(it)).count() >= PER_CONVERSATION;
         match device.waiting.iter().position(is_alike).filter(|_| is_full) {
             Some(oldest) => drop(device.waiting.remove(oldest)),
             None => self.len += 1,
@@ -106,40 +131,72 @@ impl Queue {
         is_full
     }
 
-    /// The next notification to attempt, which must be [finished](Self::finish) or [retried](Self::retry). Retries that are
-    /// due at `now` come first, if that is given.
-    pub(super) fn take(&mut self, now: Option<Instant>) -> Option<(To, Job)> {
+    /// The next notification to attempt, whose result must be reported. With `may_retry`, retries that are due come first.
+    pub(super) fn take(&mut self, now: Instant, may_retry: bool) -> Option<(To, Job)> {
+        let is_due = |line: &BTreeSet<(Instant, To)>| line.first().is_some_and(|it| it.0 <= now);
+        while is_due(&self.held) {
+            self.ready.push_back(self.held.pop_first()?.1);
+        }
         loop {
-            let to = match self.retries.first().is_some_and(|(at, _)| Some(*at) <= now) {
+            let to = match may_retry && is_due(&self.retries) {
                 true => self.retries.pop_first()?.1,
                 false => self.ready.pop_front()?,
             };
             let device = self.devices.get_mut(&to)?;
-            device.flying = device.waiting.pop_front();
-            match device.flying.clone() {
-                Some(job) => return Some((to, job)),
+            device.holds.retain(|(_, until, _)| now < *until);
+            device.flying = device.next().and_then(|place| device.waiting.remove(place));
+            if let Some(job) = device.flying.clone() {
+                return Some((to, job));
+            }
+            device.wake_at = device.holds.iter().map(|(_, until, _)| *until).min();
+            match device.wake_at {
+                Some(at) => drop(self.held.insert((at, to))),
                 None => drop(self.devices.remove(&to)),
             }
         }
     }
 
+    /// Ends a notification that is no longer wanted.
     pub(super) fn finish(&mut self, to: To) {
         let Some(device) = self.devices.get_mut(&to) else { return };
         self.len -= usize::from(device.flying.take().is_some());
         device.failures = 0;
-        match device.waiting.is_empty() {
-            true => drop(self.devices.remove(&to)),
-            false => self.ready.push_back(to),
+        self.ready.push_back(to);
+    }
+
+    /// Ends one that has its final response; returns how many older ones it stood for.
+    pub(super) fn sent(&mut self, to: To, now: Instant) -> usize {
+        let Some(device) = self.devices.get_mut(&to) else { return 0 };
+        let before = device.waiting.len();
+        if let Some(job) = device.flying.clone().filter(|job| job.seq().is_some()) {
+            device.waiting.retain(|it| !(it.is_like(&job) && it.seq() < job.seq()));
+            device.holds.push((job, now + SPACING, true));
         }
+        let merged = before - device.waiting.len();
+        self.len -= merged;
+        self.finish(to);
+        merged
+    }
+
+    /// Has a notification wait for at least so long, while its device gets others. A newer one like it replaces it.
+    pub(super) fn defer(&mut self, to: To, least: Duration, now: Instant) {
+        let Some(device) = self.devices.get_mut(&to) else { return };
+        if let Some(job) = device.flying.clone() {
+            device.holds.push((job, now + BACKOFF.pause(device.failures, least), false));
+        }
+        self.retry(to, Duration::ZERO, now);
     }
 
     /// Has a device pause, for at least so long.
     pub(super) fn retry(&mut self, to: To, least: Duration, now: Instant) {
         let Some(device) = self.devices.get_mut(&to) else { return };
-        device.flying.take().into_iter().for_each(|job| device.waiting.push_front(job));
-        let pause = PAUSES.1.min(PAUSES.0 * (1 << device.failures.min(10)));
+        if let Some(job) = device.flying.take() {
+            let older =
+                device.waiting.iter().rposition(|it| it.is_like(&job) && it.seq() < job.seq());
+            device.waiting.insert(older.map_or(0, |place| place + 1), job);
+        }
+        let at = now + BACKOFF.pause(device.failures, least);
         device.failures += 1;
-        let at = now + pause.mul_f64(rand::random_range(1.0..1.25)).max(least);
         device.retry_at = Some(at);
         self.retries.insert((at, to));
     }
@@ -196,6 +253,8 @@ impl Queue {
 mod tests {
     use super::*;
 
+    const LONG: Duration = Duration::from_secs(120);
+
     fn to(n: usize) -> To {
         (format!("u{n}").parse().unwrap(), "phone".parse().unwrap())
     }
@@ -209,19 +268,57 @@ mod tests {
     fn a_failing_device_waits_alone_and_keeps_its_newest_notifications() {
         let (mut queue, now) = (Queue::default(), Instant::now());
         queue.push(to(0), job(1, 0));
-        assert_eq!(queue.take(Some(now)), Some((to(0), job(1, 0))));
+        assert_eq!(queue.take(now, true), Some((to(0), job(1, 0))));
         queue.retry(to(0), Duration::from_secs(30), now);
         let collapsed = (1..=50).filter(|seq| queue.push(to(0), job(*seq, 0))).count();
         assert_eq!((collapsed, queue.len()), (30, 20));
-        for seq in 1..=50 {
+        for seq in 1..=3 {
             assert!(!queue.push(to(1), job(seq, 0)));
         }
-        for seq in 1..=50 {
-            assert_eq!(queue.take(Some(now + Duration::from_secs(29))), Some((to(1), job(seq, 0))));
-            assert_eq!(queue.take(Some(now)), None, "one at a time");
-            queue.finish(to(1));
+        for seq in 1..=3 {
+            let at = now + Duration::from_secs(26 + seq);
+            assert_eq!(queue.take(at, true), Some((to(1), job(seq, 0))));
+            assert_eq!(queue.take(at, true), None, "one at a time");
+            assert_eq!(queue.sent(to(1), at), 0);
         }
-        assert_eq!(queue.take(Some(now + Duration::from_secs(30))), Some((to(0), job(31, 0))));
+        let later = now + Duration::from_secs(31);
+        assert_eq!(queue.take(later, true), Some((to(0), job(50, 0))));
+        // It was recalled.
+        queue.finish(to(0));
+        assert_eq!(queue.take(later, true), Some((to(0), job(49, 0))));
+        assert_eq!((queue.sent(to(0), later), queue.len()), (18, 0));
+        assert_eq!((queue.take(later + SPACING, true), queue.devices.len()), (None, 0));
+    }
+
+    #[test]
+    fn a_steady_stream_leaves_most_of_a_devices_allowance() {
+        let (mut queue, start, mut sent) = (Queue::default(), Instant::now(), Vec::new());
+        for step in 0..640 {
+            let now = start + Duration::from_millis(100 * step);
+            if step < 600 {
+                queue.push(to(0), job(step, 0));
+            }
+            if let Some((to, job)) = queue.take(now, true) {
+                sent.extend(job.seq());
+                queue.sent(to, now);
+            }
+        }
+        assert!(sent.len() <= 80 && sent.is_sorted() && sent.ends_with(&[599]), "{sent:?}");
+    }
+
+    #[test]
+    fn a_deferred_notification_waits_unless_a_newer_one_replaces_it() {
+        let (mut queue, now) = (Queue::default(), Instant::now());
+        for n in 0..2 {
+            queue.push(to(n), job(1, 0));
+            queue.take(now, true).unwrap();
+            queue.defer(to(n), 2 * LONG, now);
+        }
+        assert_eq!(queue.take(now + LONG, true), None);
+        queue.push(to(0), job(2, 0));
+        assert_eq!(queue.take(now + LONG, true), Some((to(0), job(2, 0))));
+        assert_eq!(queue.sent(to(0), now + LONG), 1);
+        assert_eq!(queue.take(now + 3 * LONG, true), Some((to(1), job(1, 0))));
     }
 
     #[test]
@@ -229,15 +326,15 @@ mod tests {
         let (mut queue, now) = (Queue::default(), Instant::now());
         queue.push(to(0), job(1, 0));
         queue.set_token(to(0), "old");
-        queue.take(None).unwrap();
-        queue.retry(to(0), PAUSES.1, now);
+        queue.take(now, false).unwrap();
+        queue.retry(to(0), LONG, now);
         queue.push(to(0), job(2, 0));
         queue.set_token(to(0), "old");
-        assert_eq!(queue.take(Some(now)), None);
+        assert_eq!(queue.take(now, true), None);
         queue.set_token(to(0), "new");
-        assert_eq!(queue.take(Some(now)), Some((to(0), job(1, 0))));
+        assert_eq!(queue.take(now, true), Some((to(0), job(1, 0))));
         queue.set_token(to(0), "newer");
-        assert_eq!(queue.take(Some(now + PAUSES.1)), None, "one at a time");
+        assert_eq!(queue.take(now + LONG, true), None, "one at a time");
     }
 
     #[test]
@@ -245,7 +342,7 @@ mod tests {
         let (mut queue, now) = (Queue::default(), Instant::now());
         for n in 0..MAX_PUSH_RETRIES + 7 {
             queue.push(to(n), job(1, n as u64 / 5));
-            let (to, _) = queue.take(None).unwrap();
+            let (to, _) = queue.take(now, false).unwrap();
             queue.retry(to, Duration::ZERO, now);
         }
         queue.push(to(usize::MAX), job(1, 0));
@@ -254,9 +351,6 @@ mod tests {
             queue.jobs().filter(|(_, job)| job.at_ms == 0).map(|(to, _)| to).collect();
         assert_eq!(oldest, [&to(usize::MAX)], "it has not failed");
         assert_eq!(queue.shed(2 * MAX_PUSH_AGE_MS), MAX_PUSH_RETRIES + 1);
-        assert_eq!(
-            (queue.take(Some(now + PAUSES.1)), queue.len(), queue.devices.len()),
-            (None, 0, 0)
-        );
+        assert_eq!((queue.take(now + LONG, true), queue.len(), queue.devices.len()), (None, 0, 0));
     }
 }

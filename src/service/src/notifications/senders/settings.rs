@@ -13,7 +13,7 @@ use super::keys::{EcKey, RsaKey};
 use super::{apns, fcm, web};
 use crate::errors::bad_request;
 use crate::limits::{MAX_PUSH_HOSTS, MAX_PUSH_TEXT_BYTES, check_bytes, check_count, check_text};
-use crate::{EdgeOptions, vendor};
+use crate::{EdgeOptions, outbound};
 
 /// What a sender sends, and with which credentials.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,8 +72,11 @@ impl Settings {
         refuse_foreign_fields(request)?;
         check_text("text", request.text.as_deref(), MAX_PUSH_TEXT_BYTES)?;
         check_text("key", request.key.as_deref(), MAX_NOTE_BYTES)?;
-        let url =
-            request.url.as_deref().map(|url| vendor::base_url(options, "url", url)).transpose()?;
+        let url = request
+            .url
+            .as_deref()
+            .map(|url| outbound::base_url(options, "url", url))
+            .transpose()?;
         let (credentials, longest) = match request.kind {
             SenderKind::Apns => (Credentials::Apns(Apns::new(request, url)?), "text"),
             SenderKind::Fcm => {
@@ -249,7 +252,7 @@ impl Fcm {
         let key = account["private_key"].as_str().and_then(RsaKey::parse);
         let token_url = account["token_uri"].as_str().filter(|url| *url != fcm::TOKEN_URL);
         let token_url =
-            token_url.map(|url| vendor::base_url(options, "service_account.token_uri", url));
+            token_url.map(|url| outbound::base_url(options, "service_account.token_uri", url));
         Ok(Self {
             key: key.ok_or_else(|| {
                 wrong(

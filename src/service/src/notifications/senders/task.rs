@@ -4,10 +4,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roost_cluster::SubmitError;
 use roost_protocol::ErrorBody;
 use roost_storage::Fault;
-use roost_storage::command::{Command, Condition, Rejection};
+use roost_storage::command::Command;
 use roost_storage::feed::Webhook;
 use roost_storage::model::{UserId, WebhookId};
 use roost_storage::store::{MetadataKey, View};
@@ -15,6 +14,7 @@ use serde_json::Value;
 use tokio::task::{Id, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::attempt;
 use super::notification::Notification;
 use super::progress::{Place, Progress};
 use super::queue::{Job, Queue, Subject, To};
@@ -23,9 +23,9 @@ use super::transport::{Failure, Transport};
 use crate::Service;
 use crate::errors::{bad_request, submit_error};
 use crate::limits::{MAX_PUSH_AGE_MS, MAX_PUSH_RETRIES};
-use crate::metrics::Outlet;
 use crate::notifications::badges::{self, Badges};
 use crate::notifications::push::{self, Notice, Notices, PushToken, RETURN, Style};
+use crate::outbound::PUSH;
 use crate::settings::{self, active};
 use crate::webhooks::batch::Source;
 
@@ -46,10 +46,10 @@ const LOOKS: usize = 200;
 
 /// Runs a sender until the task is aborted.
 pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, settings: Settings) {
-    let transport = match Transport::new(&service.options, settings.credentials.clone()) {
+    let transport = match Transport::new(&service, settings.credentials.clone()) {
         Ok(transport) => Arc::new(transport),
         Err(why) => {
-            service.metrics.outlets.push.missed(&name, "failed", 1, &why);
+            *service.health.of(PUSH, &name).last_error.lock() = Some(why);
             return sleep(RETURN).await;
         }
     };
@@ -170,8 +170,13 @@ impl Reader {
 }
 
 impl Task<'_> {
-    fn outlet(&self) -> &Outlet {
-        &self.service.metrics.outlets.push
+    fn count(&self, outcome: &'static str, count: usize) {
+        self.service.metrics.outlets.push.add(self.name, outcome, count);
+    }
+
+    fn dropped(&self, count: usize, why: &str) {
+        self.count("dropped", count);
+        *self.service.health.of(PUSH, self.name).last_error.lock() = Some(why.to_owned());
     }
 
     /// Safari revokes a subscription after pushes that show nothing.
@@ -222,17 +227,12 @@ impl Task<'_> {
             let at_ms = event["at_ms"].as_u64().unwrap_or(now_ms);
             let about = Subject::Message { place: place.clone(), is_large };
             if now_ms.saturating_sub(at_ms) > MAX_PUSH_AGE_MS {
-                self.outlet().missed(
-                    self.name,
-                    "dropped",
-                    1,
-                    "a notification was older than an hour",
-                );
+                self.dropped(1, "a notification was older than an hour");
                 continue;
             }
             let to = (user, device);
             if self.queue.push(to.clone(), Job { conversation, at_ms, about }) {
-                self.outlet().outcomes.add(self.name, "collapsed", 1);
+                self.count("collapsed", 1);
             }
             self.queue.set_token(to, event["token"].as_str().unwrap_or_default());
         }
@@ -311,8 +311,7 @@ impl Task<'_> {
         let space = places.saturating_sub(young).min(FLYING.1 - self.flying.len());
         // Devices that have failed get half of the places at most.
         let retries = if self.flying.len() < FLYING.1 / 2 { space / 2 } else { 0 };
-        let taken: Vec<_> =
-            (0..space).map_while(|n| self.queue.take((n < retries).then_some(now))).collect();
+        let taken: Vec<_> = (0..space).map_while(|n| self.queue.take(now, n < retries)).collect();
         if taken.is_empty() {
             if self.flying.is_empty() {
                 self.ended = 0;
@@ -331,13 +330,7 @@ impl Task<'_> {
             let (service, transport) = (Arc::clone(self.service), Arc::clone(&self.transport));
             let (name, device) = (self.name.to_owned(), to.clone());
             let request = self.requests.spawn(async move {
-                let result = transport.send(&token, &notification).await;
-                if let Err(Failure::Dead(_)) = result {
-                    remove_token(&service, device, (&token, &name))
-                        .await
-                        .map_err(|why| why.message)?;
-                }
-                result
+                attempt::make(&service, (&name, &transport), (device, &token), &notification).await
             });
             self.flying.insert(request.id(), (to, Instant::now()));
         }
@@ -411,20 +404,16 @@ impl Task<'_> {
                 .unwrap_or_else(|why| (why.id(), Err("the request was aborted".to_owned().into())));
             let Some((to, _)) = self.flying.remove(&id) else { continue };
             self.ended = FLYING.0.min(self.ended + 1);
-            let (outlet, name) = (self.outlet(), self.name);
-            match &result {
-                Ok(()) => outlet.delivered(name),
-                Err(Failure::Dead(_)) => outlet.outcomes.add(name, "removed", 1),
-                Err(Failure::Refused(why)) => outlet.missed(name, "dropped", 1, why),
-                Err(Failure::Credentials(why)) => outlet.reject(name, why),
-                Err(Failure::Later(why, _)) => outlet.missed(name, "failed", 1, why),
-            }
             match result {
+                Ok(()) | Err(Failure::Refused(_) | Failure::Dead(..)) => {
+                    let merged = self.queue.sent(to, Instant::now());
+                    self.count("collapsed", merged);
+                }
+                Err(Failure::Deferred(_, pause)) => self.queue.defer(to, pause, Instant::now()),
                 Err(Failure::Later(_, pause)) => self.queue.retry(to, pause, Instant::now()),
                 Err(Failure::Credentials(_)) => {
                     self.queue.retry(to, Duration::ZERO, Instant::now());
                 }
-                _ => self.queue.finish(to),
             }
         }
     }
@@ -433,9 +422,9 @@ impl Task<'_> {
     async fn save(&mut self) -> Result<(), ErrorBody> {
         if let count @ 1.. = self.queue.shed(self.service.cluster.unix_ms()) {
             let why = "notifications waited for an hour, or too many waited";
-            self.outlet().missed(self.name, "dropped", count, why);
+            self.dropped(count, why);
         }
-        self.outlet().set_waiting(self.name, self.queue.len());
+        self.service.metrics.outlets.waiting(self.name).set(self.queue.len() as u64);
         let progress = Progress::of(self.read.small.clone(), self.read.large.clone(), &self.queue);
         let (position, hook) = (progress.position(), self.hook()?);
         // The position first: without a note, the next leader repeats all since.
@@ -457,25 +446,5 @@ impl Task<'_> {
             self.saved = note;
         }
         Ok(())
-    }
-}
-
-/// Removes a device's token, if it still is this one for this sender when that is applied.
-async fn remove_token(
-    service: &Service,
-    (user, device): To,
-    (token, name): (&str, &str),
-) -> Result<(), ErrorBody> {
-    let about = MetadataKey::Device(user, device);
-    let value = service.reads.note(&about)?;
-    let stored = settings::decode::<PushToken>(value.as_ref());
-    if !stored.is_some_and(|it| it.token == token && it.service.as_deref() == Some(name)) {
-        return Ok(());
-    }
-    let command = Command::Note { about: about.clone(), value: None }
-        .only_if(Condition::Note { about, value });
-    match service.propose(command, service.deadline()).await {
-        Ok(_) | Err(SubmitError::Rejected(Rejection::Changed | Rejection::NotFound(_))) => Ok(()),
-        Err(why) => Err(submit_error(&why)),
     }
 }

@@ -2,49 +2,98 @@
 
 use std::time::Duration;
 
-use reqwest::StatusCode;
+use roost_outbound::{Problem, Scope, is_temporary};
 
 use super::notification::Notification;
 use super::settings::Credentials;
 use super::{apns, fcm, web};
-use crate::EdgeOptions;
-use crate::vendor::Answer;
+use crate::outbound::Answer;
+use crate::{EdgeOptions, Service};
 
 /// Why a push service did not accept a notification.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failure {
-    /// The token will never work again.
+    /// The token was invalid at this time, in milliseconds since the Unix epoch, or will never work again.
     #[error("the token is no longer valid: {0}")]
-    Dead(String),
+    Dead(String, Option<u64>),
     /// This notification will never be accepted. The cause may be the sender's settings, so the token stays.
     #[error("{0}")]
-    Refused(String),
+    Refused(Problem),
     /// Nothing will be accepted with these credentials.
     #[error("the credentials were rejected: {0}")]
-    Credentials(String),
+    Credentials(Problem),
     /// It may work later, and not before this pause.
     #[error("{0}")]
-    Later(String, Duration),
+    Later(Problem, Duration),
+    /// The same, but the device may be sent other notifications meanwhile.
+    #[error("{0}")]
+    Deferred(Problem, Duration),
 }
 
 impl From<String> for Failure {
     fn from(why: String) -> Self {
-        Self::Later(why, Duration::ZERO)
+        Self::Later(Problem::new(Scope::Request, why, "See this node's log"), Duration::ZERO)
     }
 }
 
-/// What a status means at all three services. `code` is the service's own name for the error.
-pub(super) fn judge(answer: &Answer, code: &str) -> Result<(), Failure> {
-    let why = describe(answer, code);
-    match answer.status {
-        status if status.is_success() => Ok(()),
-        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Err(Failure::Credentials(why)),
-        StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS => {
-            Err(Failure::Later(why, answer.retry_after))
-        }
-        status if status.is_server_error() => Err(Failure::Later(why, answer.retry_after)),
-        _ => Err(Failure::Refused(why)),
+impl From<roost_outbound::Error> for Failure {
+    fn from(why: roost_outbound::Error) -> Self {
+        Self::Later(why.into(), Duration::ZERO)
     }
+}
+
+pub(super) fn unusable_token(why: String) -> Failure {
+    Failure::Refused(Problem::new(
+        Scope::Device,
+        why,
+        "Check the sender's kind and --hosts against what devices register",
+    ))
+}
+
+/// Whose fault an error is, and the remedy. `code` is the service's own name for it.
+pub(super) fn problem(answer: &Answer, code: &str) -> Problem {
+    let mut problem = Problem::of_status(Scope::Request, describe(answer, code), answer.status);
+    (problem.scope, problem.remedy) = match code {
+        "BadDeviceToken" => (
+            Scope::Device,
+            "The tokens may be of the other APNs environment: only development builds need --sandbox",
+        ),
+        "DeviceTokenNotForTopic" => (Scope::Device, "Set --topic to the app's bundle ID"),
+        "BadTopic" | "TopicDisallowed" => (Scope::Settings, "Set --topic to the app's bundle ID"),
+        "ExpiredProviderToken" => (Scope::Service, "Correct this node's clock"),
+        "SENDER_ID_MISMATCH" => {
+            (Scope::Device, "Use a service account of the app's Firebase project")
+        }
+        "THIRD_PARTY_AUTH_ERROR" => (
+            Scope::Settings,
+            "Upload a valid APNs or Web Push key in the Firebase project's settings",
+        ),
+        "BadJwtToken" => (
+            Scope::Settings,
+            "Set --subject to an address at a public domain, not localhost, and check this node's clock",
+        ),
+        _ if problem.is_rejection => {
+            (Scope::Settings, "Check them in the vendor's console, and run `roost push set` again")
+        }
+        _ if is_temporary(answer.status) => return problem,
+        _ => (Scope::Device, problem.remedy),
+    };
+    problem.is_rejection = problem.scope <= Scope::Service;
+    problem
+}
+
+/// What a response means at all three services.
+pub(super) fn judge(answer: &Answer, code: &str) -> Result<(), Failure> {
+    if answer.status.is_success() {
+        return Ok(());
+    }
+    // Microsoft's service throttles with 406.
+    let may_pass = is_temporary(answer.status) || answer.status == 406 || code == "IdleTimeout";
+    Err(match problem(answer, code) {
+        why if why.is_rejection => Failure::Credentials(why),
+        why if may_pass => Failure::Later(why, answer.retry_after.unwrap_or_default()),
+        why => Failure::Refused(why),
+    })
 }
 
 pub(super) fn describe(answer: &Answer, code: &str) -> String {
@@ -59,11 +108,20 @@ pub(crate) enum Transport {
 }
 
 impl Transport {
-    pub(crate) fn new(options: &EdgeOptions, credentials: Credentials) -> Result<Self, String> {
+    pub(crate) fn new(service: &Service, credentials: Credentials) -> Result<Self, String> {
         match credentials {
-            Credentials::WebPush(web) => web::Client::new(options, web).map(Self::WebPush),
-            Credentials::Apns(apns) => apns::Client::new(options, apns).map(Self::Apns),
-            Credentials::Fcm(fcm) => fcm::Client::new(options, fcm).map(Self::Fcm),
+            Credentials::WebPush(web) => web::Client::new(service, web).map(Self::WebPush),
+            Credentials::Apns(apns) => apns::Client::new(service, apns).map(Self::Apns),
+            Credentials::Fcm(fcm) => fcm::Client::new(service, fcm).map(Self::Fcm),
+        }
+    }
+
+    /// The service that a token leads to.
+    pub(super) fn destination(&self, token: &str) -> String {
+        match self {
+            Self::WebPush(client) => client.destination(token),
+            Self::Apns(_) => "APNs".to_owned(),
+            Self::Fcm(_) => "FCM".to_owned(),
         }
     }
 

@@ -12,24 +12,24 @@ use ring::agreement::{ECDH_P256, EphemeralPrivateKey, UnparsedPublicKey, agree_e
 use ring::hmac;
 use ring::rand::SystemRandom;
 use roost_cluster::host::unix_ms;
+use roost_outbound::{Profile, Reach, Scope, post};
 use serde_json::{Value, json};
 
 use super::keys::decode;
 use super::notification::Notification;
 use super::settings::WebPush;
-use super::transport::{Failure, describe, judge};
-use crate::EdgeOptions;
-use crate::vendor::{self, Reach};
+use super::transport::{Failure, describe, judge, unusable_token};
+use crate::outbound::{self, STALL, vendors};
+use crate::{EdgeOptions, Service};
 
 /// The push services of Chrome, Firefox, Safari and Edge.
 pub(super) const HOSTS: [&str; 5] = [
     "fcm.googleapis.com",
     "jmt17.google.com",
     "updates.push.services.mozilla.com",
-    APPLE,
+    "*.push.apple.com",
     "*.notify.windows.com",
 ];
-const APPLE: &str = "*.push.apple.com";
 /// What fits in one record of 4,096 bytes.
 const MAX_PAYLOAD_BYTES: usize = 3_993;
 const RECORD_BYTES: u32 = 4_096;
@@ -60,7 +60,7 @@ impl Subscription {
         if !hosts.iter().any(|pattern| is_host_of(pattern, &endpoint)) {
             return Err("the host of `endpoint` is not among this sender's `hosts`".to_owned());
         }
-        if !reach.may_call(&endpoint) {
+        if reach.check(&endpoint).is_err() {
             return Err(
                 "`endpoint` has a private address; see this sender's `allow_private`".to_owned()
             );
@@ -123,12 +123,12 @@ pub(super) fn check_token(
     settings: &WebPush,
     token: &str,
 ) -> Result<(), String> {
-    Subscription::parse(token, &settings.hosts(), &Reach::new(options, settings.allow_private))
+    Subscription::parse(token, &settings.hosts(), &vendors(options, settings.allow_private))
         .map(drop)
 }
 
 pub(crate) struct Client {
-    http: reqwest::Client,
+    http: roost_outbound::Client,
     settings: WebPush,
     hosts: Vec<String>,
     reach: Reach,
@@ -137,10 +137,19 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(super) fn new(options: &EdgeOptions, settings: WebPush) -> Result<Self, String> {
-        let reach = Reach::new(options, settings.allow_private);
-        let http = reach.client(options, |http| http.https_only(true))?;
+    pub(super) fn new(service: &Service, settings: WebPush) -> Result<Self, String> {
+        let reach = vendors(&service.options, settings.allow_private);
+        let http =
+            roost_outbound::Client::new(&service.network, Profile::vendor(reach.clone(), STALL))?;
         Ok(Self { http, hosts: settings.hosts(), settings, reach, signed: Mutex::default() })
+    }
+
+    /// The entry of `hosts` that a subscription matches. Users choose the rest of the endpoint.
+    pub(super) fn destination(&self, token: &str) -> String {
+        let json: Value = serde_json::from_str(token).unwrap_or_default();
+        let url = json["endpoint"].as_str().and_then(|url| Url::parse(url).ok());
+        let host = url.and_then(|url| self.hosts.iter().find(|it| is_host_of(it, &url)));
+        host.map_or("other hosts", String::as_str).to_owned()
     }
 
     fn authorization(&self, endpoint: &Url) -> Result<String, String> {
@@ -167,31 +176,32 @@ impl Client {
         token: &str,
         notification: &Notification,
     ) -> Result<(), Failure> {
-        let to = Subscription::parse(token, &self.hosts, &self.reach).map_err(Failure::Refused)?;
+        let to = Subscription::parse(token, &self.hosts, &self.reach).map_err(unusable_token)?;
         let payload = notification.fitted(MAX_PAYLOAD_BYTES, |it| {
             let mut payload = it.alert();
             payload.as_object_mut().into_iter().for_each(|fields| fields.extend(it.fields.clone()));
             payload
         });
         let body = to.encrypt(payload.to_string().as_bytes());
-        let mut request = self
-            .http
-            .post(to.endpoint.clone())
+        let request = post(to.endpoint.clone())
             .header(AUTHORIZATION, self.authorization(&to.endpoint)?)
             .header(CONTENT_ENCODING, "aes128gcm")
             .header(CONTENT_TYPE, "application/octet-stream")
             .header("ttl", notification.ttl_s)
             .header("urgency", "high")
+            .header("topic", notification.collapse_key())
             .body(body.ok_or_else(|| "the notification could not be encrypted".to_owned())?);
-        // Apple's service is reported to refuse topics. The service worker's tag collapses them there.
-        if !is_host_of(APPLE, &to.endpoint) {
-            request = request.header("topic", notification.collapse_key());
-        }
-        let answer = vendor::ask(request).await?;
-        let code = vendor::error_code(&answer.json["reason"]);
+        let answer = outbound::ask(&self.http, request).await?;
+        let code = outbound::error_code(&answer.json["reason"]);
         match answer.status {
-            StatusCode::NOT_FOUND | StatusCode::GONE => Err(Failure::Dead(describe(&answer, code))),
-            _ => judge(&answer, code),
+            StatusCode::NOT_FOUND | StatusCode::GONE => Err(Failure::Dead(describe(&answer, code), None)),
+            _ => judge(&answer, code).map_err(|mut failure| {
+if let Failure::Credentials(why) = &mut failure && code != "BadJwtToken" {
+why.scope = Scope::Device;
+why.remedy = "The subscriptions may be for another VAPID key: import it with --key, or have browsers subscribe again";
+}
+failure
+}),
         }
     }
 }
@@ -207,7 +217,7 @@ mod tests {
         let token = json!({ "endpoint": endpoint, "keys": { "p256dh": key, "auth": "BTBZMqHH6r4Tts7J_aSIgg" } });
         let hosts =
             ["push.example", "*.b.example", "c.example:8443", "127.0.0.1"].map(str::to_owned);
-        let reach = Reach::new(&EdgeOptions::on(([127, 0, 0, 1], 0).into()), false);
+        let reach = vendors(&EdgeOptions::on(([127, 0, 0, 1], 0).into()), false);
         Subscription::parse(&token.to_string(), &hosts, &reach)
     }
 

@@ -1,0 +1,368 @@
+//! The HTTP client. A request may take any time, but fails once no byte moves for its caller's stall limit.
+
+use std::collections::HashMap;
+use std::path::PathBuf;
+use std::pin::pin;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::stream;
+use http_body_util::BodyExt;
+use parking_lot::Mutex;
+use reqwest::header::{CONTENT_LENGTH, RETRY_AFTER};
+use reqwest::{
+    Body, Certificate, ClientBuilder, IntoUrl, NoProxy, Proxy, RequestBuilder, Url, redirect,
+};
+use roost_cluster::host::unix_ms;
+use roost_config::quote::remote_error;
+use roost_config::read_text;
+use tokio::net::lookup_host;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::reach::{Reach, Resolver, host, is_public};
+use crate::retry::retry_after;
+
+/// A host's connections are replaced after so many requests in a row without a response.
+const STALLS: u32 = 3;
+/// An upload reports progress after each piece of this size.
+const PIECE_BYTES: usize = 16 * 1024;
+/// The slowest link that is told from a stall, in bytes a second.
+const SLOWEST: u64 = 8 * 1024;
+/// How long the choice between the proxy and a direct connection holds for a host.
+const ROUTE: Duration = Duration::from_secs(10);
+/// Most hosts that a client remembers.
+const MAX_HOSTS: usize = 1_024;
+
+/// The container image has no authorities, so it needs those that come with this program.
+static LACKS_AUTHORITIES: LazyLock<bool> =
+    LazyLock::new(|| rustls_native_certs::load_native_certs().certs.is_empty());
+/// Only builds requests.
+static BUILDER: LazyLock<reqwest::Client> = LazyLock::new(|| {
+    ClientBuilder::new()
+        .no_proxy()
+        .tls_built_in_root_certs(false)
+        .build()
+        .expect("it reads nothing")
+});
+
+/// Begins a request for [`Client::send`].
+pub fn get(url: impl IntoUrl) -> RequestBuilder {
+    BUILDER.get(url)
+}
+
+/// Begins a request for [`Client::send`].
+pub fn post(url: impl IntoUrl) -> RequestBuilder {
+    BUILDER.post(url)
+}
+
+/// Why a request has no usable response. It never shows a URL, which may hold a token.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// No byte moved for this time.
+    #[error("the request timed out: no response within {} s", .0.as_secs())]
+    Stall(Duration),
+    /// The root cause, such as a refused connection or an unknown certificate.
+    #[error("{0}")]
+    Connection(String),
+    /// The response is past this limit.
+    #[error("the response is longer than {0} bytes")]
+    TooLong(usize),
+}
+
+impl From<reqwest::Error> for Error {
+    fn from(why: reqwest::Error) -> Self {
+        let why: &dyn std::error::Error = &why.without_url();
+        let root = std::iter::successors(Some(why), |&cause| cause.source()).last();
+        Self::Connection(remote_error(&root.unwrap_or(why).to_string()))
+    }
+}
+
+/// The settings that apply to every call.
+#[derive(Clone, Default)]
+pub struct Network {
+    proxy: Option<Url>,
+    authorities: Vec<Certificate>,
+}
+
+impl Network {
+    /// With this proxy, trusting the authorities in these PEM files besides the system's.
+    ///
+    /// # Errors
+    /// Which file cannot be used, and why.
+    pub fn new(proxy: Option<Url>, files: &[PathBuf]) -> Result<Self, String> {
+        let mut authorities = Vec::new();
+        for file in files {
+            let pem = read_text(file).map_err(|why| format!("{}: {why}", file.display()))?;
+            match Certificate::from_pem_bundle(pem.as_bytes()) {
+                Ok(found) if !found.is_empty() => authorities.extend(found),
+                _ => return Err(format!("{}: no certificate in PEM", file.display())),
+            }
+        }
+        Ok(Self { proxy, authorities })
+    }
+}
+
+/// How one caller's requests differ from another's.
+#[non_exhaustive]
+pub struct Profile {
+    reach: Reach,
+    stall: Duration,
+    /// Whether hosts with private addresses, and those in `NO_PROXY`, bypass the proxy.
+    is_own: bool,
+    /// Whether `HTTPS_PROXY` and the like apply in place of the [`Network`]'s proxy.
+    pub has_system_proxy: bool,
+    /// Sets what else the service needs. A proxy that it adds comes first.
+    pub adapt: Box<dyn Fn(ClientBuilder) -> ClientBuilder + Send + Sync>,
+}
+
+impl Profile {
+    /// For a service on the internet.
+    pub fn vendor(reach: Reach, stall: Duration) -> Self {
+        Self { reach, stall, is_own: false, has_system_proxy: false, adapt: Box::new(|it| it) }
+    }
+
+    /// For a service of the operator's, which may be on the local network.
+    pub fn own(reach: Reach, stall: Duration) -> Self {
+        Self { is_own: true, ..Self::vendor(reach, stall) }
+    }
+}
+
+/// One caller's connections. It follows no redirects.
+pub struct Client {
+    network: Network,
+    profile: Profile,
+    /// The newest pools: the direct one, and the proxy's.
+    pools: Mutex<[Option<reqwest::Client>; 2]>,
+    /// Each origin's, and when its route was chosen.
+    hosts: Mutex<HashMap<String, (Arc<Host>, Instant)>>,
+    /// Bytes in the socket's buffer move unseen, which looks like a stall on a slow link: each doubles the limit for uploads.
+    doublings: AtomicU32,
+}
+
+struct Host {
+    pool: reqwest::Client,
+    is_proxied: bool,
+    stalls: AtomicU32,
+}
+
+/// Counts a request that was given up, by this client or by a caller with a deadline.
+struct Unanswered<'a>(&'a Host);
+
+impl Drop for Unanswered<'_> {
+    fn drop(&mut self) {
+        self.0.stalls.fetch_add(1, Relaxed);
+    }
+}
+
+impl std::fmt::Debug for Client {
+    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        to.write_str("Client")
+    }
+}
+
+impl Client {
+    /// A client without connections yet.
+    ///
+    /// # Errors
+    /// Why an authority or the proxy cannot be used.
+    pub fn new(network: &Network, profile: Profile) -> Result<Self, String> {
+        let (mut network, (pools, hosts, doublings)) = (network.clone(), Default::default());
+        network.proxy.take_if(|_| profile.has_system_proxy);
+        let client = Self { network, profile, pools, hosts, doublings };
+        client.pool(client.network.proxy.is_some(), false).map_err(|why| why.to_string())?;
+        Ok(client)
+    }
+
+    fn pool(&self, is_proxied: bool, is_stalled: bool) -> Result<reqwest::Client, Error> {
+        let (Self { network, profile, .. }, mut pools) = (self, self.pools.lock());
+        let newest = &mut pools[usize::from(is_proxied)];
+        if let Some(pool) = newest.clone().filter(|_| !is_stalled) {
+            return Ok(pool);
+        }
+        let http = ClientBuilder::new()
+            .tls_built_in_webpki_certs(*LACKS_AUTHORITIES)
+            .redirect(redirect::Policy::none())
+            .connect_timeout(profile.stall.min(Duration::from_secs(10)))
+            .user_agent(concat!("roost/", env!("CARGO_PKG_VERSION")));
+        let http =
+            network.authorities.iter().cloned().fold(http, ClientBuilder::add_root_certificate);
+        let http = (profile.adapt)(if profile.has_system_proxy { http } else { http.no_proxy() });
+        let proxy = network.proxy.clone().filter(|_| is_proxied);
+        let resolver = Resolver { reach: profile.reach.clone(), proxy: proxy.clone() };
+        let exempt = NoProxy::from_env().filter(|_| profile.is_own);
+        let http = match proxy {
+            Some(url) => http.proxy(Proxy::all(url)?.no_proxy(exempt)),
+            None => http,
+        };
+        Ok(newest.insert(http.dns_resolver(Arc::new(resolver)).build()?).clone())
+    }
+
+    async fn is_proxied(&self, url: &Url) -> bool {
+        let Profile { reach, stall, is_own, .. } = &self.profile;
+        if self.network.proxy.is_none() || !is_own {
+            return self.network.proxy.is_some();
+        }
+        match timeout(*stall, lookup_host((host(url), 0))).await {
+            Ok(Ok(mut found)) => found.all(|it| is_public(it.ip()) && reach.includes(it.ip())),
+            // Perhaps only the proxy resolves it, but that would not keep to a list of networks.
+            _ => !matches!(reach, Reach::Within(networks) if !networks.is_empty()),
+        }
+    }
+
+    async fn host(&self, url: &Url) -> Result<Arc<Host>, Error> {
+        self.profile.reach.check(url).map_err(|why| Error::Connection(why.to_owned()))?;
+        let origin = url.origin().ascii_serialization();
+        let works = |host: &Host| host.stalls.load(Relaxed) < STALLS;
+        if let Some((host, at)) = self.hosts.lock().get(&origin)
+            && works(host)
+            && at.elapsed() < ROUTE
+        {
+            return Ok(Arc::clone(host));
+        }
+        let is_proxied = self.is_proxied(url).await;
+        let mut hosts = self.hosts.lock();
+        let host = match hosts.remove(&origin).filter(|(host, _)| host.is_proxied == is_proxied) {
+            Some((host, _)) if works(&host) => host,
+            stalled => {
+                let pool = self.pool(is_proxied, stalled.is_some())?;
+                Arc::new(Host { pool, is_proxied, stalls: 0.into() })
+            }
+        };
+        if hosts.len() >= MAX_HOSTS {
+            hosts.clear();
+        }
+        hosts.insert(origin, (Arc::clone(&host), Instant::now()));
+        Ok(host)
+    }
+
+    /// Makes a request, once.
+    ///
+    /// # Errors
+    /// Why there is no response.
+    pub async fn send(&self, request: RequestBuilder) -> Result<Response, Error> {
+        let mut request = request.build()?;
+        let host = self.host(request.url()).await?;
+        let (stall, moved) = (self.profile.stall, Arc::new(Notify::new()));
+        let len = request.body().and_then(Body::as_bytes).map_or(0, <[u8]>::len);
+        if let Some(body) = request.body_mut().take_if(|_| len > PIECE_BYTES) {
+            let (bytes, moved) = (body.collect().await?.to_bytes(), Arc::clone(&moved));
+            let pieces = (0..len).step_by(PIECE_BYTES).map(move |at| {
+                moved.notify_one();
+                Ok::<_, Error>(bytes.slice(at..len.min(at + PIECE_BYTES)))
+            });
+            request.headers_mut().insert(CONTENT_LENGTH, len.into());
+            *request.body_mut() = Some(Body::wrap_stream(stream::iter(pieces)));
+        }
+        let doublings = self.doublings.load(Relaxed).min(4);
+        let buffered = Duration::from_secs(len as u64 / SLOWEST);
+        let limit = stall.saturating_mul(1 << doublings).min(stall.saturating_add(buffered));
+        let (mut sent, unanswered) = (pin!(host.pool.execute(request)), Unanswered(&host));
+        let head = loop {
+            tokio::select! {
+                biased;
+                head = &mut sent => break head,
+                () = moved.notified() => {}
+                () = sleep(limit) => {
+                    self.doublings.fetch_max(doublings + u32::from(len > PIECE_BYTES), Relaxed);
+                    return Err(Error::Stall(limit));
+                }
+            }
+        };
+        std::mem::forget(unanswered);
+        host.stalls.store(0, Relaxed);
+        Ok(Response { head: head?, stall })
+    }
+
+    /// The same for a request that a library has built.
+    ///
+    /// # Errors
+    /// Why there is no response.
+    pub async fn forward(&self, request: http::Request<impl BodyExt>) -> Result<Response, Error> {
+        let (head, body) = request.into_parts();
+        let unreadable = |_| Error::Connection("the request cannot be read".to_owned());
+        let body = body.collect().await.map_err(unreadable)?.to_bytes();
+        let request = BUILDER.request(head.method, head.uri.to_string());
+        self.send(request.headers(head.headers).body(body)).await
+    }
+}
+
+/// A response whose body is still to be read.
+#[derive(Debug)]
+pub struct Response {
+    /// Its status and headers.
+    pub head: reqwest::Response,
+    stall: Duration,
+}
+
+impl Response {
+    /// The pause that it asks for.
+    pub fn retry_after(&self) -> Option<Duration> {
+        retry_after(self.head.headers().get(RETRY_AFTER)?.to_str().ok()?, unix_ms())
+    }
+
+    /// Reads its body.
+    ///
+    /// # Errors
+    /// If that stalls, breaks off, or has more than `most` bytes.
+    pub async fn read(&mut self, most: usize) -> Result<Bytes, Error> {
+        let (mut body, stall) = (Vec::new(), self.stall);
+        while let Some(piece) =
+            timeout(stall, self.head.chunk()).await.or(Err(Error::Stall(stall)))??
+        {
+            if body.len() + piece.len() > most {
+                return Err(Error::TooLong(most));
+            }
+            body.extend_from_slice(&piece);
+        }
+        Ok(body.into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    use super::*;
+
+    const STALL: Duration = Duration::from_secs(60);
+
+    /// Only decides: nothing is connected to.
+    #[tokio::test]
+    async fn only_the_operators_local_services_bypass_the_proxy() {
+        let network = Network::new("http://127.0.0.1:1".parse().ok(), &[]).unwrap();
+        let listed = Reach::Within(["10.0.0.0/8".parse().unwrap()].into());
+        for (profile, expected) in [
+            (Profile::vendor(Reach::Any, STALL), [true, true, true]),
+            (Profile::own(Reach::Any, STALL), [false, false, true]),
+            (Profile::own(listed, STALL), [false, false, false]),
+        ] {
+            let client = Client::new(&network, profile).unwrap();
+            for (host, expected) in ["localhost", "10.1.2.3", "17.0.0.1"].iter().zip(expected) {
+                let url = format!("http://{host}/").parse().unwrap();
+                assert_eq!(client.is_proxied(&url).await, expected, "{host}");
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_public_host_is_asked_for_at_the_proxy_whose_own_address_is_not_restricted() {
+        let proxy = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://localhost:{}", proxy.local_addr().unwrap().port());
+        let network = Network::new(url.parse().ok(), &[]).unwrap();
+        let client = Client::new(&network, Profile::vendor(Reach::Public, STALL)).unwrap();
+        let serve = async {
+            let ((mut stream, _), mut line) = (proxy.accept().await.unwrap(), [0; 24]);
+            stream.read_exact(&mut line).await.unwrap();
+            assert_eq!(&line, b"GET http://shop.invalid/");
+            stream.write_all(b"HTTP/1.1 204 -\r\n\r\n").await.unwrap();
+            Ok(stream)
+        };
+        let (response, _) =
+            tokio::try_join!(client.send(get("http://shop.invalid/")), serve).unwrap();
+        assert_eq!(response.head.status(), 204);
+    }
+}

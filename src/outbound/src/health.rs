@@ -1,0 +1,300 @@
+//! Which destinations fail, judged by the latest outcome of each device, so that retries do not multiply one.
+
+use std::collections::{BTreeMap, HashMap};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use reqwest::StatusCode;
+use tokio::time::Instant;
+
+use crate::Error;
+
+/// How long a destination fails before it is reported.
+const LASTING: Duration = Duration::from_secs(15);
+/// How long a failure counts once other requests succeed: a device's, which spans its longest backoff, and any other.
+const WINDOWS: (Duration, Duration) = (Duration::from_secs(180), Duration::from_secs(45));
+/// How long it counts while none does.
+const KEPT: Duration = Duration::from_secs(65 * 60);
+/// Most outcomes of a destination.
+const MAX_OUTCOMES: usize = 2_048;
+
+/// Whose fault an error is. The number is how many must fail in a row to tell.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Scope {
+    /// The settings', whatever else succeeds.
+    Settings = 0,
+    /// The service's or the network's.
+    Service = 1,
+    /// Perhaps only this request's.
+    Request = 2,
+    /// Usually the device's.
+    Device = 3,
+}
+
+/// A kind of error.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+#[error("{why}")]
+#[non_exhaustive]
+pub struct Problem {
+    /// Whose fault it is.
+    pub scope: Scope,
+    /// What happened, without secrets or the text of a message.
+    pub why: String,
+    /// The likely cause, and what to do.
+    pub remedy: &'static str,
+    /// Whether the service rejects the credentials.
+    pub is_rejection: bool,
+}
+
+impl Problem {
+    /// One that is no rejection of credentials.
+    pub fn new(scope: Scope, why: impl Into<String>, remedy: &'static str) -> Self {
+        Self { scope, why: why.into(), remedy, is_rejection: false }
+    }
+
+    /// With the remedy that an HTTP status suggests.
+    pub fn of_status(scope: Scope, why: String, status: StatusCode) -> Self {
+        let remedy = match status.as_u16() {
+            401 | 403 => "Check the credentials and their permissions, and this node's clock",
+            407 => "Check the credentials in outbound_proxy",
+            406 | 429 => "The service throttles requests: raise its quota, or send less",
+            408 | 500.. => "The service is down or overloaded: check its log or status page",
+            _ => "Check the URL and the settings, and the service's log",
+        };
+        Self { is_rejection: matches!(status.as_u16(), 401 | 403), ..Self::new(scope, why, remedy) }
+    }
+}
+
+impl From<Error> for Problem {
+    fn from(why: Error) -> Self {
+        let scope =
+            if matches!(why, Error::Connection(_)) { Scope::Service } else { Scope::Request };
+        let remedy = match why.to_string().contains("certificate") {
+            true => "Renew the service's certificate, or add its CA to webhook_authorities",
+            false => {
+                "Check that the service runs, and this node's DNS, firewall and outbound_proxy"
+            }
+        };
+        Self::new(scope, why.to_string(), remedy)
+    }
+}
+
+/// A lasting failure.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Finding {
+    /// The host, or the kind of request.
+    pub destination: String,
+    /// The error.
+    pub problem: Problem,
+    /// How many recent devices or requests have it, of how many.
+    pub share: (usize, usize),
+}
+
+#[derive(Debug, Default)]
+struct Destination {
+    outcomes: HashMap<u64, (Instant, Option<Problem>)>,
+    /// How many outcomes had no device.
+    requests: u64,
+    failing_since: Option<Instant>,
+    findings: Vec<Finding>,
+}
+
+impl Destination {
+    fn judge(&mut self, name: &str, now: Instant) -> Vec<Finding> {
+        self.outcomes.retain(|_, (at, _)| now - *at < KEPT);
+        let window = if self.requests == 0 { WINDOWS.0 } else { WINDOWS.1 };
+        let served = self.outcomes.values().filter(|it| it.1.is_none()).map(|it| it.0).max();
+        let (mut kinds, mut all, mut in_a_row, mut newest) = (BTreeMap::new(), 0, 0, None);
+        for (at, problem) in self.outcomes.values() {
+            let is_unresolved = Some(*at) > served;
+            if is_unresolved || now - *at < window {
+                (all, in_a_row) = (all + 1, in_a_row + usize::from(is_unresolved));
+                let Some(problem) = problem else { continue };
+                *kinds.entry(problem).or_insert(0) += 1;
+                newest = newest.max(Some(*at));
+            }
+        }
+        let (failed, scope) =
+            (kinds.values().sum::<usize>(), kinds.keys().next().map(|it| it.scope));
+        let is_total =
+            scope.is_some_and(|it| in_a_row + usize::from(served.is_none()) >= it as usize);
+        let is_failing = is_total || failed >= 3 && failed * 10 >= all;
+        self.failing_since = is_failing.then(|| self.failing_since.unwrap_or(now));
+        // Requests that failed for a moment, and succeed since, are history.
+        let until = newest.filter(|_| !is_total && self.requests > 0).unwrap_or(now);
+        if scope != Some(Scope::Settings)
+            && self.failing_since.is_none_or(|at| until - at < LASTING)
+        {
+            return Vec::new();
+        }
+        let least = kinds.values().fold(1, |most, count| most.max(*count)).min(3);
+        kinds.retain(|problem, count| *count >= least || problem.scope == Scope::Settings);
+        let finding = |(problem, count): (&Problem, usize)| Finding {
+            destination: name.to_owned(),
+            problem: problem.clone(),
+            share: (count, all),
+        };
+        kinds.into_iter().take(4).map(finding).collect()
+    }
+}
+
+/// The health of one webhook, sender or other caller. Its destinations must be few.
+#[derive(Debug, Default)]
+pub struct Monitor {
+    destinations: Mutex<BTreeMap<String, Destination>>,
+    /// The latest error, lasting or not.
+    pub last_error: Mutex<Option<String>>,
+}
+
+impl Monitor {
+    /// Records an outcome, in place of this device's previous one.
+    pub fn device(&self, destination: &str, device: impl Hash, problem: Option<Problem>) {
+        let device = BuildHasherDefault::<DefaultHasher>::new().hash_one(device);
+        self.record(destination, Some(device), problem);
+    }
+
+    /// Records the outcome of a request that is for no device.
+    pub fn request(&self, destination: &str, problem: Option<Problem>) {
+        self.record(destination, None, problem);
+    }
+
+    fn record(&self, name: &str, device: Option<u64>, problem: Option<Problem>) {
+        if let Some(problem) = &problem {
+            *self.last_error.lock() = Some(problem.why.clone());
+        }
+        let mut all = self.destinations.lock();
+        let Destination { outcomes, requests, .. } = all.entry(name.to_owned()).or_default();
+        if outcomes.len() >= MAX_OUTCOMES {
+            let mut times: Vec<_> = outcomes.values().map(|it| it.0).collect();
+            let median = *times.select_nth_unstable(MAX_OUTCOMES / 2).1;
+            outcomes.retain(|_, (at, _)| *at > median);
+        }
+        *requests += u64::from(device.is_none());
+        outcomes.insert(device.unwrap_or(*requests), (Instant::now(), problem));
+    }
+
+    /// Forgets all outcomes: the settings have changed, or another node makes the calls.
+    pub fn reset(&self) {
+        self.destinations.lock().clear();
+        *self.last_error.lock() = None;
+    }
+
+    /// What the last [review](Self::review) found.
+    pub fn findings(&self) -> Vec<Finding> {
+        self.destinations.lock().values().flat_map(|it| it.findings.clone()).collect()
+    }
+
+    /// Whether one of these is a rejection of the credentials.
+    pub fn is_rejected(&self) -> bool {
+        self.findings().iter().any(|it| it.problem.is_rejection)
+    }
+
+    /// Judges each destination, and logs what has changed. To be called about once a second.
+    pub fn review(&self, caller: &str, name: &str) {
+        self.destinations.lock().retain(|destination, it| {
+            let found = it.judge(destination, Instant::now());
+            for Finding { problem, .. } in &found {
+                if it.findings.iter().all(|known| known.problem != *problem) {
+                    tracing::error!(
+                        caller,
+                        name,
+                        destination,
+                        "calls keep failing: {problem}. {}",
+                        problem.remedy
+                    );
+                }
+            }
+            if found.is_empty() && !it.findings.is_empty() {
+                tracing::info!(caller, name, destination, "calls no longer fail");
+            }
+            it.findings = found;
+            !it.outcomes.is_empty()
+        });
+    }
+}
+
+/// A node's monitors, by kind of caller and name.
+#[derive(Debug, Default)]
+pub struct Health(Mutex<BTreeMap<(&'static str, String), Arc<Monitor>>>);
+
+impl Health {
+    /// A caller's monitor.
+    pub fn of(&self, caller: &'static str, name: &str) -> Arc<Monitor> {
+        Arc::clone(self.0.lock().entry((caller, name.to_owned())).or_default())
+    }
+
+    /// The same for reading, which adds none.
+    pub fn get(&self, caller: &'static str, name: &str) -> Arc<Monitor> {
+        self.0.lock().get(&(caller, name.to_owned())).cloned().unwrap_or_default()
+    }
+
+    /// Removes it.
+    pub fn forget(&self, caller: &'static str, name: &str) {
+        self.0.lock().remove(&(caller, name.to_owned()));
+    }
+
+    /// All monitors.
+    pub fn all(&self) -> BTreeMap<(&'static str, String), Arc<Monitor>> {
+        self.0.lock().clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether there is a finding after each of so many seconds, in each of which `act` runs.
+    async fn watch(monitor: &Monitor, seconds: u32, act: impl Fn(u32)) -> Vec<bool> {
+        let mut found = Vec::new();
+        for second in 0..seconds {
+            act(second);
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            monitor.review("push", "p");
+            found.push(!monitor.findings().is_empty());
+        }
+        found
+    }
+
+    fn failure(scope: Scope, fails: bool) -> Option<Problem> {
+        fails.then(|| Problem::new(scope, "no", "Fix it"))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_share_of_devices_is_reported_steadily_until_they_recover() {
+        for (scope, every, devices, is_reported) in [
+            (Scope::Device, 1, 1, false),
+            (Scope::Device, 11, 11, false),
+            (Scope::Device, 100, 5_000, false),
+            (Scope::Device, 1, 2, true),
+            (Scope::Device, 2, 20, true),
+            (Scope::Device, 2, 1_500, true),
+            (Scope::Service, 1, 1, true),
+            (Scope::Settings, 500, 500, true),
+        ] {
+            let monitor = Monitor::default();
+            let round = |fails: bool| {
+                (0..devices)
+                    .for_each(|n| monitor.device("a", n, failure(scope, fails && n % every == 0)));
+                monitor.device("b", 0, None);
+            };
+            let found = watch(&monitor, 40, |_| round(true)).await;
+            assert_eq!(found[16..], [is_reported; 24], "{scope:?} {every} {devices}");
+            assert_eq!(watch(&monitor, 1, |_| round(false)).await, [false]);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn requests_are_reported_only_if_they_keep_failing() {
+        let monitor = Monitor::default();
+        let request = |fails| monitor.request("", failure(Scope::Service, fails));
+        assert_eq!(watch(&monitor, 60, |second| request(second < 10)).await, [false; 60]);
+        assert_eq!(watch(&monitor, 60, |second| request(second % 2 == 0)).await[30..], [true; 30]);
+        assert!(!watch(&monitor, 46, |_| request(false)).await[45]);
+        request(true);
+        assert!(watch(&monitor, 3_600, |_| ()).await[3_599], "through the longest pause");
+    }
+}

@@ -1,0 +1,68 @@
+//! One attempt to notify a device: the request, its counts and health, and the removal of a dead token.
+
+use roost_cluster::SubmitError;
+use roost_protocol::ErrorBody;
+use roost_storage::command::{Command, Condition, Rejection};
+use roost_storage::store::MetadataKey;
+use roost_storage::version;
+
+use super::notification::Notification;
+use super::queue::To;
+use super::transport::{Failure, Transport};
+use crate::errors::submit_error;
+use crate::notifications::push::PushToken;
+use crate::outbound::PUSH;
+use crate::{Service, settings};
+
+/// Has the sender `name` make a request.
+pub(super) async fn make(
+    service: &Service,
+    (name, transport): (&str, &Transport),
+    (to, token): (To, &str),
+    notification: &Notification,
+) -> Result<(), Failure> {
+    let monitor = service.health.of(PUSH, name);
+    let result = transport.send(token, notification).await;
+    let (outcome, problem) = match &result {
+        Ok(()) => ("delivered", None),
+        Err(Failure::Dead(_, at_ms)) => {
+            let removed = remove_token(service, to.clone(), (token, name), *at_ms).await;
+            (if removed.map_err(|why| why.message)? { "removed" } else { "dropped" }, None)
+        }
+        Err(Failure::Refused(why)) => ("dropped", Some(why)),
+        Err(Failure::Credentials(why) | Failure::Later(why, _) | Failure::Deferred(why, _)) => {
+            ("failed", Some(why))
+        }
+    };
+    service.metrics.outlets.push.add(name, outcome, 1);
+    monitor.device(&transport.destination(token), to, problem.cloned());
+    result
+}
+
+/// Removes a device's token if, when that is applied, it still is this one for this sender, and was not registered after
+/// `invalid_at_ms`. Returns whether it did.
+async fn remove_token(
+    service: &Service,
+    (user, device): To,
+    (token, name): (&str, &str),
+    invalid_at_ms: Option<u64>,
+) -> Result<bool, ErrorBody> {
+    let about = MetadataKey::Device(user.clone(), device.clone());
+    let value = service.reads.note(&about)?;
+    let stored = settings::decode::<PushToken>(value.as_ref());
+    if !stored.is_some_and(|it| it.token == token && it.service.as_deref() == Some(name)) {
+        return Ok(false);
+    }
+    let command = match invalid_at_ms.filter(|_| service.version() >= version::TOKEN_TIMES) {
+        Some(at_ms) => Command::ExpirePushToken { user, device, at_ms },
+        None => Command::Note { about: about.clone(), value: None },
+    };
+    match service
+        .propose(command.only_if(Condition::Note { about, value }), service.deadline())
+        .await
+    {
+        Ok(_) => Ok(true),
+        Err(SubmitError::Rejected(Rejection::Changed | Rejection::NotFound(_))) => Ok(false),
+        Err(why) => Err(submit_error(&why)),
+    }
+}

@@ -1,0 +1,264 @@
+//! Followers' pictures, recordings and videos. The store lists the messages that wait for one, and the leader fetches each.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use roost_outbound::MAX_ATTEMPTS;
+use roost_protocol::current::{FileRef, SendMessage, Target};
+use roost_protocol::{ErrorBody, build};
+use roost_storage::command::Command;
+use roost_storage::model::{ConversationId, FileId, Message, UserId};
+use serde::{Deserialize, Serialize};
+use tokio::task::{Id, JoinSet};
+use tokio::time::{Instant, sleep};
+
+use super::account::Account;
+use super::failure::Failure;
+use super::fields::Fields;
+use super::replies::BACKOFF;
+use crate::Service;
+use crate::outbound::WECHAT;
+use crate::requests::caller::Caller;
+use crate::settings::active;
+
+/// Most downloads at a time. Retries get half of them at most, and so does one follower.
+pub(super) const DOWNLOADS: usize = 8;
+/// Between two looks at what waits.
+const LOOK: Duration = Duration::from_millis(250);
+/// Waiting messages that are read in one look.
+const PAGE: usize = 500;
+/// How long WeChat keeps media, in milliseconds.
+const KEPT_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
+/// Longest media ID. Its source fits in the store even if every byte is escaped.
+const MAX_ID_BYTES: usize = 400;
+
+/// A message.
+type Place = (ConversationId, u64);
+
+/// Where a message's media is, stored as JSON.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Source {
+    account: String,
+    /// The callback's type, which names the file.
+    kind: String,
+    id: String,
+}
+
+impl Source {
+    pub(super) fn of(account: &str, fields: &Fields) -> Option<Self> {
+        let id = fields.text("MediaId")?.trim().to_owned();
+        let kind =
+            fields.text("MsgType")?.chars().filter(char::is_ascii_alphabetic).take(16).collect();
+        let is_id = (1..=MAX_ID_BYTES).contains(&id.len()) && !id.contains(char::is_control);
+        is_id.then(|| Self { account: account.to_owned(), kind, id })
+    }
+
+    /// Downloads it, and stores it as a file.
+    pub(super) async fn store(
+        &self,
+        service: &Arc<Service>,
+        owner: &UserId,
+    ) -> Result<FileId, Failure> {
+        let account = Account::read(service, &self.account).map_err(Failure::of_cluster)?;
+        let monitor = service.health.of(WECHAT, &self.account);
+        let _permit = service.bridges.downloads.acquire().await;
+        let stored = async {
+            let media = service.bridges.api(service, &account)?.download(&self.id).await?;
+            let content_type = media.content_type.as_deref();
+            let format = content_type.and_then(|it| it.split_once('/'));
+            let extension = format.map(|(_, it)| it).filter(|it| it.len() <= 4).unwrap_or("bin");
+            let name = format!("{}.{extension}", self.kind);
+            service
+                .store_file(owner, (&name, content_type), media.bytes)
+                .await
+                .map_err(Failure::of_cluster)
+        };
+        let stored = stored.await;
+        monitor.device("downloads", owner, stored.as_ref().err().map(Failure::problem));
+        stored
+    }
+
+    /// Asks the filter again, since it has not seen the file.
+    async fn passes(
+        &self,
+        service: &Service,
+        message: &Message,
+        file: FileId,
+    ) -> Result<bool, ErrorBody> {
+        let send = build!(SendMessage {
+            target: Target::User(Account::read(service, &self.account)?.user.into()),
+            client_id: message.client_id.as_str().into(),
+            body: message.body.clone().into(),
+            content_type: message.content_type.clone(),
+            files: vec![FileRef::uploaded(file.to_string())]
+        });
+        let (caller, active) = (Caller::Bridge { is_event: false }, active::load(service)?);
+        match service.check_send(caller, &message.sender, send, &active).await {
+            Err(why) if why.retry => Err(why),
+            checked => Ok(checked.is_ok()),
+        }
+    }
+}
+
+/// Ends a message's wait, with its media unless that `is_hopeless` or no longer wanted.
+async fn settle(
+    service: Arc<Service>,
+    (conversation, seq): Place,
+    source: Source,
+    is_hopeless: bool,
+) -> Result<(), Failure> {
+    let (id, now_ms) = (conversation.clone(), service.cluster.unix_ms());
+    let message = service.reads.view(move |view| view.message(&id, None, seq, now_ms)).await;
+    let attach = async |file| {
+        service.commit(Command::AttachMedia { conversation, seq, file }).await?;
+        service.refreshed(false).await
+    };
+    let attached = match message.map_err(Failure::of_cluster)? {
+        None => attach(None).await,
+        Some(message) if is_hopeless || now_ms.saturating_sub(message.at_ms) > KEPT_MS => {
+            tracing::warn!(
+                account = source.account,
+                seq,
+                "a follower's message stays without its media"
+            );
+            attach(None).await
+        }
+        Some(message) => {
+            let id = source.store(&service, &message.sender).await?;
+            let (is_wanted, attached) = match source.passes(&service, &message, id).await {
+                Ok(passes) => (passes, attach(passes.then_some(id)).await),
+                Err(why) => (false, Err(why)),
+            };
+            if !is_wanted || attached.is_err() {
+                // Refused if the message holds it. If this fails, the file expires unsent.
+                drop(service.commit(Command::CancelFile { owner: message.sender, id }).await);
+            }
+            attached
+        }
+    };
+    attached.map_err(Failure::of_cluster)
+}
+
+/// The failures of one download.
+#[derive(Clone, Copy, Default)]
+struct Tried {
+    failures: u32,
+    /// Those that may never end.
+    strikes: u32,
+    retry_at: Option<Instant>,
+}
+
+/// What the leader remembers. The next one does without it.
+#[derive(Default)]
+struct Downloads {
+    /// Where the next look begins.
+    after: Option<Place>,
+    /// Whether nothing waited at the last one.
+    is_idle: bool,
+    tried: HashMap<Place, Tried>,
+    tasks: JoinSet<Result<(), Failure>>,
+    running: HashMap<Id, Place>,
+}
+
+impl Downloads {
+    async fn look(&mut self, service: &Arc<Service>) {
+        let after = self.after.clone();
+        let Ok(page) =
+            service.reads.view(move |view| view.awaited_media(after.as_ref(), PAGE)).await
+        else {
+            return;
+        };
+        self.is_idle = page.is_empty() && self.after.is_none();
+        if self.is_idle {
+            self.tried.clear();
+        }
+        self.after = page.get(PAGE - 1).map(|(id, seq, _)| (id.clone(), *seq));
+        // Those that were tried least come first, and among them each follower's oldest.
+        let by_follower = page.chunk_by(|a, b| a.0 == b.0).flat_map(|own| own.iter().enumerate());
+        let ranked = by_follower.map(|(rank, (id, seq, source))| {
+            let place = (id.clone(), *seq);
+            let busy = self.running.values().filter(|it| it.0 == *id).count();
+            (self.tried.get(&place).copied().unwrap_or_default(), rank + busy, place, source)
+        });
+        let mut ranked: Vec<_> = ranked.collect();
+        ranked.sort_by_key(|(tried, rank, ..)| (tried.failures, *rank));
+        for (tried, _, place, source) in ranked {
+            let most = if tried.failures == 0 { DOWNLOADS } else { DOWNLOADS / 2 };
+            if self.running.len() < most
+                && tried.retry_at <= Some(Instant::now())
+                && self.running.values().all(|it| *it != place)
+                && self.running.values().filter(|it| it.0 == place.0).count() < DOWNLOADS / 2
+            {
+                let source = serde_json::from_str(source).unwrap_or_default();
+                let task = settle(
+                    Arc::clone(service),
+                    place.clone(),
+                    source,
+                    tried.strikes >= MAX_ATTEMPTS,
+                );
+                self.running.insert(self.tasks.spawn(task).id(), place);
+            }
+        }
+    }
+
+    fn end(&mut self, (id, result): (Id, Result<(), Failure>)) {
+        let Some(place) = self.running.remove(&id) else { return };
+        let Tried { failures, strikes, .. } = self.tried.remove(&place).unwrap_or_default();
+        if let Err(why) = result {
+            let retry_at = Some(Instant::now() + BACKOFF.pause(failures, why.pause()));
+            let strikes = strikes + u32::from(!why.will_pass());
+            self.tried.insert(place, Tried { failures: failures + 1, strikes, retry_at });
+        }
+    }
+}
+
+/// Runs until the node stops.
+pub(crate) async fn run(service: Arc<Service>) {
+    let (mut downloads, mut accounts, mut version) = (Downloads::default(), Vec::new(), None);
+    loop {
+        let newest = service.cluster.store().settings_version();
+        if newest != version
+            && let Ok(all) = service.reads.look(Account::all)
+        {
+            // Every node takes callbacks, so each forgets how they went under other settings.
+            for changed in accounts.iter().filter(|it| !all.contains(it)) {
+                service.health.forget(WECHAT, &changed.name);
+                downloads.tried.clear();
+            }
+            (accounts, version, downloads.is_idle) = (all, newest, false);
+        }
+        if !service.leads() {
+            downloads = Downloads::default();
+        } else if !(accounts.is_empty() && downloads.is_idle) {
+            downloads.look(&service).await;
+        }
+        tokio::select! {
+            Some(ended) = downloads.tasks.join_next_with_id() => {
+                downloads.end(ended.unwrap_or_else(|why| (why.id(), Err(why.to_string().into()))));
+            }
+            () = sleep(LOOK) => {}
+            () = service.stopping() => return,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_form_does_not_change_and_fits() {
+        let stored = |id: &str| {
+            let callback = serde_json::json!({ "MsgType": "image", "MediaId": id }).to_string();
+            serde_json::to_string(
+                &Source::of("shop", &Fields::parse(callback.as_bytes()).unwrap()).unwrap(),
+            )
+            .unwrap()
+        };
+        assert_eq!(stored("m"), r#"{"account":"shop","kind":"image","id":"m"}"#);
+        assert!(
+            stored(&"\\".repeat(MAX_ID_BYTES)).len() + 64 < roost_storage::limits::MAX_LINK_BYTES
+        );
+    }
+}

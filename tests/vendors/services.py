@@ -1,0 +1,99 @@
+"""Mocks of the other services that a node calls. They check no credentials."""
+
+from __future__ import annotations
+
+import base64
+import datetime
+import json
+
+import jwt
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from loopback import Authority, Json, Request, Response, Server
+
+
+class Receiver(Server):
+    """A webhook, bot, filter or collector that accepts everything."""
+
+    def __init__(self, authority: Authority) -> None:
+        super().__init__(authority.context("h2"))
+        self.bodies = b""
+
+    async def handle(self, request: Request) -> Response:
+        """Keeps the body."""
+        self.bodies += request.body
+        return Response(200)
+
+
+class Provider(Server):
+    """An identity provider, with one of its tokens."""
+
+    def __init__(self, authority: Authority) -> None:
+        super().__init__(authority.context("http/1.1"))
+        self._key = ec.generate_private_key(ec.SECP256R1())
+        claims = {"sub": "ann", "iss": self.url, "exp": 4_000_000_000}
+        self.token = jwt.encode(claims, self._key, "ES256", {"kid": "one"})
+
+    async def handle(self, _: Request) -> Response:
+        """Its key set."""
+        key = json.loads(jwt.algorithms.ECAlgorithm.to_jwk(self._key.public_key()))
+        return Response.of(200, {"keys": [key | {"kid": "one"}]})
+
+
+class Bucket(Server):
+    """As much of S3 as small backups need."""
+
+    def __init__(self, authority: Authority) -> None:
+        super().__init__(authority.context("http/1.1"))
+        self.objects: dict[str, bytes] = {}
+
+    async def handle(self, request: Request) -> Response:
+        """Stores, removes or lists."""
+        key, prefix = request.path.removeprefix("/chat/"), request.query.get("prefix", "")
+        if request.method == "PUT":
+            self.objects[key] = request.body
+            return Response(200, headers={"etag": '"1"'})
+        if request.method == "DELETE":
+            self.objects.pop(key, None)
+            return Response(200)
+        assert "list-type" in request.query, request.target
+        rows = "".join(
+            f"<Contents><Key>{name}</Key><Size>{len(data)}</Size>"
+            "<LastModified>2026-01-01T00:00:00Z</LastModified></Contents>"
+            for name, data in self.objects.items()
+            if name.startswith(prefix) and "/" not in name.removeprefix(prefix)
+        )
+        return Response(200, f"<ListBucketResult>{rows}</ListBucketResult>".encode())
+
+
+class Acme(Server):
+    """An authority that issues without a challenge."""
+
+    def __init__(self, authority: Authority) -> None:
+        super().__init__(authority.context("h2"))
+        self._chain = b""
+
+    def _issue(self, body: bytes) -> None:
+        payload = json.loads(base64.urlsafe_b64decode(json.loads(body)["payload"] + "=="))
+        csr = x509.load_der_x509_csr(base64.urlsafe_b64decode(payload["csr"] + "=="))
+        now, day = datetime.datetime.now(datetime.timezone.utc), datetime.timedelta(days=1)
+        name = x509.Name.from_rfc4514_string("CN=Test")
+        builder = x509.CertificateBuilder(
+            name, name, csr.public_key(), 1, now - day, now + 90 * day, list(csr.extensions)
+        )
+        signed = builder.sign(ec.generate_private_key(ec.SECP256R1()), hashes.SHA256())
+        self._chain = signed.public_bytes(serialization.Encoding.PEM)
+
+    async def handle(self, request: Request) -> Response:
+        """One document is its directory, its account and its order."""
+        if request.path == "/finalize":
+            self._issue(request.body)
+        links = "newNonce", "newAccount", "newOrder", "finalize", "certificate"
+        state: Json = {name: f"{self.url}/{name}" for name in links}
+        state |= {"status": "valid" if self._chain else "ready", "authorizations": []}
+        body = {"/certificate": self._chain, "/newNonce": b""}.get(
+            request.path, json.dumps(state).encode()
+        )
+        return Response(200, body, {"replay-nonce": "once", "location": f"{self.url}/order"})

@@ -1,0 +1,204 @@
+"""Every outbound caller through the same failures: it is reported, recovers, and loses nothing."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack, closing
+from dataclasses import dataclass, field, replace
+from itertools import pairwise
+from pathlib import Path
+
+import pytest
+from launcher import until
+
+from loopback import Authority, Request, Response, Server
+from nodes import Cluster, unique
+from push import Apns, Fcm, Sender, WebPush
+from services import Acme, Bucket, Provider, Receiver
+from wechat import PICTURES, Bridge, Follower
+
+RETRY_AFTER_S = 7
+#: ACME's third pause is the longest.
+RECOVERY_S = 300
+
+
+@dataclass
+class Caller:
+    """A row of the table, and the failure of its service."""
+
+    #: As the metric names it.
+    kind: str
+    name: str
+    mock: Server
+    #: Whether all that it promises has arrived.
+    is_done: Callable[[], object]
+    #: What tells its devices apart in a request.
+    devices: Sequence[str] = ()
+    failure: str = ""
+    #: When each device, or the one destination, was tried during the failure.
+    tried: dict[int, list[float]] = field(default_factory=dict)
+    stalled: set[object] = field(default_factory=set)
+
+    def fail(self, failure: str) -> Caller:
+        """Begins a failure."""
+        self.failure, self.mock.intercept = failure, self._answer
+        return self
+
+    async def _answer(self, request: Request) -> Response:
+        text = request.target + request.body.decode(errors="replace")
+        device = next((place for place, it in enumerate(self.devices) if it in text), -1)
+        if self.failure == "stalling" or request.connection in self.stalled:
+            # Only a new connection recovers.
+            self.stalled.add(request.connection)
+            await asyncio.Future()
+        if not self.failure or (self.devices and device < 0):
+            return await self.mock.handle(request)
+        (times := self.tried.setdefault(device, [])).append(time.monotonic())
+        if self.failure == "slow":
+            await asyncio.sleep(1)
+            return replace(await self.mock.handle(request), seconds=12)
+        if self.failure == "throttling":
+            return Response(429, headers={"retry-after": str(RETRY_AFTER_S)})
+        if self.failure == "refusing_half" and (device if self.devices else len(times)) % 2 == 0:
+            return await self.mock.handle(request)
+        return Response(503)
+
+
+def notifications(sender: Sender, failure: str) -> Caller:
+    assert sender.set().status == 200
+    devices = [sender.device() for _ in range(6)]
+    caller = Caller(
+        "push",
+        sender.name,
+        sender,
+        lambda: all(it.bodies() == ["一"] for it in devices),
+        [it.address for it in devices],
+    ).fail(failure)
+    for device in devices:
+        device.write("一")
+    return caller
+
+
+def replies(bridge: Bridge, failure: str) -> Caller:
+    assert bridge.set().status == 200
+    followers = [Follower(bridge) for _ in range(6)]
+    caller = Caller(
+        "wechat",
+        bridge.name,
+        bridge.wechat,
+        lambda: (
+            bridge.status()["delivered"] == 6 and all(it.phone.shown == ["一"] for it in followers)
+        ),
+        [it.openid for it in followers],
+    ).fail(failure)
+    for follower in followers:
+        follower.says("你好")
+        follower.reply("一")
+    return caller
+
+
+def downloads(bridge: Bridge, failure: str) -> Caller:
+    assert bridge.set().status == 200
+    media = [bridge.wechat.keep(PICTURES["png"] * 9, "image/png") for _ in range(6)]
+    caller = Caller(
+        "wechat",
+        bridge.name,
+        bridge.wechat,
+        lambda: [len(it.files) for it in bridge.inbox()] == [1] * 6,
+        media,
+    ).fail(failure)
+    for media_id in media:
+        follower = Follower(bridge)
+        follower.deliver(follower.does("image", MediaId=media_id))
+    return caller
+
+
+def endure(node: Cluster, table: list[Caller], failure: str, sent: list[bytes]) -> None:
+    """Keeps messages flowing while the services fail, and then while they work."""
+
+    def each(
+        what: str, callers: list[Caller], holds: Callable[[Caller], object], seconds: int
+    ) -> None:
+        ends = time.monotonic() + seconds
+        while callers := [it for it in callers if not holds(it)]:
+            late = [(it.kind, it.name) for it in callers]
+            assert time.monotonic() < ends, f"not {what}: {late}; {node.warnings()}"
+            text = unique("text") + "."
+            node.backend.send(text, sender="ann", to="bot")
+            sent.append(text.encode())
+            time.sleep(2)
+
+    def is_failing(caller: Caller) -> float:
+        return node.metric("outbound_failing", caller=caller.kind, name=caller.name)
+
+    def is_reported(caller: Caller) -> bool:
+        code = {"acme": "certificate_missing", "jwks": "provider_unavailable"}.get(caller.kind)
+        warning = f"`{caller.name}`" if caller.name else code or f"{caller.kind}_failing"
+        line = f'caller="{caller.kind}" name="{caller.name}"'
+        return bool(is_failing(caller)) and warning in node.warnings() and line in node.log()
+
+    if failure == "slow":
+        each("done", table, lambda it: sent and it.is_done(), RECOVERY_S)
+        assert "keep failing" not in node.log()
+        return
+    # A key set that comes at the second attempt has not failed for long.
+    lasting = [it for it in table if (it.kind, failure) != ("jwks", "refusing_half")]
+    each("reported", lasting, is_reported, 120)
+    for caller in table:
+        caller.failure = ""
+    each("recovered", table, lambda it: it.is_done() and not is_failing(it), RECOVERY_S)
+    # The filter is asked once about each message.
+    for caller in (it for it in table if failure == "throttling" and it.kind != "filter"):
+        pauses = [b - a for times in caller.tried.values() for a, b in pairwise(times)]
+        assert min(pauses) >= RETRY_AFTER_S, caller.kind
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize(
+    "failure", ["refusing_all", "refusing_half", "stalling", "slow", "throttling"]
+)
+def test_every_caller_through_a_failure(
+    tmp_path: Path, authority: Authority, monkeypatch: pytest.MonkeyPatch, failure: str
+) -> None:
+    with ExitStack() as stack:
+        keep = stack.enter_context
+        hook, bot, moderator, collector = (keep(closing(Receiver(authority))) for _ in range(4))
+        bucket, acme = keep(closing(Bucket(authority))), keep(closing(Acme(authority)))
+        provider = keep(closing(Provider(authority)))
+        aws = {"ENDPOINT": bucket.url, "ACCESS_KEY_ID": "id", "SECRET_ACCESS_KEY": "key"}
+        for name, value in aws.items():
+            monkeypatch.setenv(f"AWS_{name}", value)
+        monkeypatch.setenv("NO_PROXY", "*")
+
+        def knows_key() -> bool:
+            return node.call("GET", "/v1/cluster", token=provider.token).status == 403
+
+        table = [
+            Caller("acme", "", acme, lambda: "certificate_" not in node.warnings()).fail(failure),
+            Caller("jwks", "", provider, knows_key).fail(failure),
+            Caller("traces", "", collector, lambda: collector.bodies).fail(failure),
+        ]
+        settings = ["--acme-domains=chat.example", f"--acme-directory={acme.url}"]
+        settings += [f"--token-jwks={provider.url}", f"--token-issuers={provider.url}"]
+        settings += [f"--otlp-endpoint={collector.url}"]
+        node = keep(closing(Cluster(tmp_path, authority, *settings, nodes=1)))
+        node.command("backup", "schedule", "to=s3://chat/p", "log=10s")
+        until("the first backup", lambda: "created the backup" in node.log())
+        table += [notifications(keep(closing(it(node))), failure) for it in (WebPush, Apns, Fcm)]
+        table += [it(keep(closing(Bridge(node))), failure) for it in (replies, downloads)]
+        node.admin.set_webhook("feed", hook.url)
+        node.admin.set_webhook("bot", bot.url, user="bot")
+        node.admin.request(
+            "PUT", "/v1/filter", {"url": moderator.url, "back_ends": True, "timeout_ms": 3000}
+        )
+        sent: list[bytes] = []
+        saved = len(bucket.objects)
+        rest = [
+            Caller("webhook", "feed", hook, lambda: all(it in hook.bodies for it in sent)),
+            Caller("webhook", "bot", bot, lambda: all(it in bot.bodies for it in sent)),
+            Caller("filter", "", moderator, lambda: sent[-1] in moderator.bodies),
+            Caller("bucket", "", bucket, lambda: len(bucket.objects) > saved + 1),
+        ]
+        endure(node, table + [it.fail(failure) for it in rest], failure, sent)
