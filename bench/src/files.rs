@@ -55,9 +55,16 @@ impl Files {
                 Transfers { backend: block_on(Backend::open(&cluster))?, block: block.clone() };
             let mut round =
                 block_on(transfers.speeds(&cluster, folder.path(), roost.port + PORTS - 1))?;
-            let p99 =
-                [transfers.send_p99_ms(&cluster, true)?, transfers.send_p99_ms(&cluster, false)?];
-            round.push(("Send p99 at 1,000/s in ms: with 10 MiB/s of uploads, and without", p99));
+            let p99 = |uploads| transfers.send_p99_ms(&cluster, uploads);
+            let (paced, saturating, usual) = (p99(Some(1))?, p99(Some(SIZE))?, p99(None)?);
+            round.push((
+                "Send p99 at 1,000/s in ms: with 10 MiB/s of uploads, and without",
+                [paced, usual],
+            ));
+            round.push((
+                "Send p99 at 1,000/s in ms: with saturating uploads, and without",
+                [saturating, usual],
+            ));
             for (name, pair) in round {
                 figures.entry(name).or_default().push(pair);
             }
@@ -190,7 +197,8 @@ impl Transfers {
         ])
     }
 
-    fn send_p99_ms(&self, cluster: &Cluster, has_uploads: bool) -> anyhow::Result<f64> {
+    /// Beside up to ten uploads a second, of so many MiB.
+    fn send_p99_ms(&self, cluster: &Cluster, uploads: Option<usize>) -> anyhow::Result<f64> {
         let arguments = ["--rate", "1000", "--seconds", "5"].map(str::to_owned);
         let line = std::thread::scope(|scope| {
             let bench = scope.spawn(|| cluster.bench(&arguments));
@@ -198,9 +206,11 @@ impl Transfers {
                 let (mut pace, backend) =
                     (interval(Duration::from_millis(100)), Backend::open(cluster).await?);
                 let own = Self { backend, block: self.block.clone() };
-                while has_uploads && !bench.is_finished() {
+                while let Some(size) = uploads
+                    && !bench.is_finished()
+                {
                     pace.tick().await;
-                    own.upload(1).await?;
+                    own.upload(size).await?;
                 }
                 Ok(())
             })?;

@@ -32,6 +32,7 @@ mod compare;
 mod connections;
 mod deliveries;
 mod files;
+mod file_deletion;
 mod growth;
 mod lines;
 mod link;
@@ -75,6 +76,8 @@ enum Command {
     Lists(lists::Lists),
     /// Measure uploads beside dd, downloads beside nginx, their memory, and sends meanwhile
     Files(files::Files),
+    /// Measure the deletion of a file, and an idle node, beside many other files
+    FileDeletion(file_deletion::FileDeletion),
     /// Draw what `sweep` wrote
     Plot {
         /// The lines
@@ -95,6 +98,7 @@ fn main() -> anyhow::Result<()> {
         Command::Growth(growth) => growth.run(),
         Command::Lists(lists) => lists.run(),
         Command::Files(files) => files.run(),
+        Command::FileDeletion(deletion) => deletion.run(),
         Command::Plot { file, folder } => svg::plot(&file, &folder),
     }
 }

@@ -116,6 +116,7 @@ impl Answers for Dispatcher {
             | Call::NodeHistory { shard }
             | Call::Rejoin { shard, .. }
             | Call::StorePart { shard, .. }
+            | Call::ExtendPart { shard, .. }
             | Call::FetchPart { shard, .. }
             | Call::Filled { shard, .. }
             | Call::Live { shard, .. }
@@ -156,7 +157,10 @@ impl Answers for Dispatcher {
                 Box::pin(granted).await.map_or_else(Answer::Refused, Answer::Granted)
             }
             Call::StorePart { name, part, bytes, .. } => {
-                self.transfer.take(name, part, bytes).await
+                self.transfer.take(name, part, None, bytes).await
+            }
+            Call::ExtendPart { name, part, shorter, rest, .. } => {
+                self.transfer.take(name, part, Some(shorter), rest).await
             }
             Call::FetchPart { name, part, .. } => self.transfer.give(name, part).await,
             Call::Filled { index, ttl_ms, .. } => {

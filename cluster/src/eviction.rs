@@ -12,12 +12,14 @@ use std::time::Duration;
 use roost_raft::host;
 use roost_storage::command::Command;
 use roost_storage::eviction::{EvictStep, Eviction};
+use roost_storage::files::{FILES_PER_STEP, FileCommand, FileId};
 use roost_storage::store::{EvictionPlan, EvictionSurvey};
 use roost_storage::{Fault, version};
 use tokio::time::{Instant, sleep};
 
 use crate::disk::Disks;
 use crate::disk::shortage::{EvictionBlocked, Gauge, Need};
+use crate::files::local::Files;
 use crate::group::Group;
 use crate::health::clock_check::ClockCheck;
 use crate::submit::Submitter;
@@ -28,12 +30,15 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// It also waits this many times as long as the attempt took.
 const REST: u32 = 9;
+/// How long the parts of evicted files may take to leave the disk.
+const REMOVAL: Duration = Duration::from_secs(5);
 /// How long a step may take to be committed.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Plans eviction rounds for this node, and submits their steps.
 pub(crate) struct Evictor {
     pub(crate) group: Group,
+    pub(crate) files: Arc<Files>,
     pub(crate) disks: Arc<Disks>,
     pub(crate) clock_check: Arc<ClockCheck>,
     pub(crate) submitter: Submitter,
@@ -52,6 +57,8 @@ struct Progress {
     running: Option<(u64, u64)>,
     /// When space is reclaimed for a full replica again, at the earliest.
     relieves_at: Option<Instant>,
+    /// When files are counted again, while those that nothing holds cause the shortage.
+    counts_files_at: Option<Instant>,
 }
 
 /// Looks again and again, until the node is gone or has stopped.
@@ -124,8 +131,20 @@ impl Progress {
             return Ok(Some(why).filter(|_| enabled));
         }
         let began = Instant::now();
+        let may_wait = !is_owed && !is_awaited;
+        if may_wait && self.counts_files_at.is_some_and(|at| began < at) {
+            return Ok(None);
+        }
         let peak = self.reclaim(evictor, gauge, is_owed || is_awaited && gauge.is_short()).await?;
         self.reclaimed_rounds = Some(eviction.rounds);
+        if enabled
+            && !is_awaited
+            && let Some(pause) = evictor.files_first().await?
+        {
+            self.counts_files_at =
+                Some(Instant::now() + pause.max(REST * began.elapsed()).min(RETRY_AFTER));
+            return Ok(None);
+        }
         let peak = peak + self.returned_during(eviction).unwrap_or(0);
         let blocked = evictor.decide(eviction, enabled, peak).await?;
         let until = Instant::now() + RETRY_AFTER.max(REST * began.elapsed());
@@ -230,7 +249,54 @@ impl Evictor {
         }
     }
 
+    /// A measurement without the parts that no message or picture holds: they are unsent, or about to go. With it come the
+    /// unsent files that may be evicted.
+    async fn without_unheld(&self, gauge: Gauge) -> io::Result<(Gauge, Vec<(FileId, u64)>)> {
+        let (store, stored) = (self.group.store().clone(), self.files.measured_bytes());
+        if stored == 0 || !gauge.is_short() {
+            return Ok((gauge, Vec::new()));
+        }
+        let now_ms = self.clock_check.settles_at_ms(&store);
+        let space = host::blocking(move || store.view(|view| view.file_space(now_ms))).await?;
+        Ok((gauge.with_less_stored(stored.saturating_sub(space.held)), space.idle))
+    }
+
+    /// Evicts unsent files. Returns a pause if it did, or if messages are not what fills the disk.
+    async fn files_first(&self) -> io::Result<Option<Duration>> {
+        let Some(gauge) = self.disks.measure(self.group.store()).await.map(Gauge::with_held_log)
+        else {
+            return Ok(None);
+        };
+        let Need::Evict { wanted, .. } = gauge.need() else { return Ok(None) };
+        let (held, idle) = self.without_unheld(gauge).await?;
+        if self.evict_unsent(idle, wanted).await {
+            return Ok(Some(REMOVAL));
+        }
+        Ok((gauge.is_short() && !held.is_short()).then_some(LOOK_EVERY))
+    }
+
+    /// Ends the oldest of these files, up to `wanted` bytes; whether there were any.
+    async fn evict_unsent(&self, idle: Vec<(FileId, u64)>, mut wanted: u64) -> bool {
+        let mut files = Vec::new();
+        for (id, bytes) in idle.into_iter().filter(|(_, bytes)| *bytes > 0) {
+            files.extend((wanted > 0).then_some(id));
+            wanted = wanted.saturating_sub(bytes);
+        }
+        for some in files.chunks(FILES_PER_STEP) {
+            let command = Command::File(FileCommand::EvictUnsent { files: some.to_vec() });
+            if self.submitter.submit(command, self.group.deadline(TIMEOUT)).await.is_err() {
+                return false;
+            }
+            tracing::warn!(
+                files = some.len(),
+                "this node's disk is nearly full: evicted unsent files"
+            );
+        }
+        !files.is_empty()
+    }
+
     async fn plan(&self, gauge: Gauge, eviction: Eviction) -> io::Result<Forecast> {
+        let (gauge, _) = self.without_unheld(gauge).await?;
         let (wanted, least) = match gauge.need() {
             Need::Nothing => return Ok(Ok(None)),
             Need::OtherFiles => return Ok(Err(EvictionBlocked::OtherFiles)),

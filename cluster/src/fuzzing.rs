@@ -54,6 +54,7 @@ pub fn samples() -> Vec<Vec<u8>> {
     ];
     let (part, bytes) = (Part::of(b"part", 300), Bytes::from_static(b"part"));
     let name = PartName::new(FileId([7; 16]), 2, &part);
+    calls.push(Call::ExtendPart { shard, name, part, shorter: part, rest: bytes.clone() });
     calls.push(Call::StorePart { shard, name, part, bytes: bytes.clone() });
     calls.push(Call::FetchPart { shard, name, part });
     calls.push(Call::Filled { shard, index: 300, ttl_ms: 3_000 });

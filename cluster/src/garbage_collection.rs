@@ -143,7 +143,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
         has_ended: StreamSearch::has_ended,
     };
     let files = Search {
-        every: expire_every.min(TRIM_EVERY),
+        every: expire_every.min(ERASE_EVERY),
         pause: STEP_EVERY,
         found: "deleted files that nothing holds",
         begin: FileSearch::default,
@@ -179,7 +179,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     host::spawn(run(node(), garbage));
     host::spawn(run(node(), reports));
     host::spawn(run(node(), names));
-    host::spawn(run(node(), files));
+    host::spawn(run_with(node(), files, FileSearch::again));
     host::spawn(run(node(), members));
     host::spawn(run(node(), streams));
     host::spawn(run(node(), unindexed));
@@ -241,17 +241,27 @@ impl Sweep {
 
 /// Looks again and again, until the node is gone.
 async fn run<S: Send + 'static>(node: Weak<Collector>, search: Search<S>) {
-    let mut rest = search.every;
+    let begin = search.begin;
+    run_with(node, search, move |_| begin()).await;
+}
+
+/// The same, where a look begins with what the one before it has learned.
+async fn run_with<S: Send + 'static>(
+    node: Weak<Collector>,
+    search: Search<S>,
+    again: impl Fn(S) -> S,
+) {
+    let (mut rest, mut last) = (search.every, None);
     loop {
         sleep(rest).await;
         let began = Instant::now();
         let Some(mut collector) = node.upgrade() else { return };
-        let mut looked = (search.begin)();
-        let (mut all, mut is_whole) = (0, false);
+        let mut looked = last.take().map_or_else(search.begin, &again);
+        let mut all = 0;
         while let Some((further, found)) = step(&collector, &search, looked).await {
             (looked, all) = (further, all + found);
             if (search.has_ended)(&looked) {
-                is_whole = true;
+                last = Some(looked);
                 break;
             }
             // What was found took its own time.
@@ -268,7 +278,7 @@ async fn run<S: Send + 'static>(node: Weak<Collector>, search: Search<S>) {
         }
         // Where much goes, the next look has more to find. One that was broken off mostly waited.
         let rests = if all > 0 { 1 } else { REST };
-        let looked_for = if is_whole { began.elapsed() } else { Duration::ZERO };
+        let looked_for = if last.is_some() { began.elapsed() } else { Duration::ZERO };
         rest = search.every.max(rests * looked_for);
     }
 }

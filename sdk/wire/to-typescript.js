@@ -6,7 +6,7 @@ import openapiTS, { astToString } from 'openapi-typescript'
 /** The SDK gets these schemas, and all that they refer to. */
 const ROOTS = [
   ...['UserResponse', 'Push', 'Conversation', 'ConversationEntry', 'Deletion', 'Device', 'EventsPage'],
-  ...['Follower', 'Policies', 'UserEntry', 'UserPresence', 'Webhook'],
+  ...['FileUsage', 'StoredFile', 'Follower', 'Policies', 'UserEntry', 'UserPresence', 'Webhook'],
 ]
 
 // Formats such as `int64` would only clutter the comments.

@@ -5,14 +5,19 @@ mod list;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use futures_util::FutureExt as _;
-use roost_api::backups::{BACKUP_PART_PATH, BACKUP_PATH, BACKUPS_PATH, Backups};
+use reqwest::Method;
+use roost_api::backups::{
+    BACKUP_HOLD_PATH, BACKUP_PART_PATH, BACKUP_PATH, BACKUPS_PATH, BackupHold, Backups,
+};
 use roost_backups::{
-    Key, Name, Origin, Place, Scratch, Source, Stop, Unsaved, Writer, check_backup, check_part,
-    is_cluster_id, name_files, name_of_keys, save_files, seal_keys,
+    Key, MissingFiles, Name, Origin, Place, Scratch, Source, Stop, Unsaved, Writer, check_backup,
+    check_part, is_cluster_id, name_files, name_of_keys, repair_files, save_files, seal_keys,
+    while_holding,
 };
 use roost_cluster::host::{self, unix_ms};
 use roost_config::{Settings, path_parser};
@@ -27,6 +32,8 @@ use roost_tools::output::{note, number, say, time};
 use roost_tools::schedule::Schedule;
 use roost_tools::target::Target;
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+use tokio::time::Instant;
 
 use self::list::List;
 use super::restore::chosen::{self, Chosen, fetch};
@@ -57,9 +64,13 @@ pub(crate) struct Backup {
     #[arg(value_name = "TO", required = true)]
     to: Option<String>,
     /// Make an incremental backup: only the log since this cluster's newest file at the destination. Falls back to
-    /// a full backup if there is no such file, its chain has a gap, or the log does not reach back to it
+    /// a full backup if there is no such file, its chain has a gap, the log does not reach back to it, or an
+    /// uploaded file of that time is already deleted
     #[arg(long)]
     since_last: bool,
+    /// Also read the uploaded files that the destination already has, and replace those that are corrupt
+    #[arg(long, conflicts_with = "since_last")]
+    repair: bool,
     /// Encrypt the backup with backup.key in the key directory, which is created if missing
     #[arg(long)]
     encrypt: bool,
@@ -130,7 +141,8 @@ impl Verify {
         let Restored { last, files, missing_files, .. } = chosen.verify(&key).await?;
         if !missing_files.is_empty() {
             bail!(
-                "{what} can be restored, but these files are missing or corrupt: {}",
+                "{what} can be restored, but these files are missing or corrupt: {}. `roost backup --repair` \
+                 saves again those that the cluster still has",
                 name_files(&missing_files)
             );
         }
@@ -172,6 +184,8 @@ pub(super) fn interruption() -> anyhow::Result<impl Future<Output = anyhow::Erro
 struct Draft {
     scratch: Scratch,
     key: Option<Key>,
+    /// The log entries that it has.
+    entries: BackupHold,
 }
 
 /// Has buckets reached as the node's settings say. A folder needs none of that, so a missing file only warns.
@@ -219,8 +233,57 @@ impl Backup {
         }
         let place = Place::parse(to)?;
         let mut stop = pin!(interruption()?);
+        match Box::pin(self.save_held(&place, self.since_last, stop.as_mut())).await {
+            Err(why) if self.since_last && why.is::<MissingFiles>() => {
+                note!("{why:#}; writing a full backup instead");
+                Box::pin(self.save_held(&place, false, stop)).await
+            }
+            saved => saved,
+        }
+    }
+
+    /// Saves one file, while the cluster keeps the uploaded files that it needs.
+    async fn save_held(
+        &self,
+        place: &Place,
+        since_last: bool,
+        mut stop: Stop<'_>,
+    ) -> anyhow::Result<()> {
+        const PATIENCE: Duration = Duration::from_secs(10);
+        let cluster = tokio::select! {
+            schedule = ask_schedule(&self.target) => schedule?.cluster.filter(|id| is_cluster_id(id)),
+            why = &mut stop => return Err(why),
+        };
+        let (api, needed) = (&self.target.api()?, watch::Sender::default());
+        let set = |id: u32, hold: Option<BackupHold>| async move {
+            let method = if hold.is_some() { Method::PUT } else { Method::DELETE };
+            let body = hold.map(|hold| serde_json::json!(hold).to_string().into());
+            api.ask::<serde_json::Value>(
+                0,
+                method,
+                &BACKUP_HOLD_PATH.fill([&id]),
+                body,
+                Instant::now() + PATIENCE,
+            )
+            .await
+        };
+        while_holding(
+            &needed,
+            set,
+            Box::pin(self.save_one(place, (cluster, since_last), &needed, stop)),
+        )
+        .await
+    }
+
+    async fn save_one(
+        &self,
+        place: &Place,
+        (cluster, since_last): (Option<String>, bool),
+        needed: &watch::Sender<BackupHold>,
+        mut stop: Stop<'_>,
+    ) -> anyhow::Result<()> {
         let prepared = async {
-            let (draft, origin) = self.write(&place).await?;
+            let (draft, origin) = self.write(place, cluster, since_last).await?;
             // Named once it is written: it has nothing from later.
             let name = place.catalog().await?.next_name(unix_ms(), origin, draft.key.is_some());
             anyhow::Ok((draft, name))
@@ -229,13 +292,15 @@ impl Backup {
             prepared = prepared => prepared?,
             why = &mut stop => return Err(why),
         };
+        needed.send_replace(draft.entries);
+        self.save_files(place, &draft, &name, stop.as_mut()).await?;
         // Those of the backup that a part follows are its keys too.
         if let Some(key) = draft.key.as_ref().filter(|_| self.with_keys && !name.is_part) {
             let sealed = draft.scratch.file("keys");
             seal_keys(&self.target.folders.keys_folder()?, key, &sealed)?;
             place.put(&sealed, &name_of_keys(&name.text), &mut stop).await?;
         }
-        self.save_files(&place, &draft, &name, stop.as_mut()).await?;
+
         let bytes = draft.file().metadata()?.len();
         place.put(&draft.file(), &name.text, &mut stop).await?;
         say!("{} ({} bytes)", place.address(&name.text), number(bytes));
@@ -252,10 +317,12 @@ impl Backup {
     ) -> anyhow::Result<()> {
         let (api, key) = (&self.target.api()?, draft.key.as_ref());
         let file = Source::new("the new file", &draft.file(), || key.cloned().context("no key"))?;
+        let of =
+            &draft.entries.after.map_or("full=true".to_owned(), |after| format!("after={after}"));
         let read = |name, part: Part| {
             async move {
                 let (path, mut bytes) = (
-                    format!("{}?checksum={:x}", BACKUP_PART_PATH.fill([&name]), part.checksum),
+                    format!("{}?checksum={:x}&{of}", BACKUP_PART_PATH.fill([&name]), part.checksum),
                     Vec::new(),
                 );
                 match api.each_part(&path, |piece| append_response(&mut bytes, piece)).await {
@@ -268,24 +335,28 @@ impl Backup {
             }
             .boxed()
         };
-        let gaps =
-            save_files(place, Unsaved { file, name, key, scratch: &draft.scratch }, &read, stop)
-                .await?;
-        if !gaps.is_empty() {
-            note!(
-                "warning: these files were not saved, since no reachable node has them any more: {}",
-                name_files(&gaps)
-            );
-        }
-        Ok(())
+        let unsaved = Unsaved { file, name, key, scratch: &draft.scratch };
+        let gaps = match self.repair {
+            true => repair_files(place, unsaved, &read, stop).await?,
+            false => save_files(place, unsaved, &read, stop).await?,
+        };
+        MissingFiles::check(gaps).context(if name.is_part {
+            "the log was not saved"
+        } else {
+            "the backup was not saved"
+        })
     }
 
     /// Writes a log part if that is wanted and possible, else a full backup.
-    async fn write(&self, place: &Place) -> anyhow::Result<(Draft, Option<Origin>)> {
-        let cluster = ask_schedule(&self.target).await?.cluster.filter(|id| is_cluster_id(id));
+    async fn write(
+        &self,
+        place: &Place,
+        cluster: Option<String>,
+        since_last: bool,
+    ) -> anyhow::Result<(Draft, Option<Origin>)> {
         // Also finds an unusable bucket before the backup is taken.
         let catalog = place.catalog().await?;
-        let chain = cluster.as_ref().filter(|_| self.since_last).and_then(|id| catalog.newest(id));
+        let chain = cluster.as_ref().filter(|_| since_last).and_then(|id| catalog.newest(id));
         let last = chain.and_then(|chain| chain.last());
         let key = if self.encrypt {
             Some(Key::open_or_make(&self.target.folders.keys_folder()?)?)
@@ -296,7 +367,9 @@ impl Backup {
             None
         };
         let near = place.folder().map_or_else(std::env::temp_dir, Path::to_owned);
-        let draft = Draft { scratch: Scratch::new(&near)?, key };
+        let mut draft =
+            Draft { scratch: Scratch::new(&near)?, key, entries: BackupHold::default() };
+        let index = |lineage: &Lineage| lineage.applied.map(|last| last.index);
         let origin = |lineage: &Lineage, start| {
             Some(Origin { cluster: cluster.clone()?, mark: lineage.mark()?, start })
         };
@@ -308,10 +381,12 @@ impl Backup {
             if let Ok(Some(since)) = since
                 && let Some(part) = draft.save_since(&self.target, &since).await?
             {
+                (draft.entries.after, draft.entries.upto) = (index(&since), index(&part));
                 return Ok((draft, origin(&part, Some(last.end()))));
             }
         }
         let full = lineage(draft.bring(&self.target, BACKUP_PATH).await?, false).await?;
+        draft.entries.upto = full.as_ref().and_then(index);
         Ok((draft, full.and_then(|full| origin(&full, None))))
     }
 }

@@ -13,7 +13,7 @@ use futures_util::future::LocalBoxFuture;
 use roost_config::quote::{abridge, escape_except};
 use roost_config::variables::without_empty;
 use roost_tools::{
-    bench, dev, disk, exit, filter, group, health, history, keys, node, open, output, policy,
+    bench, dev, disk, exit, file, filter, group, health, history, keys, node, open, output, policy,
     prove, push, queue, replay, report, search, send, status, tail, token, upgrade, user, wait,
     webhook, wechat,
 };
@@ -57,6 +57,7 @@ enum Command {
     Disk(disk::Disk),
     User(user::User),
     Report(report::Report),
+    File(file::File),
     Check(check::Check),
     Backup(backup::Backup),
     Restore(restore::Restore),
@@ -110,6 +111,7 @@ pub fn main() -> ExitCode {
         Command::Queue(queue) => run(queue.run()),
         Command::Disk(disk) => run(disk.run()),
         Command::User(user) => run(user.run()),
+        Command::File(file) => run(file.run()),
         Command::Report(report) => run(report.run()),
         Command::Check(check) => run(check.run()),
         Command::Backup(backup) => run(backup.run()),

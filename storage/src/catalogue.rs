@@ -89,9 +89,11 @@ pub mod version {
     pub const LATE_MEDIA: u32 = 13;
     /// A push token has the time of its registration.
     pub const TOKEN_TIMES: u32 = 13;
+    /// Uploads name their attempts, files can be removed and are indexed by due time, and backups hold deleted ones.
+    pub const FILE_LIFECYCLE: u32 = 13;
 
     /// The newest version that this build supports.
-    pub const NEWEST: u32 = 13;
+    pub const NEWEST: u32 = FILE_LIFECYCLE;
 }
 
 /// The kinds of metadata records. The number is the second byte of the key, and is never changed or reused.
@@ -169,6 +171,19 @@ pub(crate) enum Kind {
     Garbage = 87,
     AwaitedMedia = 95,
     PushTokenTime = 96,
+    FileDetails = 100,
+    UnsentByTime = 101,
+    EndedFile = 102,
+    DeliveredByTime = 103,
+    DeliveredInDeleted = 104,
+    MessageWithFiles = 105,
+    RemovedFile = 106,
+    FileQuota = 107,
+    BackupHolds = 108,
+    KeptFile = 109,
+    KeptByHold = 110,
+    ErasedFiles = 111,
+    FileMigration = 112,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

@@ -2,7 +2,10 @@
 //!
 //! A part is `files/v1/XX/ID-NUMBER-LENGTH-ATTEMPT`, where `XX` are the first two digits of the file's ID. It holds the
 //! bytes as they were uploaded, and gets its name only once they are synced. Its checksum is in the replicated state.
+//!
+//! A short part grows in place: the longer version is a hard link to the same file, of which each name covers its own length.
 
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -24,7 +27,9 @@ pub const FOLDER: &str = "files/v1";
 /// How the names of parts that are being written begin.
 const DRAFT: &str = "draft-";
 /// A file system gives out space in blocks of about this size.
-const BLOCK_BYTES: u64 = 4_096;
+pub(crate) const BLOCK_BYTES: u64 = 4_096;
+/// Parts leave a twentieth of the inodes to the log and the store, within these bounds.
+const RESERVED_INODES: (u64, u64) = (128, 10_000);
 
 impl Part {
     /// Describes these bytes, of which there are at most [`MAX_PART_BYTES`].
@@ -103,8 +108,11 @@ pub enum Found {
 pub struct Parts {
     disk: Arc<dyn Disk>,
     drafts: AtomicU64,
-    /// Held while a name comes or goes, so that each part counts once.
-    naming: Mutex<()>,
+    /// Held while a name comes or goes, so that each part counts once. It maps a part to the longer version that shares its
+    /// file, and counts for both.
+    naming: Mutex<BTreeMap<PartName, PartName>>,
+    /// Held while a file grows.
+    growing: Mutex<()>,
     bytes: AtomicU64,
     buffers: Buffers,
 }
@@ -124,13 +132,20 @@ impl Parts {
                 bytes += PartName::parse(&name).map_or(0, |name| name.space());
             }
         }
-        let (drafts, naming, buffers) = Default::default();
-        Ok(Self { disk, drafts, naming, bytes: bytes.into(), buffers })
+        let (drafts, naming, growing, buffers) = Default::default();
+        Ok(Self { disk, drafts, naming, growing, bytes: bytes.into(), buffers })
     }
 
     /// About how much disk space they take, in bytes.
     pub fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
+    }
+
+    /// How many more inodes parts may take, and how many the file system has besides the reserve, if it has a limit.
+    pub fn inodes(&self) -> Option<(u64, u64)> {
+        let (free, all) = self.disk.inodes()?;
+        let reserved = (all / 20).clamp(RESERVED_INODES.0, RESERVED_INODES.1);
+        Some((free.saturating_sub(reserved), all.saturating_sub(reserved)))
     }
 
     /// The parts of all files whose IDs begin with this byte.
@@ -147,10 +162,21 @@ impl Parts {
     /// # Errors
     /// What the disk says. The part is not stored then.
     pub fn write(&self, name: PartName, bytes: &[u8]) -> io::Result<()> {
+        self.write_in_slices(name, bytes, usize::MAX)
+    }
+
+    /// [`write`](Self::write) with a sync after so many bytes, which keeps the disk's queue short for others.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn write_in_slices(&self, name: PartName, bytes: &[u8], slice: usize) -> io::Result<()> {
+        if let Some((0, _)) = self.inodes() {
+            return Err(io::Error::new(ErrorKind::StorageFull, "too few inodes are free"));
+        }
         let folder = folder(name.file.0[0]);
         self.disk.create_dir_all(&folder)?;
         let draft = folder.join(format!("{DRAFT}{}", self.drafts.fetch_add(1, Ordering::Relaxed)));
-        let written = self.write_draft(&draft, name, bytes);
+        let written = self.write_draft(&draft, name, bytes, slice);
         if written.is_err() {
             // If this fails too, the next start removes it.
             let _ = self.disk.remove(&draft);
@@ -158,11 +184,64 @@ impl Parts {
         written.and_then(|()| self.disk.sync_dir(&folder))
     }
 
-    fn write_draft(&self, draft: &Path, name: PartName, bytes: &[u8]) -> io::Result<()> {
+    /// [`write`](Self::write) for bytes that begin with those of a shorter version. If it can, it writes only the rest.
+    ///
+    /// # Errors
+    /// What the disk says. The part is not stored then.
+    pub fn extend(&self, shorter: PartName, name: PartName, bytes: &[u8]) -> io::Result<()> {
+        match self.append(shorter, name, bytes) {
+            Ok(true) => self.disk.sync_dir(&folder(name.file.0[0])),
+            Ok(false) | Err(_) => self.write(name, bytes),
+        }
+    }
+
+    fn append(&self, shorter: PartName, name: PartName, bytes: &[u8]) -> io::Result<bool> {
+        let Some((old, new)) = bytes.split_at_checked(shorter.len as usize) else {
+            return Ok(false);
+        };
+        let file = self.disk.open(&shorter.path(), OpenMode::Existing)?;
+        {
+            // Another attempt may have appended other bytes.
+            let _growing = self.growing.lock();
+            if file.len()? != u64::from(shorter.len) {
+                return Ok(false);
+            }
+            file.write_at(shorter.len.into(), new)?;
+        }
+        file.sync()?;
+        {
+            let mut longer = self.naming.lock();
+            self.disk.link(&shorter.path(), &name.path())?;
+            let counted = longer.insert(shorter, name).map_or(shorter.space(), |_| 0);
+            self.bytes.fetch_add(name.space() - counted, Ordering::Relaxed);
+        }
+        // The old bytes may be corrupt, or a repair may have replaced their file meanwhile.
+        let stored = self.read_start(name, name.len)?;
+        Ok(stored.split_at(old.len()) == (old, new))
+    }
+
+    /// The first bytes of a part, which are not verified.
+    ///
+    /// # Errors
+    /// What the disk says.
+    pub fn read_start(&self, name: PartName, len: u32) -> io::Result<Bytes> {
+        let file = self.disk.open(&name.path(), OpenMode::Existing)?;
+        self.buffers.filled(len.min(MAX_PART_BYTES) as usize, |bytes| file.read_at(0, bytes))
+    }
+
+    fn write_draft(
+        &self,
+        draft: &Path,
+        name: PartName,
+        bytes: &[u8],
+        slice: usize,
+    ) -> io::Result<()> {
         let file = self.disk.open(draft, OpenMode::Truncate)?;
-        file.write_at(0, bytes)?;
-        if !planted::is(Bug::PartNotSynced) {
-            file.sync()?;
+        for (number, some) in bytes.chunks(slice).enumerate() {
+            file.write_at((number * slice) as u64, some)?;
+            if !planted::is(Bug::PartNotSynced) {
+                file.sync()?;
+            }
         }
         let _naming = self.naming.lock();
         let is_new = !self.disk.exists(&name.path())?;
@@ -173,11 +252,7 @@ impl Parts {
 
     /// Reads a part, and verifies its checksum.
     pub fn read(&self, name: PartName, part: &Part) -> Found {
-        let read = self.disk.open(&name.path(), OpenMode::Existing).and_then(|file| {
-            self.buffers
-                .filled(part.len.min(MAX_PART_BYTES) as usize, |bytes| file.read_at(0, bytes))
-        });
-        match read {
+        match self.read_start(name, part.len) {
             Ok(bytes) if part.matches(&bytes) => Found::Intact(bytes),
             Err(why) if why.kind() == ErrorKind::NotFound => Found::Missing,
             _ => Found::Corrupt,
@@ -189,13 +264,58 @@ impl Parts {
     /// # Errors
     /// What the disk says.
     pub fn remove(&self, name: PartName) -> io::Result<()> {
-        let _naming = self.naming.lock();
+        let mut longer = self.naming.lock();
         match self.disk.remove(&name.path()) {
             Err(why) if why.kind() == ErrorKind::NotFound => return Ok(()),
             removed => removed?,
         }
+        let shorter = longer.iter().find(|(_, it)| **it == name).map(|(shorter, _)| *shorter);
+        if let Some(longest) = longer.remove(&name) {
+            longer.extend(shorter.map(|shorter| (shorter, longest)));
+            return Ok(());
+        }
+        let stays = shorter.and_then(|it| longer.remove_entry(&it)).map_or(0, |(it, _)| it.space());
         // Somebody may have copied it here while the node ran.
-        self.bytes.store(self.bytes().saturating_sub(name.space()), Ordering::Relaxed);
+        self.bytes.store(self.bytes().saturating_sub(name.space() - stays), Ordering::Relaxed);
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fs::sim::{CrashPolicy, SimDisk};
+
+    fn version(bytes: &[u8], attempt: u64) -> (PartName, Part) {
+        let part = Part::of(bytes, attempt);
+        (PartName::new(FileId([1; 16]), 0, &part), part)
+    }
+
+    #[test]
+    fn a_part_grows_in_place_and_a_rival_attempt_gets_a_copy() {
+        let disk = Arc::new(SimDisk::new());
+        let parts = Parts::open(disk.clone()).unwrap();
+        let [short, long, rival] = [version(b"ab", 1), version(b"abcd", 1), version(b"abxy", 2)];
+        parts.write_in_slices(short.0, b"ab", 1).unwrap();
+        parts.extend(short.0, long.0, b"abcd").unwrap();
+        assert_eq!(
+            (parts.bytes(), parts.read_start(short.0, 4).unwrap()),
+            (BLOCK_BYTES, "abcd".into())
+        );
+        parts.extend(short.0, rival.0, b"abxy").unwrap();
+        let restarted = Parts::open(Arc::new(disk.crash(CrashPolicy::LoseUnsynced))).unwrap();
+        for ((name, part), blocks) in [(long, 2), (short, 1), (rival, 0)] {
+            assert!(matches!(restarted.read(name, &part), Found::Intact(_)), "{name}");
+            parts.remove(name).unwrap();
+            assert_eq!(parts.bytes(), blocks * BLOCK_BYTES);
+        }
+    }
+
+    #[test]
+    fn parts_leave_inodes_to_the_store() {
+        let disk = Arc::new(SimDisk::new());
+        disk.set_inodes(RESERVED_INODES.0 + 3);
+        let parts = Parts::open(disk).unwrap();
+        assert_eq!((0..9).filter(|n| parts.write(version(b"a", *n).0, b"a").is_ok()).count(), 3);
     }
 }

@@ -109,6 +109,10 @@ bugs! {
     PartOnOneNode = "part-on-one-node",
     /// The deletion of a file does not check again that nothing holds it.
     HeldFileDropped = "held-file-dropped",
+    /// A failed attempt of an upload ends the file, also if another attempt has completed it.
+    FailedAttemptEndsFile = "failed-attempt-ends-file",
+    /// Only the leader keeps the parts of deleted files that a backup needs.
+    OnlyLeaderKeepsParts = "only-leader-keeps-parts",
     /// A node that is cut off from the leader keeps its clients.
     CutOffServesOn = "cut-off-serves-on",
     /// A batch that a node forwards again is applied again.

@@ -138,8 +138,8 @@ pub(crate) fn attach_media(
             holders::attached(tx, &old.sender, &Files::Asked(vec![FileRef { id, from: None }]))?;
         // The file is part of what was sent, so this change comes before every departure.
         let mut new = Message { changed: old.changed.or(Some(Change::FIRST)), ..old.clone() };
+        holders::hold_all(tx, conversation, seq, &files)?;
         new.more.get_or_insert_default().extras.files = files;
-        holders::hold(tx, id)?;
         let slot = tx.conversation_slot(conversation)?;
         tx.load_members(slot)?;
         tx.write(|to| to.revise(slot, &old, new));

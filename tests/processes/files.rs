@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{Cluster, DEADLINE, eventually, roost, said};
 
-const MIB: usize = 1 << 20;
+pub(crate) const MIB: usize = 1 << 20;
 
 pub(crate) fn start(nodes: usize, settings: &[&str]) -> Cluster {
     let cluster = Cluster::start(nodes, settings);
@@ -25,14 +25,14 @@ pub(crate) fn content(len: usize) -> Vec<u8> {
     (0..len).map(|at| (at % 251) as u8).collect()
 }
 
-fn succeeds(command: &mut Command) -> String {
+pub(crate) fn succeeds(command: &mut Command) -> String {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{}", said(&output));
     String::from_utf8(output.stdout).unwrap()
 }
 
 /// A command that speaks to one node.
-fn at(cluster: &Cluster, node: usize, words: &str) -> Command {
+pub(crate) fn at(cluster: &Cluster, node: usize, words: &str) -> Command {
     let mut command = roost();
     command.args(words.split(' ')).arg("--keys").arg(cluster.keys());
     command.args(["--addr", &cluster.address(node).to_string()]);
@@ -40,7 +40,12 @@ fn at(cluster: &Cluster, node: usize, words: &str) -> Command {
 }
 
 /// Begins an administrator's request.
-fn request(cluster: &Cluster, node: usize, method: Method, path: &str) -> RequestBuilder {
+pub(crate) fn request(
+    cluster: &Cluster,
+    node: usize,
+    method: Method,
+    path: &str,
+) -> RequestBuilder {
     let client = reqwest::Client::builder()
         .tls_built_in_root_certs(false)
         .timeout(DEADLINE)
@@ -51,7 +56,7 @@ fn request(cluster: &Cluster, node: usize, method: Method, path: &str) -> Reques
 }
 
 /// A header of a request's successful response.
-fn header(cluster: &Cluster, request: RequestBuilder, name: &str) -> Option<String> {
+pub(crate) fn header(cluster: &Cluster, request: RequestBuilder, name: &str) -> Option<String> {
     let response = cluster.run(async { request.send().await?.error_for_status() }).ok()?;
     Some(response.headers().get(name)?.to_str().ok()?.to_owned())
 }
@@ -65,7 +70,7 @@ pub(crate) fn download(cluster: &Cluster, node: usize, id: &str) -> Option<Vec<u
 }
 
 /// Has alice send bob a file with `roost send`; the message.
-fn send_file(cluster: &Cluster, node: usize, bytes: &[u8]) -> Value {
+pub(crate) fn send_file(cluster: &Cluster, node: usize, bytes: &[u8]) -> Value {
     let path = cluster.folder().join("计划 1.pdf");
     fs::write(&path, bytes).unwrap();
     let sent =
@@ -79,11 +84,11 @@ fn send_file(cluster: &Cluster, node: usize, bytes: &[u8]) -> Value {
     message
 }
 
-fn id_in(message: &Value) -> &str {
+pub(crate) fn id_in(message: &Value) -> &str {
     message["files"][0]["id"].as_str().unwrap()
 }
 
-fn recall(cluster: &Cluster, node: usize, message: &Value) {
+pub(crate) fn recall(cluster: &Cluster, node: usize, message: &Value) {
     let path = format!(
         "/v1/conversations/{}/messages/{}",
         message["conversation"].as_str().unwrap(),
@@ -93,7 +98,7 @@ fn recall(cluster: &Cluster, node: usize, message: &Value) {
 }
 
 /// The files in the folders of a folder.
-fn below(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn below(folder: &Path) -> Vec<PathBuf> {
     let folders = fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
     let entries = folders.flat_map(|folder| fs::read_dir(folder).into_iter().flatten());
     let mut files: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
@@ -101,12 +106,12 @@ fn below(folder: &Path) -> Vec<PathBuf> {
     files
 }
 
-fn parts(cluster: &Cluster, node: usize) -> Vec<PathBuf> {
+pub(crate) fn parts(cluster: &Cluster, node: usize) -> Vec<PathBuf> {
     below(&cluster.data(node).join(FOLDER))
 }
 
 /// Waits until a node's disk has these bytes as its parts, and nothing else.
-fn await_on_disk(cluster: &Cluster, node: usize, bytes: &[u8]) {
+pub(crate) fn await_on_disk(cluster: &Cluster, node: usize, bytes: &[u8]) {
     eventually("the node has exactly the file's parts", || {
         let found =
             parts(cluster, node).iter().map(fs::read).collect::<Result<Vec<_>, _>>().ok()?;
@@ -218,7 +223,8 @@ fn backups_and_exports_have_the_files() {
         succeeds(at(&cluster, 0, "backup --encrypt").arg(&saved));
     }
     let late = send_file(&cluster, 0, &second);
-    // Its record outlasts the recall by some seconds, and its part is not restored.
+    // Its part outlasts the recall under this hold, and is not restored.
+    cluster.administer(0, "PUT", "/v1/backup/holds/7", &json!({}));
     recall(&cluster, 0, &send_file(&cluster, 0, &content(900)));
     succeeds(at(&cluster, 0, "backup --since-last").arg(&saved));
     let copies = below(&saved);

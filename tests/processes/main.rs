@@ -25,6 +25,7 @@ mod replicas;
 mod lost_nodes;
 mod folders;
 mod files;
+mod file_lifecycle;
 mod authority;
 mod hooks;
 mod otlp;

@@ -6,6 +6,7 @@ import { el } from '../shared/dom.js'
 import { ApiError, path } from './api.js'
 import { line, whole } from './body.js'
 import { aboutOf } from './conversation-about.js'
+import { filesButton } from './files.js'
 import { membersOf } from './members.js'
 import { ask, jump, trouble, unknown, write } from './parts.js'
 import { Sequence } from './sequence.js'
@@ -23,6 +24,7 @@ export function conversationView({ api }, conversation, query) {
   const summary = el('p', { class: 'summary numbers' })
   const failure = el('div')
   const finish = el('button', { class: 'button danger', type: 'button', hidden: true }, say('finish'))
+  const files = filesButton(api, { conversation })
   let tail = 0
 
   const messages = new Sequence({
@@ -114,7 +116,7 @@ export function conversationView({ api }, conversation, query) {
     } catch (error) {
       const gone = error instanceof ApiError && error.status === 404
       failure.replaceChildren(gone ? unknown(conversation, say('no_conversation')) : trouble(error, describe))
-      for (const part of [summary, finish, columns]) part.hidden = gone
+      for (const part of [summary, finish, files, columns]) part.hidden = gone
     }
   }
 
@@ -150,7 +152,12 @@ export function conversationView({ api }, conversation, query) {
   const node = el(
     'div',
     { class: 'record' },
-    el('header', { class: 'title' }, el('div', {}, kind, heading), finish),
+    el(
+      'header',
+      { class: 'title' },
+      el('div', {}, kind, heading),
+      el('div', { class: 'actions' }, files, finish),
+    ),
     summary,
     failure,
     columns,

@@ -6,6 +6,7 @@ import { el } from '../shared/dom.js'
 import { accessOf, revocation } from './access.js'
 import { path } from './api.js'
 import { line, whole } from './body.js'
+import { filesButton } from './files.js'
 import { Pages } from './pages.js'
 import { ask, jump, trouble, unknown, write } from './parts.js'
 import { Sequence } from './sequence.js'
@@ -58,6 +59,7 @@ export function userView({ api }, user) {
         'div',
         { class: 'actions' },
         el('a', { class: 'button', href: `#/tokens/${encodeURIComponent(user)}` }, say('user_token')),
+        filesButton(api, { user }),
         ...access.buttons,
       ),
     ),

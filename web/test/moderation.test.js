@@ -224,3 +224,36 @@ test('an operator sets, changes and removes the filter', async () => {
   await send()
   assert.deepEqual(faults(), [])
 })
+
+test('a moderator sets a quota, and removes files of a user and of a conversation', async () => {
+  const upload = (/** @type {string} */ name) => backend.upload(new Uint8Array(9), { user: 'max', name })
+  const files = await Promise.all([MARKUP, 'b.txt', 'c.txt'].map(upload))
+  const { conversation } = await backend.send('', { sender: 'max', to: 'mia', files })
+  for (const [place, name] of [
+    [`conversations/${conversation}`, MARKUP],
+    ['users/max', 'b.txt'],
+  ]) {
+    await page.keyboard.press('Escape')
+    await page.evaluate((place) => {
+      location.hash = `#/${place}`
+    }, place)
+    if (name !== MARKUP) await page.getByRole('heading', { name: 'max', exact: true }).waitFor()
+    await press('Files…')
+    await press(`Remove file… ${name}`)
+    await press('Remove file')
+    await entry(name).waitFor({ state: 'detached' })
+  }
+  await press('Set quota…')
+  await page.getByRole('spinbutton').fill('2')
+  await press('Set quota')
+  await page.getByText(/of .?2.*M.*used/).waitFor()
+  assert.deepEqual(await backend.fileUsage('max'), {
+    files: 1,
+    used_bytes: 4_105,
+    quota_bytes: 2 ** 21,
+    custom_quota: true,
+  })
+  for await (const { file } of backend.listFiles({ conversation })) await backend.removeFile(file)
+  const { files: left, custom_quota } = await backend.setFileQuota('max', null)
+  assert.deepEqual([left, custom_quota, faults()], [0, false, []])
+})

@@ -139,6 +139,12 @@ impl Gauge {
         self
     }
 
+    /// The same, had the store this many bytes less.
+    pub(crate) fn with_less_stored(mut self, bytes: u64) -> Self {
+        self.usage.store = self.usage.store.saturating_sub(bytes);
+        self
+    }
+
     /// Whether store and log take no more than eviction aims for.
     pub(crate) fn is_relieved(self) -> bool {
         self.usage.own() <= percent(self.allowance(), EVICT_TO)

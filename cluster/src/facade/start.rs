@@ -100,6 +100,7 @@ impl ApplyObserver for Applied {
     fn applied(&self, index: u64, effects: &[Effect]) {
         self.digests.applied(index, &self.store);
         self.files.ledger.applied(index, effects);
+        self.files.pace.applied(effects);
         self.observer.applied(index, effects);
     }
 
@@ -307,6 +308,7 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
         }),
         evictor: Arc::new(Evictor {
             group: group.clone(),
+            files: files.clone(),
             disks: disks.clone(),
             clock_check: clock_check.clone(),
             submitter: submitter.clone(),

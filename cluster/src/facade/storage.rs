@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use roost_storage::Fault;
+use roost_storage::command::Command;
+use roost_storage::files::{BackupNeed, FileCommand};
 use roost_storage::model::{FileId, FileRecord, LogPosition, Part};
 use roost_storage::parts::PartName;
 
@@ -16,6 +18,11 @@ use crate::files::ledger::FileStatus;
 use crate::files::writer::FileWriter;
 use crate::files::{fill, members};
 use crate::outcome::SubmitError;
+
+/// How long a barrier or a command for a backup may take.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The hold of backups that take none of their own, and how long it lasts.
+const SHARED_HOLD: (u64, u64) = (1, 120_000);
 
 impl Cluster {
     /// Writes what this node applied behind an entry; gives the last one, or `None` if the log does not reach back to there.
@@ -32,10 +39,8 @@ impl Cluster {
         self.inner.group.replica.write_part(after, names_history, to)
     }
 
-    /// Notes the first entry that no backup has yet, which the log keeps for a while, as the disk keeps the
-    /// files that are deleted from there on; `None` where none follows it.
+    /// Notes the first entry that no backup has yet, which the log keeps for a while; `None` where none follows it.
     pub fn keep_for_backup(&self, first: Option<u64>) {
-        self.inner.files.ledger.keep_from(first);
         self.inner.group.replica.keep_for_backup(first);
     }
 
@@ -47,8 +52,46 @@ impl Cluster {
         self.inner.transfer.read(PartName::new(id, number, &part), part).await
     }
 
-    /// The bytes of a part that a backup needs, also if its file was deleted a moment ago. No part is removed from this
-    /// node's disk for a while.
+    /// The first bytes of a file, given its first part. They may be unverified.
+    ///
+    /// # Errors
+    /// [`FileError::Unavailable`].
+    pub async fn read_file_start(
+        &self,
+        id: FileId,
+        first: Part,
+        len: u32,
+    ) -> Result<Bytes, FileError> {
+        self.inner.transfer.read_start(PartName::new(id, 0, &first), first, len).await
+    }
+
+    /// The bytes of a part that a full backup names, or the log `after` an entry; none if [it is not needed](BackupNeed::Skip).
+    ///
+    /// # Errors
+    /// [`FileError::Erased`] and [`FileError::Unavailable`] if the backup cannot be complete.
+    pub async fn part_to_save(
+        &self,
+        name: PartName,
+        part: Part,
+        after: Option<u64>,
+    ) -> Result<Bytes, FileError> {
+        let Self { inner } = self;
+        let need = || inner.group.view(move |view| view.backup_need(name, &part, after));
+        if need().await? == BackupNeed::Save
+            && let Ok(bytes) = inner.transfer.read(name, part).await
+        {
+            return Ok(bytes);
+        }
+        // The backup may be from a node that is ahead, or the file has changed meanwhile.
+        self.read_barrier(inner.group.deadline(TIMEOUT)).await?;
+        match need().await? {
+            BackupNeed::Skip => Ok(Bytes::new()),
+            BackupNeed::Erased => Err(FileError::Erased(name)),
+            _ => inner.transfer.read(name, part).await,
+        }
+    }
+
+    /// The bytes of a part, for a backup [without a hold of its own](Self::keep_parts_for_backup).
     ///
     /// # Errors
     /// [`FileError::Unavailable`].
@@ -57,10 +100,24 @@ impl Cluster {
         self.inner.transfer.read(name, part).await
     }
 
-    /// Has this node keep the parts of deleted files for a while, since a backup may need them.
+    /// Has all nodes keep the parts of deleted files for about two minutes, unless a running backup holds them all.
     pub fn keep_parts_for_backup(&self) {
-        const LEASE: Duration = Duration::from_secs(120);
-        self.inner.files.ledger.keep_for(LEASE);
+        let ((id, ttl_ms), entries) = (SHARED_HOLD, 0..=u64::MAX);
+        let soon_ms = self.unix_ms() + ttl_ms / 2;
+        let is_due = self.store().view(|view| {
+            let is_held = view
+                .backup_holds()?
+                .values()
+                .any(|hold| hold.entries == entries && soon_ms < hold.until_ms);
+            Ok(!is_held && view.file_usage(None)?.files > 0)
+        });
+        if is_due.unwrap_or(false) {
+            // Without it, the backup finds that a part is missing.
+            drop(self.submit(
+                Command::File(FileCommand::Hold { id, entries, ttl_ms }),
+                self.inner.group.deadline(TIMEOUT),
+            ));
+        }
     }
 
     /// Rereads all of this node's parts at once, and waits a while for those that it has to fetch again.
@@ -71,12 +128,12 @@ impl Cluster {
             .await;
     }
 
-    /// Refuses a file of this length if a voter's disk would have too little space for it and for all others that were begun.
+    /// Refuses a file of this length if a voter's disk would have too little space for it.
     ///
     /// # Errors
     /// [`SubmitError::NoRoom`].
     pub async fn check_space(&self, size: u64) -> Result<(), SubmitError> {
-        self.inner.files.check_space(&self.inner.group, &self.inner.disks, size).await
+        self.inner.files.check_space(&self.inner.group, &self.inner.disks, size)
     }
 
     /// How this node's parts stand.
@@ -89,8 +146,31 @@ impl Cluster {
     /// # Errors
     /// [`FileError::Unavailable`] if its last part is short, and cannot be read.
     pub async fn write_file(&self, record: &FileRecord) -> Result<FileWriter, FileError> {
-        FileWriter::resume(&self.inner.group, &self.inner.transfer, &self.inner.submitter, record)
-            .await
+        self.write_file_as(record, None).await
+    }
+
+    /// A number for an attempt of an upload.
+    pub fn new_attempt(&self) -> u64 {
+        self.inner.files.new_attempt()
+    }
+
+    /// [`write_file`](Self::write_file) as the attempt that [`FileCommand::Begin`] has admitted, if it has.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn write_file_as(
+        &self,
+        record: &FileRecord,
+        attempt: Option<u64>,
+    ) -> Result<FileWriter, FileError> {
+        FileWriter::resume(
+            &self.inner.group,
+            &self.inner.transfer,
+            &self.inner.submitter,
+            record,
+            attempt,
+        )
+        .await
     }
 
     /// What this node would have evicted now if eviction were enabled with this minimum age, in milliseconds. Writes a

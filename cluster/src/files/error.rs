@@ -17,6 +17,9 @@ pub enum FileError {
     /// No node that answers has an intact copy of a part.
     #[error("no reachable node has an intact copy of part {} of file {}", .0.number, .0.file)]
     Unavailable(PartName),
+    /// A backup needs a part of a file that was deleted.
+    #[error("file {} was deleted before it was saved", .0.file)]
+    Erased(PartName),
     /// More bytes came than the file has.
     #[error("there are more bytes than the declared length")]
     TooLong,

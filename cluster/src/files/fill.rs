@@ -1,30 +1,40 @@
 //! Keeps this node's parts equal to what the state names: fetches those that are missing or corrupt, and removes the rest.
 //!
 //! A file's record is committed before any of its parts is written, and its ID is never used again. So a part that was on
-//! the disk before a read barrier, and has no record after it, belongs to a deleted file. No clock is needed for that.
+//! the disk before a read barrier, and has no record after it, belongs to a deleted file. No clock is needed for that. The same
+//! holds for an uncommitted part whose attempt the state does not admit.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use futures_util::stream::{self, StreamExt as _};
 use roost_raft::host;
+use roost_storage::files::FileDetails;
+use roost_storage::limits::MAX_PART_BYTES;
 use roost_storage::model::{FileId, FileRecord, Keeping, Part};
 use roost_storage::parts::PartName;
+use roost_storage::planted::{self, Bug};
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::ledger::Left;
 use super::local::Files;
-use super::transfer::Transfer;
+use super::transfer::{PARTS_PER_LANE, Transfer};
 use crate::barrier::Barrier;
 use crate::group::Group;
 
-/// After what failed, or has to wait for a backup.
+/// After what failed.
 const RETRY: Duration = Duration::from_secs(5);
 /// After no node had a part.
 const RETRY_UNAVAILABLE: Duration = Duration::from_secs(60);
 /// How long the task waits at most before it looks whether the node is gone.
 const IDLE: Duration = Duration::from_secs(60);
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Files that are compared at a time. Together they fetch no more bytes at once than one lane carries.
+const FILES_AT_ONCE: usize = 16;
+/// How long the newest part of a running upload may take to get here after its commit.
+const ARRIVAL: Duration = Duration::from_millis(200);
 /// Records that are read at a time.
 const PAGE: usize = 256;
 /// A scrub reads for a tenth of the time: after each part comes a rest so many times as long, and this long at least.
@@ -59,13 +69,15 @@ pub(crate) async fn run(node: Weak<Filler>) {
         drop(filler);
         match ledger.due() {
             Ok(due) => {
-                for id in due {
+                let fetching = &Semaphore::new(PARTS_PER_LANE * MAX_PART_BYTES as usize);
+                let compare = |id| async move {
                     let Some(filler) = running() else { return };
                     ledger.begin(id);
                     let failed =
                         || Left { retry_in: Some(RETRY), is_missing: true, unavailable: 0 };
-                    ledger.end(id, &filler.compare(id).await.unwrap_or_else(failed));
-                }
+                    ledger.end(id, &filler.compare(id, fetching).await.unwrap_or_else(failed));
+                };
+                stream::iter(due).for_each_concurrent(FILES_AT_ONCE, compare).await;
             }
             Err(next) => {
                 let until = next.unwrap_or_else(|| Instant::now() + IDLE);
@@ -76,9 +88,23 @@ pub(crate) async fn run(node: Weak<Filler>) {
     }
 }
 
-/// Nobody reads a file that waits for its deletion, and a restore leaves out its parts.
-fn is_needed(record: &FileRecord) -> bool {
-    record.keeping != Keeping::Over
+/// What the state says of a file's parts.
+struct Wanted {
+    /// Who may commit more; `None` without a record.
+    details: Option<FileDetails>,
+    parts: Vec<Part>,
+    /// Whether those that are missing are fetched.
+    is_needed: bool,
+}
+
+impl Wanted {
+    /// Whether a part is not committed, and never will be if this was read after a barrier.
+    fn excludes(&self, name: &PartName) -> bool {
+        match self.parts.get(name.number as usize) {
+            Some(part) if name.len <= part.len => is_superseded(name, &self.parts),
+            _ => self.details.as_ref().is_none_or(|details| !details.admits(name.attempt)),
+        }
+    }
 }
 
 fn named(id: FileId, parts: &[Part]) -> impl Iterator<Item = (PartName, Part)> {
@@ -108,7 +134,8 @@ impl Filler {
         let page = self.group.view(move |view| {
             let with_parts = |record: FileRecord| {
                 let id = record.upload.file.id;
-                Ok((id, if is_needed(&record) { view.parts(id)? } else { Vec::new() }))
+                let is_needed = record.keeping != Keeping::Over || view.needs_parts(id)?;
+                Ok((id, if is_needed { view.parts(id)? } else { Vec::new() }))
             };
             view.files(after, PAGE)?.into_iter().map(with_parts).collect()
         });
@@ -117,6 +144,13 @@ impl Filler {
 
     /// Doubts every file whose parts on the disk are not exactly those of the state.
     async fn pass(&self) -> Option<()> {
+        let mut after = None;
+        loop {
+            let kept = self.group.view(move |view| view.kept_files(after, PAGE)).await.ok()?;
+            kept.iter().for_each(|id| self.files.ledger.doubt(*id));
+            let Some(last) = kept.last() else { break };
+            after = Some(*last);
+        }
         let mut page = self.next_files(None).await?.into_iter().peekable();
         if page.peek().is_none() && self.files.parts.bytes() == 0 {
             return Some(());
@@ -137,56 +171,75 @@ impl Filler {
     }
 
     /// Brings one file's parts in line with the state; `None` if that could not be tried.
-    async fn compare(&self, id: FileId) -> Option<Left> {
-        let read = || {
-            self.group.view(move |view| {
-                let parts = view.parts(id)?;
-                Ok::<(Option<FileRecord>, _), _>((view.file(id)?, parts))
-            })
-        };
+    async fn compare(&self, id: FileId, fetching: &Semaphore) -> Option<Left> {
         let mut listed = self.list(id.0[0]).await?;
         listed.retain(|name| name.file == id);
-        let (mut record, mut parts) = read().await.ok()?;
-        if record.is_none() && !listed.is_empty() {
+        let mut wanted = self.wanted(id).await?;
+        if listed.iter().any(|name| wanted.excludes(name) && !is_superseded(name, &wanted.parts)) {
             self.barrier.wait(self.group.deadline(BARRIER_TIMEOUT)).await.ok()?;
-            (record, parts) = read().await.ok()?;
+            wanted = self.wanted(id).await?;
         }
+        let is_arriving = |name: &PartName| {
+            wanted.details.as_ref().is_some_and(|it| it.attempts.is_some())
+                && !listed.contains(name)
+        };
+        if named(id, &wanted.parts).last().is_some_and(|(name, _)| is_arriving(&name)) {
+            // Otherwise the version that it extends would go, and all of the part would be written again.
+            sleep(ARRIVAL).await;
+            let arrived = self.list(id.0[0]).await?;
+            listed.extend(
+                named(id, &wanted.parts)
+                    .map(|(name, _)| name)
+                    .filter(|name| arrived.contains(name)),
+            );
+        }
+        let lacks = |name: &PartName| !listed.contains(name) || self.files.ledger.is_corrupt(name);
+        let missing: Vec<_> =
+            named(id, &wanted.parts).filter(|(name, _)| wanted.is_needed && lacks(name)).collect();
+        let mut fetches = stream::iter(missing)
+            .map(|(name, part)| self.fetch(name, part, fetching))
+            .buffer_unordered(PARTS_PER_LANE);
+        self.remove(listed.iter().copied().filter(|name| wanted.excludes(name)).collect()).await?;
         let mut left = Left::default();
-        let needless = listed.iter().filter(|name| record.is_none() || is_superseded(name, &parts));
-        let needless: Vec<PartName> = needless.copied().collect();
-        if !needless.is_empty() && self.files.ledger.is_kept(id, self.group.applied()) {
-            left.retry_in = Some(RETRY);
-        } else {
-            self.remove(needless).await?;
-        }
-        let ledger = &self.files.ledger;
-        for (name, part) in named(id, &parts).filter(|_| record.as_ref().is_some_and(is_needed)) {
-            if listed.contains(&name) && !ledger.is_corrupt(&name) {
-                continue;
-            }
-            match self.transfer.fetch(name, part).await {
-                Ok(bytes) => {
-                    self.transfer.keep(name, bytes).await.ok()?;
-                    ledger.fetched();
-                }
-                Err(mut lacking) => {
-                    // A majority had it once. While most have not answered, one of them may still have it.
-                    lacking.insert(self.group.node_id);
-                    if !self.group.replica.is_majority(&lacking) {
-                        return None;
-                    }
-                    left.unavailable += 1;
-                }
-            }
+        while let Some(is_there) = fetches.next().await {
+            left.unavailable += u64::from(!is_there?);
         }
         if left.unavailable > 0 {
             // The peers may have applied its deletion, or a longer version of its last part, before this node did.
             self.barrier.wait(self.group.deadline(BARRIER_TIMEOUT)).await.ok()?;
-            let (record, now) = read().await.ok()?;
-            record.filter(|record| is_needed(record) && now == parts)?;
-            left.retry_in = left.retry_in.or(Some(RETRY_UNAVAILABLE));
+            self.wanted(id).await.filter(|now| now.is_needed && now.parts == wanted.parts)?;
+            left.retry_in = Some(RETRY_UNAVAILABLE);
         }
         Some(left)
+    }
+
+    async fn wanted(&self, id: FileId) -> Option<Wanted> {
+        let forgets_kept = planted::is(Bug::OnlyLeaderKeepsParts) && !self.group.is_leader();
+        let read = self.group.view(move |view| {
+            // Before the parts: an attempt may commit some and end between the two reads.
+            let details = view.file(id)?.map(|_| view.file_details(id)).transpose()?;
+            let parts =
+                if forgets_kept && details.is_none() { Vec::new() } else { view.parts(id)? };
+            Ok(Wanted { details, parts, is_needed: view.needs_parts(id)? })
+        });
+        read.await.ok()
+    }
+
+    /// Copies a part from a peer; `false` if a majority lacks it, and `None` if that is unknown.
+    async fn fetch(&self, name: PartName, part: Part, fetching: &Semaphore) -> Option<bool> {
+        let _bytes = fetching.acquire_many(part.len).await.ok()?;
+        match self.transfer.fetch(name, part).await {
+            Ok(bytes) => {
+                self.transfer.keep(name, None, bytes).await.ok()?;
+                self.files.ledger.fetched();
+                Some(true)
+            }
+            Err(mut lacking) => {
+                // A majority had it once. While most have not answered, one of them may still have it.
+                lacking.insert(self.group.node_id);
+                self.group.replica.is_majority(&lacking).then_some(false)
+            }
+        }
     }
 
     async fn remove(&self, names: Vec<PartName>) -> Option<()> {

@@ -13,8 +13,6 @@ use tokio::time::Instant;
 
 /// A changed file is compared after this time: its parts are usually still on their way here.
 const SETTLE: Duration = Duration::from_secs(1);
-/// The longest that a deleted file's parts wait for a backup.
-const MAX_KEPT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// How this node's parts stand.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -32,6 +30,8 @@ pub struct FileStatus {
     pub corrupt: u64,
     /// Parts that could not be written or removed since the start.
     pub failed: u64,
+    /// How many more parts the inodes of the file system allow, if it limits them.
+    pub free_inodes: Option<u64>,
 }
 
 /// A file that is to be compared.
@@ -60,16 +60,11 @@ struct State {
     /// The newest entry whose files are noted here.
     noted: u64,
     due: BTreeMap<FileId, Due>,
-    /// The [`Due::from`] of the file that is being compared.
-    comparing: Option<u64>,
+    /// The [`Due::from`] of the files that are being compared.
+    comparing: BTreeMap<FileId, u64>,
     corrupt: BTreeSet<PartName>,
     unavailable: BTreeMap<FileId, u64>,
-    /// Files with parts that only a backup may need: since when, and by which entry they were needless.
-    kept: BTreeMap<FileId, (Instant, u64)>,
-    /// Until when a running backup needs all parts.
-    lease: Option<Instant>,
-    /// The first entry that no log backup has yet.
-    unsaved: Option<u64>,
+
     counts: FileStatus,
 }
 
@@ -179,17 +174,16 @@ impl Ledger {
     /// The comparison of a file begins.
     pub(super) fn begin(&self, id: FileId) {
         let mut state = self.state.lock();
-        state.comparing = state.due.remove(&id).map(|due| due.from);
+        let from = state.due.remove(&id).map_or(u64::MAX, |due| due.from);
+        state.comparing.insert(id, from);
     }
 
     /// It has ended.
     pub(super) fn end(&self, id: FileId, left: &Left) {
         let mut state = self.state.lock();
-        let from = state.comparing.take().filter(|_| left.is_missing).unwrap_or(u64::MAX);
+        let from = state.comparing.remove(&id).filter(|_| left.is_missing).unwrap_or(u64::MAX);
         if let Some(pause) = left.retry_in {
             state.note(id, Due { at: Instant::now() + pause, from });
-        } else {
-            state.kept.remove(&id);
         }
         if left.unavailable == 0 {
             state.unavailable.remove(&id);
@@ -211,32 +205,15 @@ impl Ledger {
     /// Whether this node has every part that was committed up to an entry, as far as any node has it.
     pub(super) fn is_filled(&self, index: u64) -> bool {
         let state = self.state.lock();
-        let mut missing = state.due.values().map(|due| due.from).chain(state.comparing);
+        let mut missing =
+            state.due.values().map(|due| due.from).chain(state.comparing.values().copied());
         !state.needs_pass() && state.noted >= index && missing.all(|from| from > index)
-    }
-
-    /// Keeps all parts for this long.
-    pub(crate) fn keep_for(&self, time: Duration) {
-        self.state.lock().lease = Some(Instant::now() + time);
-    }
-
-    /// Keeps the parts that became needless at this entry or later; `None` for none.
-    pub(crate) fn keep_from(&self, unsaved: Option<u64>) {
-        self.state.lock().unsaved = unsaved;
-    }
-
-    /// Whether a backup may need parts of a file that are needless at this entry.
-    pub(super) fn is_kept(&self, id: FileId, index: u64) -> bool {
-        let (mut state, now) = (self.state.lock(), Instant::now());
-        let (since, index) = *state.kept.entry(id).or_insert((now, index));
-        let is_needed = state.lease.is_some_and(|until| now < until)
-            || state.unsaved.is_some_and(|first| first <= index);
-        is_needed && now < since + MAX_KEPT
     }
 
     pub(super) fn status(&self) -> FileStatus {
         let state = self.state.lock();
-        let missing = state.due.values().map(|due| due.from).chain(state.comparing);
+        let missing =
+            state.due.values().map(|due| due.from).chain(state.comparing.values().copied());
         let pending =
             missing.filter(|from| *from < u64::MAX).count() + usize::from(state.needs_pass());
         FileStatus {

@@ -2,14 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use roost_raft::NodeId;
+use roost_storage::model::FileId;
 use roost_storage::parts::Parts;
 use tokio::sync::Semaphore;
 
 use super::ledger::{FileStatus, Ledger};
+use super::pace::Pace;
+use crate::disk::shortage::DiskUsage;
 use crate::disk::{Disks, MeasureDisk};
 use crate::group::Group;
 use crate::outcome::SubmitError;
@@ -24,7 +27,10 @@ pub(crate) struct Files {
     pub(crate) ledger: Ledger,
     /// Bounds the parts on their way to each member.
     pub(super) lanes: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
-    pub(super) attempts: AtomicU64,
+    attempts: AtomicU64,
+    /// Attempts whose request has committed all that it wrote. The upload's next request here need not be admitted again.
+    pub(super) resting: Mutex<BTreeMap<FileId, u64>>,
+    pub(crate) pace: Pace,
     /// What [`Parts::bytes`] said when the disk was last measured.
     measured_bytes: AtomicU64,
 }
@@ -32,32 +38,48 @@ pub(crate) struct Files {
 impl Files {
     /// `first_attempt` differs for each start of each node.
     pub(crate) fn new(parts: Parts, first_attempt: u64) -> Self {
-        let (ledger, lanes, measured_bytes) = Default::default();
-        Self { parts, ledger, lanes, attempts: first_attempt.into(), measured_bytes }
+        // Neighbouring numbers must not lead to overlapping ranges.
+        let first_attempt = first_attempt.wrapping_mul(0xd6e8_feb8_6659_fd93);
+        let (ledger, lanes, resting, pace, measured_bytes) = Default::default();
+        Self { parts, ledger, lanes, resting, pace, attempts: first_attempt.into(), measured_bytes }
+    }
+
+    /// A number that no other attempt has.
+    pub(crate) fn new_attempt(&self) -> u64 {
+        self.attempts.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// The parts' share of the newest measurement, in bytes.
+    pub(crate) fn measured_bytes(&self) -> u64 {
+        self.measured_bytes.load(Ordering::Relaxed)
     }
 
     /// Adds the parts to a measurement that leaves their folder out, and so takes them for other programs' files.
     pub(crate) fn counted_in(self: &Arc<Self>, measure: MeasureDisk) -> MeasureDisk {
-        let files = self.clone();
+        let (files, had_few) = (self.clone(), AtomicBool::new(false));
         Arc::new(move |store| {
             let (mut usage, bytes) = (measure(store), files.parts.bytes());
             files.measured_bytes.store(bytes, Ordering::Relaxed);
             (usage.store, usage.foreign) =
                 (usage.store + bytes, usage.foreign.saturating_sub(bytes));
-            usage
+            let counted = files.parts.inodes().map_or(usage, |inodes| with_inodes(usage, inodes));
+            if !had_few.swap(counted != usage, Ordering::Relaxed) && counted != usage {
+                tracing::warn!(
+                    "this node's file system has few free inodes; they count as used disk space"
+                );
+            }
+            counted
         })
     }
 
-    /// Refuses a file of this length if a voter's disk would have too little space for it and for all others that were begun.
-    pub(crate) async fn check_space(
+    /// Refuses so many more bytes if a voter's disk has too little space for them. Nothing is reserved.
+    pub(crate) fn check_space(
         &self,
         group: &Group,
         disks: &Disks,
         size: u64,
     ) -> Result<(), SubmitError> {
-        let declared = group.view(|view| view.file_usage(None)).await?.bytes;
-        let measured = self.measured_bytes.load(Ordering::Relaxed);
-        let coming = declared.saturating_sub(measured).saturating_add(size);
+        let coming = self.parts.bytes().saturating_sub(self.measured_bytes()).saturating_add(size);
         for node in group.replica.status().voters {
             if let Some(space) = disks.of(node)
                 && space.used.saturating_add(coming) > space.most / 100 * UPLOADS_TO
@@ -70,6 +92,38 @@ impl Files {
 
     /// How this node's parts stand.
     pub(crate) fn status(&self) -> FileStatus {
-        FileStatus { bytes: self.parts.bytes(), ..self.ledger.status() }
+        FileStatus {
+            bytes: self.parts.bytes(),
+            free_inodes: self.parts.inodes().map(|(free, _)| free),
+            ..self.ledger.status()
+        }
+    }
+}
+
+/// Makes a disk with few free inodes look that full. When parts may take no more, uploads are refused and text is not. It counts
+/// among the other files, so nothing is evicted for it.
+fn with_inodes(usage: DiskUsage, (free, all): (u64, u64)) -> DiskUsage {
+    let space = usage.space();
+    let refused_from = u128::from(space.most / 100 * UPLOADS_TO + 1);
+    let used = refused_from - refused_from * u128::from(free.min(all)) / u128::from(all.max(1));
+    let counted =
+        DiskUsage { other: usage.other + (used as u64).saturating_sub(space.used), ..usage };
+    if counted.space().is_scarce() { counted } else { usage }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::shortage::{Gauge, Need};
+
+    #[test]
+    fn few_inodes_warn_and_stop_uploads_but_neither_stop_text_nor_evict() {
+        let usage =
+            DiskUsage { store: 100, capacity: 1_000, limit: u64::MAX, ..DiskUsage::default() };
+        assert_eq!(with_inodes(usage, (30, 100)), usage);
+        assert!(with_inodes(usage, (10, 100)).space().is_scarce());
+        let none = with_inodes(usage, (0, 100));
+        assert!(none.space().used > 10 * UPLOADS_TO && !none.space().is_full());
+        assert_eq!(Gauge::after(None, none).need(), Need::OtherFiles);
     }
 }

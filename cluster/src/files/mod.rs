@@ -3,6 +3,7 @@
 //! | | |
 //! | --- | --- |
 //! | [`writer`] | an upload: parts go to all members, and are committed once a majority has synced them |
+//! | [`pace`] | when those parts are stored |
 //! | [`transfer`] | storing and reading one part, here or at a peer |
 //! | [`local`] | the parts on this node's disk |
 //! | [`ledger`] | which files this node has yet to compare with its disk |
@@ -15,4 +16,5 @@ pub(crate) mod members;
 pub(crate) mod transfer;
 pub(crate) mod writer;
 pub(crate) mod local;
+pub(crate) mod pace;
 pub(crate) mod error;

@@ -20,7 +20,7 @@ use crate::health::reachability::Reachability;
 use crate::wire::{Answer, Call};
 
 /// Parts on their way to one member at a time. A member that is slower than the majority misses some, and fetches them.
-const PARTS_PER_LANE: usize = 4;
+pub(super) const PARTS_PER_LANE: usize = 4;
 /// How long a peer may take for a part, behind the others of its lane.
 const PART_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -33,10 +33,12 @@ pub(crate) struct Transfer {
 }
 
 impl Transfer {
-    /// Sends a part to all members; returns those that have synced it, once they are a majority of the voters.
+    /// Sends a part to all members; returns those that have synced it, once they are a majority of the voters. Whoever has
+    /// a `shorter` version gets only the rest.
     pub(super) async fn store(
         self: &Arc<Self>,
         (name, part): (PartName, Part),
+        shorter: Option<Part>,
         bytes: Bytes,
     ) -> Result<BTreeSet<NodeId>, FileError> {
         let (stored, mut answers) = mpsc::unbounded_channel();
@@ -51,12 +53,8 @@ impl Transfer {
                     () = stored.closed() => return,
                 };
                 let is_stored = match node == transfer.group.node_id {
-                    true => transfer.keep(name, bytes).await.is_ok(),
-                    false => {
-                        let call =
-                            Call::StorePart { shard: transfer.group.shard, name, part, bytes };
-                        matches!(transfer.ask((node, &member), &call).await, Some(Answer::Heard))
-                    }
+                    true => transfer.keep(name, shorter, bytes).await.is_ok(),
+                    false => transfer.send((node, &member), (name, part), shorter, bytes).await,
                 };
                 if is_stored {
                     // Nobody listens once a majority has it.
@@ -75,6 +73,28 @@ impl Transfer {
         Err(FileError::NoMajority)
     }
 
+    /// Whether a peer has synced a part.
+    async fn send(
+        &self,
+        peer: (NodeId, &MemberNode),
+        (name, part): (PartName, Part),
+        shorter: Option<Part>,
+        bytes: Bytes,
+    ) -> bool {
+        let shard = self.group.shard;
+        if let Some(shorter) = shorter {
+            let rest = bytes.slice(shorter.len as usize..);
+            match self.ask(peer, &Call::ExtendPart { shard, name, part, shorter, rest }).await {
+                Some(Answer::Refused(_)) => {}
+                answer => return matches!(answer, Some(Answer::Heard)),
+            }
+        }
+        matches!(
+            self.ask(peer, &Call::StorePart { shard, name, part, bytes }).await,
+            Some(Answer::Heard)
+        )
+    }
+
     /// Whether these nodes are a majority of the voters, as this node knows them now.
     pub(super) fn is_durable(&self, holders: &BTreeSet<NodeId>) -> bool {
         self.group.replica.is_majority(holders) || planted::is(Bug::PartOnOneNode)
@@ -89,13 +109,26 @@ impl Transfer {
     }
 
     /// Writes a part to this node's disk.
-    pub(super) async fn keep(&self, name: PartName, bytes: Bytes) -> Result<(), String> {
+    pub(super) async fn keep(
+        &self,
+        name: PartName,
+        shorter: Option<Part>,
+        bytes: Bytes,
+    ) -> Result<(), String> {
         if self.disks.of_any(self.group.node_id).is_some_and(DiskSpace::is_full) {
             return Err("the disk is full".to_owned());
         }
         let files = self.files.clone();
+        let (slice, _turn) = self
+            .files
+            .pace
+            .disk_turn(bytes.len().saturating_sub(shorter.map_or(0, |it| it.len as usize)))
+            .await;
         let written = host::blocking(move || {
-            files.parts.write(name, &bytes)?;
+            match shorter.map(|it| PartName::new(name.file, name.number, &it)) {
+                Some(shorter) => files.parts.extend(shorter, name, &bytes)?,
+                None => files.parts.write_in_slices(name, &bytes, slice)?,
+            }
             // Its file may have been deleted meanwhile.
             files.ledger.written(name);
             Ok::<_, std::io::Error>(())
@@ -107,12 +140,38 @@ impl Transfer {
         })
     }
 
-    /// Answers [`Call::StorePart`].
-    pub(crate) async fn take(&self, name: PartName, part: Part, bytes: Bytes) -> Answer {
+    /// Answers [`Call::StorePart`] and [`Call::ExtendPart`].
+    pub(crate) async fn take(
+        &self,
+        name: PartName,
+        part: Part,
+        shorter: Option<Part>,
+        mut bytes: Bytes,
+    ) -> Answer {
+        if let Some(shorter) = shorter {
+            let Some(start) =
+                self.arrived(PartName::new(name.file, name.number, &shorter), shorter).await
+            else {
+                return Answer::Refused("the shorter version is not here".to_owned());
+            };
+            bytes = [start, bytes].concat().into();
+        }
         if name != PartName::new(name.file, name.number, &part) || !part.matches(&bytes) {
             return Answer::Refused("the part does not match its checksum".to_owned());
         }
-        self.keep(name, bytes).await.map_or_else(Answer::Refused, |()| Answer::Heard)
+        self.keep(name, shorter, bytes).await.map_or_else(Answer::Refused, |()| Answer::Heard)
+    }
+
+    /// Reads a part that may still be on its way here, since the majority did not wait for this node.
+    async fn arrived(&self, name: PartName, part: Part) -> Option<Bytes> {
+        for pause_ms in [2, 8, 30, 100, 0] {
+            match self.find(name, part).await {
+                Found::Intact(bytes) => return Some(bytes),
+                Found::Corrupt => break,
+                Found::Missing => tokio::time::sleep(Duration::from_millis(pause_ms)).await,
+            }
+        }
+        None
     }
 
     /// Reads a part from this node's disk. A corrupt one is noted for repair.
@@ -166,6 +225,20 @@ impl Transfer {
             }
         }
         Err(lacking)
+    }
+
+    /// The first bytes of a part. Those from this node's disk are not verified.
+    pub(crate) async fn read_start(
+        &self,
+        name: PartName,
+        part: Part,
+        len: u32,
+    ) -> Result<Bytes, FileError> {
+        let (files, len) = (self.files.clone(), len.min(part.len));
+        match host::blocking(move || files.parts.read_start(name, len)).await {
+            Ok(bytes) => Ok(bytes),
+            Err(_) => Ok(Bytes::copy_from_slice(&self.read(name, part).await?[..len as usize])),
+        }
     }
 
     /// Reads a part, here or at a peer.

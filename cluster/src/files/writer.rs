@@ -2,15 +2,17 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use roost_raft::{NodeId, host};
 use roost_storage::command::Command;
+use roost_storage::files::{FileCommand, UPLOAD_LEASE_MS};
 use roost_storage::limits::MAX_PARTS_PER_COMMAND;
 use roost_storage::model::{FileId, FileRecord, Part};
 use roost_storage::parts::PartName;
+use roost_storage::version;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -27,6 +29,11 @@ const COMMIT_EVERY: Duration = Duration::from_secs(10);
 /// How long a commit may take.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How often an attempt says that it still runs.
+const RENEW_EVERY: Duration = Duration::from_millis(UPLOAD_LEASE_MS / 5);
+/// Most uploads whose attempt a node remembers between two requests.
+const MAX_RESTING: usize = 4_096;
+
 /// A part that these nodes have synced.
 struct Stored {
     name: PartName,
@@ -34,12 +41,18 @@ struct Stored {
     holders: BTreeSet<NodeId>,
 }
 
-/// Takes the next bytes of a file. What is not [committed](Self::finish) when it is dropped does not count.
+/// Takes the next bytes of a file. What is not [committed](Self::finish) when it is dropped leaves the disks.
 pub struct FileWriter {
     group: Group,
     transfer: Arc<Transfer>,
     submitter: Submitter,
     id: FileId,
+    /// `None` before the version that admits attempts.
+    attempt: Option<u64>,
+    /// What is submitted if it is dropped before it has finished.
+    farewell: Option<Command>,
+    /// The committed version of the part that fills, if that is to be extended.
+    shorter: Option<Part>,
     size: u64,
     part_bytes: usize,
     /// The bytes that are committed, and those that were taken.
@@ -52,16 +65,28 @@ pub struct FileWriter {
     committed_at: Instant,
 }
 
+impl Drop for FileWriter {
+    fn drop(&mut self) {
+        if let Some(command) = self.farewell.take() {
+            // If this is lost, the upload expires, or later attempts replace this one.
+            drop(self.submitter.submit(command, self.group.deadline(COMMIT_TIMEOUT)));
+        }
+    }
+}
+
 impl FileWriter {
-    /// Goes on with an upload after the bytes that its record counts.
+    /// Goes on with an upload after the bytes that its record counts, as an attempt that is `admitted` or as a new one.
     pub(crate) async fn resume(
         group: &Group,
         transfer: &Arc<Transfer>,
         submitter: &Submitter,
         record: &FileRecord,
+        admitted: Option<u64>,
     ) -> Result<Self, FileError> {
         let (id, full) = (record.upload.file.id, record.upload.part_bytes);
         let (mut number, mut begun) = (record.parts(), BytesMut::new());
+        let has_attempts = group.store().rules() >= version::FILE_LIFECYCLE;
+        let mut shorter = None;
         if !record.is_complete() && !record.received.is_multiple_of(full.into()) {
             number -= 1;
             let part = group.view(move |view| view.part(id, number)).await?;
@@ -69,9 +94,29 @@ impl FileWriter {
             let part = part.filter(|part| u64::from(part.len) == record.received % u64::from(full));
             let changed = SubmitError::Rejected(roost_storage::command::Rejection::Changed);
             let part = part.ok_or(changed)?;
+            shorter = has_attempts.then_some(part);
             begun.extend_from_slice(&transfer.read(PartName::new(id, number, &part), part).await?);
         }
+        let attempt = match admitted {
+            None if has_attempts && !record.is_complete() => {
+                Some(Self::admit(transfer, submitter, id).await?)
+            }
+            admitted => admitted,
+        };
+        // Without attempts, only an upload that no retry can find is safe to cancel.
+        let is_alone = !record.upload.is_resumable
+            && record.upload.client_id.is_none()
+            && !record.is_complete();
+        let cancel = record
+            .owner
+            .clone()
+            .filter(|_| is_alone)
+            .map(|owner| Command::CancelFile { owner, id });
+        let abandon = attempt.map(|attempt| Command::File(FileCommand::Abandon { id, attempt }));
         Ok(Self {
+            attempt,
+            shorter,
+            farewell: abandon.or(cancel),
             group: group.clone(),
             transfer: transfer.clone(),
             submitter: submitter.clone(),
@@ -85,6 +130,45 @@ impl FileWriter {
             stored: Vec::new(),
             committed_at: Instant::now(),
         })
+    }
+
+    async fn admit(
+        transfer: &Transfer,
+        submitter: &Submitter,
+        id: FileId,
+    ) -> Result<u64, SubmitError> {
+        let (group, resting) = (&transfer.group, transfer.files.resting.lock().remove(&id));
+        if let Some(attempt) = resting
+            && group.view(move |view| view.file_details(id)).await?.admits(attempt)
+        {
+            return Ok(attempt);
+        }
+        let attempt = transfer.files.new_attempt();
+        submitter
+            .submit(
+                Command::File(FileCommand::Admit { id, attempt }),
+                group.deadline(COMMIT_TIMEOUT),
+            )
+            .await?;
+        Ok(attempt)
+    }
+
+    /// Keeps the upload from expiring while it is polled. It ends if the upload is gone, or newer attempts have replaced this one.
+    pub fn renewals(&self) -> impl Future<Output = FileError> + use<> {
+        let (submitter, id, attempt) = (self.submitter.clone(), self.id, self.attempt);
+        async move {
+            let Some(attempt) = attempt else { return std::future::pending().await };
+            let mut next = Instant::now() + RENEW_EVERY;
+            loop {
+                tokio::time::sleep_until(next).await;
+                next = Instant::now() + RENEW_EVERY;
+                let renewed =
+                    submitter.submit(Command::File(FileCommand::Renew { id, attempt }), next);
+                if let Err(why @ SubmitError::Rejected(_)) = renewed.await {
+                    return why.into();
+                }
+            }
+        }
     }
 
     /// How many of the file's bytes it has, committed or not.
@@ -109,7 +193,7 @@ impl FileWriter {
             (self.taken, bytes) = (self.taken + now.len() as u64, later);
             // The last part waits for `finish`: a file whose request turns out too long must not become complete.
             if now.len() == space && self.taken < self.size {
-                self.store_part();
+                self.store_part().await?;
                 let is_slow = self.committed_at.elapsed() >= COMMIT_EVERY;
                 self.settle(if is_slow { 0 } else { PARTS_IN_FLIGHT - 1 }).await?;
             }
@@ -123,26 +207,41 @@ impl FileWriter {
     /// Any but [`FileError::TooLong`]. The file's record says how far it came.
     pub async fn finish(mut self) -> Result<u64, FileError> {
         if self.taken > self.committed && !self.filling.1.is_empty() {
-            self.store_part();
+            self.store_part().await?;
         }
         self.settle(0).await?;
+        self.farewell = None;
+        if let Some(attempt) = self.attempt.filter(|_| self.committed < self.size) {
+            let mut resting = self.transfer.files.resting.lock();
+            if resting.len() >= MAX_RESTING {
+                resting.clear();
+            }
+            resting.insert(self.id, attempt);
+        }
         Ok(self.committed)
     }
 
     /// Begins to store the part that was filling.
-    fn store_part(&mut self) {
+    async fn store_part(&mut self) -> Result<(), FileError> {
+        let (files, shorter) = (&self.transfer.files, self.shorter.take());
+        let added = self.filling.1.len() as u32 - shorter.map_or(0, |part| part.len);
+        let turn = files.pace.turn(added).await;
+        files.check_space(&self.group, &self.transfer.disks, added.into())?;
+        let attempt = self.attempt.unwrap_or_else(|| files.new_attempt());
         let next = (self.filling.0 + 1, BytesMut::new());
         let (number, bytes) = std::mem::replace(&mut self.filling, next);
         let (transfer, id) = (self.transfer.clone(), self.id);
         let (done, stored) = oneshot::channel();
         host::spawn(async move {
-            let part = Part::of(&bytes, transfer.files.attempts.fetch_add(1, Ordering::Relaxed));
+            let part = Part::of(&bytes, attempt);
             let name = PartName::new(id, number, &part);
-            let holders = transfer.store((name, part), Bytes::from(bytes)).await;
+            let holders = transfer.store((name, part), shorter, Bytes::from(bytes)).await;
+            drop(turn);
             // The upload may have been given up.
             let _ = done.send(holders.map(|holders| Stored { name, part, holders }));
         });
         self.storing.push_back(stored);
+        Ok(())
     }
 
     /// Waits until at most so many parts are in flight. Commits whenever a command is full, and all if none may be left.
@@ -180,7 +279,7 @@ impl FileWriter {
         for Stored { name, part, holders } in &mut self.stored {
             if !self.transfer.is_durable(holders) {
                 let bytes = self.transfer.read(*name, *part).await?;
-                *holders = self.transfer.store((*name, *part), bytes).await?;
+                *holders = self.transfer.store((*name, *part), None, bytes).await?;
             }
         }
         Ok(())

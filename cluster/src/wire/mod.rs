@@ -108,6 +108,9 @@ pub(crate) enum Call {
     Live { shard: ShardId, applied: u64, events: Vec<LiveEvent> },
     /// An encoded greeting of a node whose store has other thresholds than the shipped ones, as in some tests.
     WithThresholds { thresholds: Thresholds, greeting: Bytes },
+    /// [`Call::StorePart`] with only the bytes that follow a shorter version. It needs
+    /// [`FILE_LIFECYCLE`](roost_storage::version::FILE_LIFECYCLE).
+    ExtendPart { shard: ShardId, name: PartName, part: Part, shorter: Part, rest: Bytes },
 }
 
 /// Why a leader's work was not done.
@@ -357,6 +360,10 @@ mod tests {
             (
                 hex(&Call::FetchPart { shard, name, part }),
                 "01160011111111111111111111111111111111050203030207",
+            ),
+            (
+                hex(&Call::ExtendPart { shard, name, part, shorter: part, rest: bytes.clone() }),
+                "011a0011111111111111111111111111111111050203030207030207026869",
             ),
             (hex(&Call::Filled { shard, index: 300, ttl_ms: 5 }), "011700fb2c0105"),
             (hex(&Answer::Part(Some(bytes))), "011301026869"),

@@ -542,6 +542,33 @@ export class Backend {
     return upload(this.#http, source, options)
   }
 
+  /**
+   * All files, or those that a `user` uploaded, or those in a `conversation`.
+   * @param {{ user?: string, conversation?: string }} [filter]
+   * @returns {AsyncGenerator<import('./types.js').StoredFile, void, undefined>}
+   */
+  listFiles(filter) {
+    return this.#all('files', filter)
+  }
+
+  /** Deletes a file everywhere, including forwarded copies. @param {FileRef} file */
+  async removeFile(file) {
+    await this.request('DELETE', path('files', file.id))
+  }
+
+  /** What a user's files take, or those of all. @param {string} [user] @returns {Promise<import('./types.js').FileUsage>} */
+  async fileUsage(user) {
+    return this.#get(path('file-usage'), { user })
+  }
+
+  /**
+   * Sets one user's quota; `null` returns to the default.
+   * @param {string} user @param {number | null} quota_bytes @returns {Promise<import('./types.js').FileUsage>}
+   */
+  async setFileQuota(user, quota_bytes) {
+    return this.request('PUT', path('users', user, 'file-quota'), { quota_bytes })
+  }
+
   /** Deletes a file that was never sent. @param {FileRef} file */
   async deleteUpload(file) {
     await this.#http.call('DELETE', path('uploads', file.id), { headers: { 'tus-resumable': '1.0.0' } })

@@ -49,6 +49,40 @@ export class Files {
     return terminate(this.http, id)
   }
 
+  /** Deletes one of the user's uploads wherever it was sent, which frees its quota. @param {FileRef} file */
+  async remove({ id }) {
+    await this.#call('DELETE', `/v1/files/${encodeURIComponent(id)}`)
+  }
+
+  /** What the user's files take, and the quota. @returns {Promise<import('./types.js').FileUsage>} */
+  usage() {
+    return this.#call('GET', '/v1/file-usage')
+  }
+
+  /**
+   * A page of the files in the user's quota.
+   * @param {{ after?: string | null, limit?: number }} [options] `after` is the previous page's `next`
+   * @returns {Promise<{ files: import('./types.js').StoredFile[], more: boolean, next: string | null }>}
+   */
+  list({ after, limit = 100 } = {}) {
+    return this.#call('GET', `/v1/files?limit=${limit}${after ? `&after=${encodeURIComponent(after)}` : ''}`)
+  }
+
+  /** @param {string} method @param {string} path */
+  async #call(method, path) {
+    let attempts = 0
+    const attempt = () => {
+      attempts++
+      return this.http.once(path, { method })
+    }
+    try {
+      return JSON.parse((await this.http.persist(attempt)).body)
+    } catch (error) {
+      // An attempt whose answer was lost may have removed it.
+      if (!(method === 'DELETE' && attempts > 1 && Object(error).code === 'not_found')) throw error
+    }
+  }
+
   /** A file's content, as it arrives. @param {FileRef} file @param {DownloadOptions} [options] */
   async stream(file, { thumbnail, signal } = {}) {
     return (await download(this.http, readable(file, thumbnail), signal)).stream

@@ -220,3 +220,6 @@
  */
 
 export {}
+
+/** @typedef {Wire['StoredFile']} StoredFile */
+/** @typedef {Wire['FileUsage']} FileUsage */

@@ -306,6 +306,22 @@ export interface components {
             /** What matched in its name. */
             ranges: number[][];
         };
+        /**
+         * Where a file is in its life.
+         * @enum {string}
+         */
+        FileState: "uploading" | "unsent" | "in_use";
+        /** What a user's files take, or those of all. */
+        FileUsage: {
+            /** How many there are. */
+            files: number;
+            /** What they count in a quota: their declared lengths, and 4 KiB for each. */
+            used_bytes: number;
+            /** The user's quota; without a user, the default. */
+            quota_bytes: number;
+            /** Whether that quota was set for this user. */
+            custom_quota: boolean;
+        };
         /** A follower of an official account. */
         Follower: {
             /** WeChat's ID for the follower. */
@@ -795,6 +811,19 @@ export interface components {
             data: {
                 [key: string]: string;
             };
+        };
+        /** A file in a list. */
+        StoredFile: {
+            /** The file. */
+            file: components["schemas"]["Attachment"];
+            /** Who uploaded it; none once that user is deleted. */
+            user?: components["schemas"]["Id"];
+            /** Where it is in its life. */
+            state: components["schemas"]["FileState"];
+            /** When it is deleted unless it is sent, in milliseconds since the Unix epoch. */
+            expires_at_ms?: number;
+            /** In a conversation's list: the message that has it. */
+            seq?: number;
         };
         /** A conversation's permissions. An omitted one depends on its kind: in a channel only the owner and admins write, add and change, elsewhere all members do; and new members see the whole history. */
         Terms: {

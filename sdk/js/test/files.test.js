@@ -304,7 +304,9 @@ test('a watched URL is renewed before it expires, follows the client to another 
     via: async ({ url }, pass) => {
       const response = await pass()
       if (!url.endsWith('/file-urls') || !response.ok) return response
-      return Response.json({ ...(await response.json()), valid_ms })
+      // A node's URLs change only once in their real lifetime.
+      const signed = (await response.text()).replaceAll('?grant', `?at=${Date.now()}&grant`)
+      return Response.json({ ...JSON.parse(signed), valid_ms })
     },
   })
   const message = await ida.send({ to: 'jon', files: [await ida.files.upload(new Blob(['song']))] })
@@ -323,4 +325,16 @@ test('a watched URL is renewed before it expires, follows the client to another 
   })
   await ida.recall(message)
   await until('it is gone', () => seen.at(-1)?.url === null)
+})
+
+test('a user sees what takes the quota, and frees it', async (test) => {
+  const roost = new Roost({ nodes: cluster.addresses, token: cluster.token('hoarder') })
+  test.after(() => roost.close())
+  for (const size of [4, 4]) await roost.files.upload(randomBytes(size))
+  const first = await roost.files.list({ limit: 1 })
+  const second = await roost.files.list({ after: first.next })
+  assert.deepEqual([first.more, second.more, second.files.length], [true, false, 1])
+  await roost.files.remove(first.files[0].file)
+  await assert.rejects(roost.files.remove(first.files[0].file), { code: 'not_found' })
+  assert.equal((await roost.files.usage()).used_bytes, 4_100)
 })

@@ -353,6 +353,24 @@ export declare class Backend {
      * @returns {Promise<Attachment>}
      */
     upload(source: string | import('./types.js').FileData, options: UploadOptions): Promise<Attachment>;
+    /**
+     * All files, or those that a `user` uploaded, or those in a `conversation`.
+     * @param {{ user?: string, conversation?: string }} [filter]
+     * @returns {AsyncGenerator<import('./types.js').StoredFile, void, undefined>}
+     */
+    listFiles(filter?: {
+        user?: string;
+        conversation?: string;
+    }): AsyncGenerator<import('./types.js').StoredFile, void, undefined>;
+    /** Deletes a file everywhere, including forwarded copies. @param {FileRef} file */
+    removeFile(file: FileRef): Promise<void>;
+    /** What a user's files take, or those of all. @param {string} [user] @returns {Promise<import('./types.js').FileUsage>} */
+    fileUsage(user?: string): Promise<import('./types.js').FileUsage>;
+    /**
+     * Sets one user's quota; `null` returns to the default.
+     * @param {string} user @param {number | null} quota_bytes @returns {Promise<import('./types.js').FileUsage>}
+     */
+    setFileQuota(user: string, quota_bytes: number | null): Promise<import('./types.js').FileUsage>;
     /** Deletes a file that was never sent. @param {FileRef} file */
     deleteUpload(file: FileRef): Promise<void>;
     /**

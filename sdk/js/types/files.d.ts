@@ -23,6 +23,23 @@ export declare class Files {
     upload(data: import('./types.js').FileData, options?: import('./types.js').UploadOptions): Promise<Attachment>;
     /** Deletes an uploaded file that was never sent. @param {FileRef} file */
     delete({ id }: FileRef): Promise<void>;
+    /** Deletes one of the user's uploads wherever it was sent, which frees its quota. @param {FileRef} file */
+    remove({ id }: FileRef): Promise<void>;
+    /** What the user's files take, and the quota. @returns {Promise<import('./types.js').FileUsage>} */
+    usage(): Promise<import('./types.js').FileUsage>;
+    /**
+     * A page of the files in the user's quota.
+     * @param {{ after?: string | null, limit?: number }} [options] `after` is the previous page's `next`
+     * @returns {Promise<{ files: import('./types.js').StoredFile[], more: boolean, next: string | null }>}
+     */
+    list({ after, limit }?: {
+        after?: string | null;
+        limit?: number;
+    }): Promise<{
+        files: import('./types.js').StoredFile[];
+        more: boolean;
+        next: string | null;
+    }>;
     /** A file's content, as it arrives. @param {FileRef} file @param {DownloadOptions} [options] */
     stream(file: FileRef, { thumbnail, signal }?: DownloadOptions): Promise<ReadableStream<Uint8Array<ArrayBuffer>>>;
     /**

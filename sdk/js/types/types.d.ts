@@ -500,3 +500,7 @@ export type Stored = {
  * @property {Outgoing[]} outbox
  */
 export {};
+export type StoredFile = Wire['StoredFile'];
+export type FileUsage = Wire['FileUsage'];
+/** @typedef {Wire['StoredFile']} StoredFile */
+/** @typedef {Wire['FileUsage']} FileUsage */

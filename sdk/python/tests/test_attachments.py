@@ -246,3 +246,16 @@ def test_a_bot_reads_uploads_and_forwards_files(
         assert answers == [("louder", [b"QUIET"]), ("", [b"quiet", b"more"]), ("done", [])]
 
     asyncio.run(run())
+
+
+def test_files_are_listed_and_removed(cluster: Cluster, ann: Client, named: Named) -> None:
+    backend = cluster.backend
+    assert backend.set_file_quota(named("ann"), 9_000).custom_quota
+    file = ann.upload(b"four")
+    sent = ann.send(to=named("ben"), files=[file])
+    assert [found.file for found in ann.list_files().files] == [file]
+    (found,) = backend.list_files(conversation=sent.conversation).files
+    assert (found.file.seq, found.user, found.state) == (sent.seq, named("ann"), "in_use")
+    assert (ann.file_usage().used_bytes, ann.file_usage().quota_bytes) == (4_100, 9_000)
+    ann.remove_file(file)
+    assert backend.file_usage(user=named("ann")).files == 0

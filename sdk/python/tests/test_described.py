@@ -45,6 +45,7 @@ ARGUMENTS: dict[str, Any] = {
     "int": 1,
     "Retention": 1,
     "Iterable[str]": ["a"],
+    "File": FileRef("a"),
     "Iterable[File]": [FileRef("a", "a", 1)],
     "Mapping[str, str]": {"a": "b"},
     "Terms": model.Terms("admins", "admins", "admins", "all", "anyone"),

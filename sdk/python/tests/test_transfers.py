@@ -20,7 +20,6 @@ from cluster import Cluster, until
 from roost_im import (
     AsyncClient,
     Attachment,
-    Busy,
     Cancelled,
     Client,
     ClientIdReused,
@@ -262,13 +261,12 @@ def test_a_download_changes_only_its_path_and_only_when_complete(
     assert set(tmp_path.rglob("*")) == {path.parent, path}
 
 
-def test_transfers_past_a_users_limit_wait_for_their_turn(
+def test_stalled_downloads_hold_up_no_other_transfer(
     cluster: Cluster, named: Named, large: Path
 ) -> None:
     node, token = cluster.addresses[0], cluster.token_of(named("ann"))
     with (
         Client(node, token=token) as ann,
-        Client(node, token=token, device="hasty", timeout=0.9) as hasty,
         ThreadPoolExecutor() as threads,
     ):
         file = ann.upload(large)
@@ -277,10 +275,8 @@ def test_transfers_past_a_users_limit_wait_for_their_turn(
                 next(streams.enter_context(closing(ann.stream(file))))
             upload = threads.submit(ann.upload, b"patient")
             download = threads.submit(sha256, ann.stream(file))
-            with pytest.raises(Busy, match="rate_limited"):
-                next(hasty.stream(file))
-            assert not wait([upload], 0.5).done
-            assert not download.done()
+            assert not wait([upload], 60).not_done
+            assert not wait([download], 60).not_done
         assert b"".join(ann.stream(upload.result())) == b"patient"
         assert download.result() == sha256([large.read_bytes()])
 

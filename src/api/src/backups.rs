@@ -8,6 +8,7 @@ use crate::cluster::LogPosition;
 
 pub const BACKUP_PATH: &str = "/v1/backup";
 pub const BACKUP_PART_PATH: PathTemplate<1> = PathTemplate::new("/v1/backup/parts/{name}");
+pub const BACKUP_HOLD_PATH: PathTemplate<1> = PathTemplate::new("/v1/backup/holds/{id}");
 pub const BACKUPS_PATH: &str = "/v1/backups";
 
 /// What a backup is to contain.
@@ -21,6 +22,20 @@ pub struct BackupRange {
     /// one. This is version 2 of the format, which earlier releases do not read.
     #[serde(default)]
     pub history: bool,
+}
+
+/// How long a hold lasts unless it is set again, in milliseconds.
+pub const HOLD_MS: u64 = 120_000;
+
+/// The files that a running backup needs, by the log entries that completed them. By default, all.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct BackupHold {
+    /// For an incremental backup: the index of the entry that it follows.
+    pub after: Option<u64>,
+    /// The index of the backup's last entry.
+    pub upto: Option<u64>,
 }
 
 /// The schedule of automatic backups.

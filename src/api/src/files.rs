@@ -2,7 +2,7 @@
 
 use roost_protocol::CompactString;
 use roost_protocol::current::Attachment;
-use roost_protocol::schema::{ClientId, Id, Seq};
+use roost_protocol::schema::{ClientId, Id, PageLimit, Seq};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -12,6 +12,8 @@ pub const FILES_PATH: &str = "/v1/files";
 pub const FILE_PATH: PathTemplate<1> = PathTemplate::new("/v1/files/{id}");
 pub const SIGNED_FILE_PATH: PathTemplate<1> = PathTemplate::new("/v1/files/{id}/signed");
 pub const FILE_URLS_PATH: &str = "/v1/file-urls";
+pub const FILE_USAGE_PATH: &str = "/v1/file-usage";
+pub const FILE_QUOTA_PATH: PathTemplate<1> = PathTemplate::new("/v1/users/{user}/file-quota");
 pub const UPLOADS_PATH: &str = "/v1/uploads";
 pub const UPLOAD_PATH: PathTemplate<1> = PathTemplate::new("/v1/uploads/{id}");
 
@@ -113,7 +115,7 @@ pub struct WantedUrls {
 pub struct FileUrls {
     /// One for each file, in their order, relative to any node; `null` where the caller cannot read the file.
     pub urls: Vec<Option<String>>,
-    /// For how long they are valid, in milliseconds.
+    /// For how long they are valid at least, in milliseconds.
     pub valid_ms: u64,
 }
 
@@ -131,6 +133,12 @@ pub struct Signed {
 pub struct PartChecksum {
     /// Its XXH3-128, in hexadecimal.
     pub checksum: String,
+    /// Whether a full backup names it.
+    #[serde(default)]
+    #[param(required = false)]
+    pub full: bool,
+    /// For an incremental backup: the index of the entry that it follows.
+    pub after: Option<u64>,
 }
 
 /// How a node's files stand.
@@ -147,4 +155,105 @@ pub struct FileCheck {
     pub corrupt: u64,
     /// Parts of which no reachable node has an intact copy.
     pub unavailable: u64,
+}
+
+/// Whose files are meant.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[non_exhaustive]
+pub struct FileOwner {
+    /// For a backend: the user who uploaded them.
+    #[param(value_type = Option<Id>)]
+    pub user: Option<CompactString>,
+}
+
+/// Which files to list. A user gets its own, and a backend by default all.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[non_exhaustive]
+pub struct FilesQuery {
+    /// For a backend: only those that this user uploaded.
+    #[param(value_type = Option<Id>)]
+    pub user: Option<CompactString>,
+    /// For a backend: only this conversation's picture and the files of its messages, the oldest first.
+    #[param(value_type = Option<Id>)]
+    pub conversation: Option<CompactString>,
+    /// The previous page's `next`.
+    pub after: Option<String>,
+    /// The most elements wanted. A page may be shorter, with `more`. It never divides the files of one message.
+    #[param(value_type = Option<PageLimit>)]
+    pub limit: Option<u32>,
+}
+
+/// Where a file is in its life.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum FileState {
+    /// Not all of its bytes have arrived.
+    #[default]
+    Uploading,
+    /// It is complete, and nothing holds it yet.
+    Unsent,
+    /// A message or a picture holds it, or it is another file's thumbnail.
+    InUse,
+}
+
+/// A file in a list.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StoredFile {
+    /// The file.
+    pub file: Attachment,
+    /// Who uploaded it; none once that user is deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Id)]
+    pub user: Option<CompactString>,
+    /// Where it is in its life.
+    pub state: FileState,
+    /// When it is deleted unless it is sent, in milliseconds since the Unix epoch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub expires_at_ms: Option<u64>,
+    /// In a conversation's list: the message that has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Seq)]
+    pub seq: Option<u64>,
+}
+
+/// A page of files.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct FilesPage {
+    /// The files.
+    pub files: Vec<StoredFile>,
+    /// Whether there may be more.
+    pub more: bool,
+    /// The next page's `after`; none when there is no more.
+    #[schema(required)]
+    pub next: Option<String>,
+}
+
+/// What a user's files take, or those of all.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct FileUsage {
+    /// How many there are.
+    pub files: u64,
+    /// What they count in a quota: their declared lengths, and 4 KiB for each.
+    pub used_bytes: u64,
+    /// The user's quota; without a user, the default.
+    pub quota_bytes: u64,
+    /// Whether that quota was set for this user.
+    pub custom_quota: bool,
+}
+
+/// A user's own quota.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct FileQuota {
+    /// In bytes; `null` returns to the setting `file_quota`.
+    #[serde(deserialize_with = "Option::deserialize")]
+    #[schema(required)]
+    pub quota_bytes: Option<u64>,
 }

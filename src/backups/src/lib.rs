@@ -12,6 +12,7 @@ mod source;
 mod scratch;
 mod check;
 mod files;
+mod hold;
 pub mod limits;
 
 use std::collections::BTreeMap;
@@ -30,7 +31,11 @@ use limits::MAX_SAVED_KEYS_BYTES;
 pub use bucket::{ABORT_GRACE, reach_buckets};
 pub use catalog::{Catalog, Chain, Span, up_to};
 pub use check::{SHARD, check_backup, check_part};
-pub use files::{ReadPart, SavedFiles, Stop, Unsaved, name_files, prune_files, save_files};
+pub use files::{
+    MissingFiles, ReadPart, SavedFiles, Stop, Unsaved, name_files, prune_files, repair_files,
+    save_files,
+};
+pub use hold::while_holding;
 pub use name::{NO_CLUSTER, Name, Origin, descendant, is_cluster_id, name_of_keys};
 pub use place::{DRAFT, Place};
 pub use roost_api::backups::BackupSchedule as Schedule;

@@ -101,11 +101,16 @@ impl Place {
 
     /// Their names.
     pub(crate) async fn names(&self) -> anyhow::Result<Vec<String>> {
+        Ok(self.sizes().await?.into_iter().map(|(name, _)| name).collect())
+    }
+
+    /// Their names and lengths.
+    pub(crate) async fn sizes(&self) -> anyhow::Result<Vec<(String, u64)>> {
         let names = match &self.bucket {
-            Some(bucket) => bucket.names().await,
+            Some(bucket) => bucket.sizes().await,
             None => {
                 let folder = PathBuf::from(&self.address);
-                host::apart(move || names_in(&folder)).await?.map_err(Into::into)
+                host::apart(move || sizes_in(&folder)).await?.map_err(Into::into)
             }
         };
         names.with_context(|| format!("{} can't be listed", self.address))
@@ -144,10 +149,13 @@ impl Place {
     }
 }
 
-fn names_in(folder: &Path) -> std::io::Result<Vec<String>> {
+fn sizes_in(folder: &Path) -> std::io::Result<Vec<(String, u64)>> {
+    let sized = |file: fs::DirEntry| {
+        (file.file_name().to_string_lossy().into_owned(), file.metadata().map_or(0, |it| it.len()))
+    };
     match fs::read_dir(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
-        files => files?.map(|file| Ok(file?.file_name().to_string_lossy().into_owned())).collect(),
+        files => files?.map(|file| file.map(sized)).collect(),
     }
 }
 

@@ -28,6 +28,11 @@ const PART_BYTES: usize = 64 * 1024;
 const TAG_BYTES: usize = 16;
 const HEAD_BYTES: usize = MAGIC.len() + 1 + NONCE_BYTES;
 
+/// The length of a sealed file with so many bytes of content.
+pub(crate) fn sealed_len(len: u64) -> u64 {
+    HEAD_BYTES as u64 + len + (len / PART_BYTES as u64 + 1) * TAG_BYTES as u64
+}
+
 /// The key's name in the key folder.
 pub const KEY_FILE: &str = "backup.key";
 

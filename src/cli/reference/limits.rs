@@ -113,8 +113,11 @@ fn attachments() -> String {
         ("Form of an upload, without its file", bytes(http::MAX_REQUEST_BODY_BYTES), "`bad_request`"),
         ("`files` of a message", count(protocol::MAX_FILES_PER_MESSAGE), ""),
         ("`files` of `POST /v1/file-urls`", count(service::MAX_FILE_URLS), ""),
-        ("Transfers of one user at a node", count(service::MAX_TRANSFERS_PER_USER), "`rate_limited` (HTTP 429)"),
-        ("Transfers at a node", count(service::MAX_TRANSFERS), "`overloaded` (HTTP 503)"),
+        ("Uploads of one user at a node", count(service::MAX_TRANSFERS_PER_USER), "Others wait"),
+        ("Uploads at a node", count(service::MAX_TRANSFERS), &format!("Others wait, if they are longer than {}", bytes(service::SMALL_TRANSFER_BYTES))),
+        ("Requests that add to one upload", count(roost_storage::files::MAX_UPLOAD_ATTEMPTS), "The oldest ends"),
+        ("`Upload-Metadata` that `HEAD` returns", bytes(roost_storage::files::MAX_UPLOAD_METADATA_BYTES), "Of a longer one, only the name and the type"),
+        ("Running backups that hold files", count(roost_storage::files::MAX_BACKUP_HOLDS), ""),
         ("Slowest transfer", pace, "A slower one is closed; a resumable upload keeps what arrived"),
     ])
 }

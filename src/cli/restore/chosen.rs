@@ -8,7 +8,7 @@ use roost_backups::{
 };
 use roost_cluster::host;
 use roost_config::{NodeConfig, Settings};
-use roost_node::{Restored, Saved, restore_with_files};
+use roost_node::{Restored, Saved, restore_in_batches};
 use tokio::runtime::Handle;
 
 /// Finds the key file; it is asked only for encrypted files.
@@ -115,8 +115,10 @@ impl Chosen {
         let key = files.is_sealed().then(|| Key::read(&key()?)).transpose()?;
         let (runtime, near) = (Handle::current(), near.to_owned());
         host::apart(move || {
-            let part = |name, part| runtime.block_on(files.read((name, part), key.as_ref(), &near));
-            restore_with_files(&config, &saved, &part)
+            restore_in_batches(&config, &saved, &|parts| {
+                let reads = parts.iter().map(|part| files.read(*part, key.as_ref(), &near));
+                runtime.block_on(futures_util::future::try_join_all(reads))
+            })
         })
         .await?
     }

@@ -64,7 +64,8 @@ pub use quarantine::release as release_quarantine;
 pub use released::is_mending_due;
 pub use repair::{MetDamage, is_due as is_repair_due};
 pub use restore::{
-    Restored, Saved, SavedPart, begin_restored_history, check_empty, restore, restore_with_files,
+    Restored, Saved, SavedPart, SavedParts, begin_restored_history, check_empty, restore,
+    restore_in_batches, restore_with_files,
 };
 pub use stopped::StoppedNode;
 pub use successor::Renumbered;

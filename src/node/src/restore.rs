@@ -70,6 +70,9 @@ impl Saved {
 /// Gives the bytes of a part of an uploaded file, which match it; `None` if the backups lack them.
 pub type SavedPart<'a> = &'a dyn Fn(PartName, Part) -> anyhow::Result<Option<Vec<u8>>>;
 
+/// The same for several parts, which it may read at once.
+pub type SavedParts<'a> = &'a dyn Fn(&[(PartName, Part)]) -> anyhow::Result<Vec<Option<Vec<u8>>>>;
+
 /// What a restore brought back.
 #[derive(Debug)]
 pub struct Restored {
@@ -113,6 +116,18 @@ pub fn restore_with_files(
     saved: &Saved,
     part: SavedPart<'_>,
 ) -> anyhow::Result<Restored> {
+    restore_in_batches(config, saved, &|parts| parts.iter().map(|it| part(it.0, it.1)).collect())
+}
+
+/// [`restore_with_files`], which asks for several parts at a time.
+///
+/// # Errors
+/// The same.
+pub fn restore_in_batches(
+    config: &NodeConfig,
+    saved: &Saved,
+    part: SavedParts<'_>,
+) -> anyhow::Result<Restored> {
     let parts = saved.check()?;
     let data = config.data.as_path();
     let is_new = !data.exists();
@@ -138,7 +153,7 @@ pub fn restore_with_files(
 fn build(
     config: &NodeConfig,
     disk: &Arc<dyn Disk>,
-    (saved, part): (&Saved, SavedPart<'_>),
+    (saved, part): (&Saved, SavedParts<'_>),
     parts: &[(PartEnds, Option<Lineage>)],
 ) -> anyhow::Result<Restored> {
     let unusable = || format!("{} can't be restored", saved.file.address);
@@ -167,7 +182,17 @@ fn build(
     if store.digest() != (last, digest) {
         bail!("{}: its content does not match its digest", unusable());
     }
-    let (files, missing_files) = restore_files(&store, &Parts::open(disk.clone())?, part)?;
+    let (mut files, mut missing_files) = restore_files(&store, &Parts::open(disk.clone())?, part)?;
+    // Backups need not have all of an upload that was under way. Its client starts it again.
+    let mut cancelled = Vec::new();
+    for id in missing_files.clone() {
+        let unfinished = store.view(|view| view.file(id))?.filter(|it| !it.is_complete());
+        if let Some(owner) = unfinished.and_then(|record| record.owner) {
+            cancelled.push(Command::CancelFile { owner, id });
+            missing_files.remove(&id);
+            files -= 1;
+        }
+    }
 
     let store_id = rand::random();
     let own = MemberNode {
@@ -177,7 +202,7 @@ fn build(
         replica: false,
     };
     let log = Log::open(disk.clone(), &shard_folder().join("log"), LogOptions::default())?;
-    begin_restored_history(config.node_id, own, &log, &store)?;
+    begin_history_with(config.node_id, own, &log, &store, cancelled)?;
     write_identity(disk.as_ref(), config.node_id, store_id)?;
     Ok(Restored { last, counts, token_keys: valid_token_keys(&store)?, files, missing_files })
 }
@@ -192,12 +217,23 @@ pub fn begin_restored_history(
     log: &Log,
     store: &Store,
 ) -> anyhow::Result<()> {
+    begin_history_with(node_id, own, log, store, Vec::new())
+}
+
+fn begin_history_with(
+    node_id: NodeId,
+    own: MemberNode,
+    log: &Log,
+    store: &Store,
+    commands: Vec<Command>,
+) -> anyhow::Result<()> {
     // From its first entry on, this history differs from every other one that continues the backup.
     let mut first = vec![
         Command::Rules { version: version::NEWEST },
         Command::Life { id: rand::random() },
         Command::Restored(rand::random_range(MIN_SKIPPED_IDS..=MAX_SKIPPED_IDS)),
     ];
+    first.extend(commands);
     first.extend(silence(store)?);
     first.extend(new_backup_identity(store)?);
     // The key folder says which authority is trusted: it may be from another time than the backup.
@@ -215,26 +251,40 @@ pub fn begin_restored_history(
 fn restore_files(
     store: &Store,
     to: &Parts,
-    saved: SavedPart<'_>,
+    saved: SavedParts<'_>,
 ) -> anyhow::Result<(u64, BTreeSet<FileId>)> {
     const PAGE: usize = 256;
+    const AT_ONCE: usize = 16;
     let (mut count, mut missing, mut after) = (0, BTreeSet::new(), None);
     loop {
         let page = store.view(|view| view.files(after, PAGE))?;
         let Some(last) = page.last() else { return Ok((count, missing)) };
         after = Some(last.upload.file.id);
+        let mut lacking = Vec::new();
         for id in page.iter().filter(|it| it.keeping != Keeping::Over).map(|it| it.upload.file.id) {
             count += 1;
             for (number, part) in (0..).zip(store.view(|view| view.parts(id))?) {
                 let name = PartName::new(id, number, &part);
-                if matches!(to.read(name, &part), Found::Intact(_)) {
-                    continue;
-                }
-                match saved(name, part)? {
-                    Some(bytes) => to.write(name, &bytes).context("cannot write a file")?,
-                    None => drop(missing.insert(id)),
+                if !matches!(to.read(name, &part), Found::Intact(_)) {
+                    lacking.push((name, part));
                 }
             }
+        }
+        for batch in lacking.chunks(AT_ONCE) {
+            let mut found = saved(batch)?.into_iter();
+            let written = std::thread::scope(|scope| {
+                let mut writes = Vec::new();
+                for &(name, _) in batch {
+                    match found.next().flatten() {
+                        Some(bytes) => writes.push(scope.spawn(move || to.write(name, &bytes))),
+                        None => drop(missing.insert(name.file)),
+                    }
+                }
+                writes.into_iter().try_for_each(|write| {
+                    write.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+                })
+            });
+            written.context("cannot write a file")?;
         }
     }
 }

@@ -16,9 +16,11 @@ pub use crate::presence::MAX_WATCHED;
 
 /// Longest response of a filter or a bot, in bytes: some messages at their longest.
 pub const MAX_RECEIVER_RESPONSE_BYTES: usize = 2 * 1024 * 1024;
-/// Most uploads and downloads at a node at once.
-pub const MAX_TRANSFERS: usize = 64;
-/// Most of them of one user.
+/// An upload of at most so many bytes waits for no other user's. A download always gets pieces of this length.
+pub const SMALL_TRANSFER_BYTES: usize = 128 * 1024;
+/// Most longer uploads at a node at once. Others wait.
+pub const MAX_TRANSFERS: usize = 256;
+/// Most uploads of one user at once, and most parts that are read for it. Others wait.
 pub const MAX_TRANSFERS_PER_USER: usize = 8;
 /// A transfer ends if fewer bytes than this move in [`TRANSFER_PATIENCE`].
 pub const MIN_TRANSFER_BYTES: usize = 16 * 1024;
@@ -26,7 +28,7 @@ pub const MIN_TRANSFER_BYTES: usize = 16 * 1024;
 pub const TRANSFER_PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
 /// Most signed URLs of one request.
 pub const MAX_FILE_URLS: usize = 100;
-/// How long a signed URL is valid, in milliseconds.
+/// How long a signed URL is valid at least, in milliseconds. It stays the same for as long.
 pub const FILE_URL_MS: u64 = 10 * 60 * 1_000;
 /// Signals that a user may send at one node in a minute. A sixth of them may come at once.
 pub const SIGNALS_PER_MINUTE: u32 = 600;

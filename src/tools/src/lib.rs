@@ -13,6 +13,7 @@ pub mod dev;
 mod directory;
 pub mod disk;
 pub mod exit;
+pub mod file;
 mod files;
 pub mod filter;
 pub mod folder;

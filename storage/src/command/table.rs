@@ -16,7 +16,7 @@ use super::{
 use crate::bots::{self, Answer, FullAnswer};
 use crate::conversations::{self, ConversationKind, ConversationUpdate, Creation, create};
 use crate::devices::{self, DeviceKind};
-use crate::files::{FileId, Part, Upload, holders, uploads};
+use crate::files::{FileCommand, FileId, Part, Upload, holders, uploads};
 use crate::limits::GARBAGE_PER_ENTRY;
 use crate::members::{self, MuteOrBan, Role, moderation};
 use crate::messages::revise::{self, MessageRef};
@@ -424,5 +424,11 @@ commands! { |tx|
     ExpirePushToken { user: UserId, device: DeviceId, at_ms: u64 } => {
         version: TOKEN_TIMES, reach: Users(0), adds: false, retry: Repeats,
         apply: tokens::expire(tx, user, device, at_ms),
+    }
+    /// Changes a file, a quota, or what backups hold.
+    File(command: FileCommand) => {
+        version: FILE_LIFECYCLE, reach: Users(command.work()), adds: matches!(command, FileCommand::Begin { .. }),
+        retry: Repeats,
+        apply: command.apply(tx),
     }
 }

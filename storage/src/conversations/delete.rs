@@ -18,7 +18,8 @@ use crate::streams::read::StreamLookup as _;
 use crate::{Fault, files, members, streams, version};
 
 pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
-    tx.live(id)?;
+    let tail = tx.live(id)?.tail;
+    files::due::list_deleted(tx, id, tail)?;
     holders::set_picture(tx, files::keys::conversation_picture(id), None)?;
     index::forget_conversation(tx, id)?;
     let place = tx.conversation_slot(id)?;

@@ -1,13 +1,15 @@
 //! The part of a [recount](crate::store::recount) that checks files: each has its parts, and counts the holders that it has.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
-use super::keys;
+use super::backups::Kept;
 use super::model::{Delivered, FileId, FileRecord, FileUsage, Keeping, Part};
 use super::query::decode;
+use super::{due, keys};
+use crate::catalogue::Kind;
 use crate::cold::Pairs;
 use crate::messages::Message;
 use crate::model::UserId;
@@ -47,8 +49,10 @@ impl FileCheck {
     }
 
     /// Compares all that was taken in with the records.
-    pub(crate) fn finish(mut self, cold: &dyn Pairs) -> Result<(), Fault> {
-        each(cold, keys::all_delivered(), |_, delivered: Delivered| {
+    pub(crate) fn finish(mut self, cold: &dyn Pairs, is_indexed: bool) -> Result<(), Fault> {
+        let mut listed = BTreeSet::new();
+        each(cold, keys::all_delivered(), |key, delivered: Delivered| {
+            listed.insert(due::delivered_key(key, &delivered));
             delivered.files.into_iter().for_each(|id| self.hold(id));
             Ok(())
         })?;
@@ -70,6 +74,19 @@ impl FileCheck {
             unheld.insert(keys::last_file(key)?, due_ms);
             Ok(())
         })?;
+        each(cold, keys::root(Kind::RemovedFile), |key, holders: u64| {
+            let id = keys::last_file(key)?;
+            let is_right = self.holders.remove(&id) == Some(holders);
+            is_right
+                .then_some(())
+                .ok_or_else(|| wrong(id, "was removed, and counts other holders than it has"))
+        })?;
+        each(cold, keys::root(Kind::KeptFile), |key, kept: Kept| {
+            let id = keys::last_file(key)?;
+            listed.insert(keys::kept_by(kept.hold, kept.completed, id));
+            let is_right = received.remove(&id) == Some(kept.size);
+            is_right.then_some(()).ok_or_else(|| wrong(id, "is kept without its parts"))
+        })?;
         let mut usage = BTreeMap::<Option<UserId>, FileUsage>::new();
         each(cold, keys::all_files(), |_, record: FileRecord| {
             let id = record.upload.file.id;
@@ -77,8 +94,11 @@ impl FileCheck {
             let due = match record.keeping {
                 Keeping::Unsent(until_ms) => (None, Some(until_ms)),
                 Keeping::Held(holders) => (Some(holders), None),
-                Keeping::Over => (None, Some(0)),
+                Keeping::Over => (None, found.1.or(Some(0))),
             };
+            let kind =
+                if record.keeping == Keeping::Over { Kind::EndedFile } else { Kind::UnsentByTime };
+            listed.extend(due.1.map(|at| keys::due(kind, at, &id.0)));
             if found != due {
                 return Err(wrong(id, "counts other holders than it has"));
             }
@@ -105,6 +125,22 @@ impl FileCheck {
                 return Err(Fault::corrupt("files take other space than is noted"));
             }
         }
-        Ok(())
+        if is_indexed { check_indexes(cold, listed) } else { Ok(()) }
     }
+}
+
+/// Checks that the indexes have exactly these keys, or some of them during the migration.
+fn check_indexes(cold: &dyn Pairs, mut expected: BTreeSet<Vec<u8>>) -> Result<(), Fault> {
+    let wrong = || Fault::corrupt("an index of files differs from their records");
+    for kind in [Kind::UnsentByTime, Kind::EndedFile, Kind::DeliveredByTime, Kind::KeptByHold] {
+        let range = (keys::root(kind), store::keys::after_prefix(keys::root(kind)));
+        each_pair(cold, range, &mut |key, _| expected.remove(key).then_some(()).ok_or_else(wrong))?;
+    }
+    each(cold, keys::root(Kind::FileMigration), |_, after: Option<Vec<u8>>| {
+        if after.is_some() {
+            expected.clear();
+        }
+        Ok(())
+    })?;
+    expected.is_empty().then_some(()).ok_or_else(wrong)
 }

@@ -5,8 +5,11 @@ use super::limits::{DELIVERED_FILE_MS, FILES_PER_STEP, MAX_FILES_PER_MESSAGE};
 use super::model::{Attachment, Delivered, FileId, FileRecord, FileRef, Files, Keeping};
 use super::query::FileLookup as _;
 use super::uploads::{no_file, put_record};
-use super::{keys, uploads};
+use super::{due, keys, uploads};
+use crate::catalogue::Kind;
 use crate::command::{Rejection, Reply};
+use crate::members::Role;
+use crate::members::rights::{Act, check_visible, permit_revision};
 use crate::messages::Message;
 use crate::model::{ConversationId, UserId};
 use crate::retention::Retention;
@@ -45,7 +48,7 @@ pub(super) fn usable(
 }
 
 /// Counts one more holder of a file that is [`usable`].
-pub(crate) fn hold(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
+pub(super) fn hold(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
     let record = known(tx, id)?;
     let holders = if let Keeping::Held(holders) = record.keeping { holders } else { 0 };
     put_record(tx, &FileRecord { keeping: Keeping::Held(holders + 1), ..record })
@@ -53,6 +56,10 @@ pub(crate) fn hold(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
 
 /// Counts one less.
 pub(super) fn release(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
+    let removed = keys::of_file(Kind::RemovedFile, id);
+    if let Some(holders) = tx.file_metadata::<u64>(&removed)? {
+        return put_value(tx, removed, (holders > 1).then_some(&(holders - 1)));
+    }
     let record = known(tx, id)?;
     let keeping = match record.keeping {
         Keeping::Held(holders @ 2..) => Keeping::Held(holders - 1),
@@ -84,8 +91,28 @@ pub(crate) fn attached(tx: &Tx<'_>, sender: &UserId, files: &Files) -> Result<Fi
     Ok(Files::Attached(files.collect::<Result<_, _>>()?))
 }
 
+/// Holds the files of a new message.
+pub(crate) fn hold_all(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    seq: u64,
+    files: &Files,
+) -> Result<(), Fault> {
+    if !files.attached().is_empty() {
+        due::list(tx, keys::message(id, seq))?;
+    }
+    files.attached().iter().try_for_each(|file| hold(tx, file.id))
+}
+
 /// Releases the files of a message whose content goes.
-pub(crate) fn release_all(tx: &mut Tx<'_>, message: &Message) -> Result<(), Fault> {
+pub(crate) fn release_all(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    message: &Message,
+) -> Result<(), Fault> {
+    if !message.files().is_empty() {
+        metadata::put(tx, keys::message(id, message.seq), None)?;
+    }
     message.files().iter().try_for_each(|file| release(tx, file.id))
 }
 
@@ -112,9 +139,11 @@ pub(crate) fn release_oldest(
         || message.seq <= head.gone_to
         || has_ended(&*tx, (id, message.seq), &delivered, times)?
     {
-        return release_all(tx, message);
+        return release_all(tx, id, message);
     }
     let key = keys::delivered(id, message.seq);
+    metadata::put(tx, keys::message(id, message.seq), None)?;
+    due::list(tx, due::delivered_key(&key, &delivered))?;
     put_value(tx, keys::sent_delivered(&message.sender, &key), Some(&()))?;
     put_value(tx, key, Some(&delivered))
 }
@@ -132,17 +161,45 @@ pub(crate) fn end_delivered(
         if let Some(delivered) = tx.file_metadata(&key)?
             && has_ended(&*tx, (id, *seq), &delivered, times)?
         {
-            remove_delivered(tx, key, &delivered)?;
+            remove_delivered(tx, &key, &delivered)?;
         }
     }
     Ok(Reply::Deleted)
 }
 
-fn remove_delivered(tx: &mut Tx<'_>, key: Vec<u8>, delivered: &Delivered) -> Result<(), Fault> {
-    if let Some(sender) = &delivered.sender {
-        metadata::put(tx, keys::sent_delivered(sender, &key), None)?;
+/// Releases the files of a delivered message that a member or a backend recalls; `false` if it is no such message.
+pub(crate) fn recall_delivered(
+    tx: &mut Tx<'_>,
+    member: Option<(&UserId, Role)>,
+    (id, head): (&ConversationId, &Head),
+    seq: u64,
+) -> Result<bool, Refusal> {
+    let is_released = head.renewed_after < seq && seq <= head.gone_to;
+    if !is_released || !tx.ledger.state.since(version::FILE_LIFECYCLE) {
+        return Ok(false);
     }
-    metadata::put(tx, key, None)?;
+    let key = keys::delivered(id, seq);
+    let Some(delivered) = tx.file_metadata::<Delivered>(&key)? else { return Ok(false) };
+    if let Some(member) = member {
+        check_visible(tx, Some(member.0), (id, head), seq)?;
+        // No member has the feed's name.
+        permit_revision(
+            member,
+            &delivered.sender.clone().unwrap_or_else(UserId::feed),
+            Act::Recall,
+        )?;
+    }
+    remove_delivered(tx, &key, &delivered)?;
+    Ok(true)
+}
+
+fn remove_delivered(tx: &mut Tx<'_>, key: &[u8], delivered: &Delivered) -> Result<(), Fault> {
+    if let Some(sender) = &delivered.sender {
+        metadata::put(tx, keys::sent_delivered(sender, key), None)?;
+    }
+    metadata::put(tx, due::delivered_key(key, delivered), None)?;
+    metadata::put(tx, key.to_vec(), None)?;
+    due::relist_deleted(tx, key)?;
     delivered.files.iter().try_for_each(|id| release(tx, *id))
 }
 
@@ -171,6 +228,9 @@ pub(crate) fn set_picture(
         return Ok(());
     }
     let old = tx.file_metadata(&key)?;
+    if old == picture {
+        return Ok(());
+    }
     picture.map_or(Ok(()), |id| hold(tx, id))?;
     old.map_or(Ok(()), |id| release(tx, id))?;
     put_value(tx, key, picture.as_ref())
@@ -185,6 +245,7 @@ pub(crate) fn forget_user(
     if !tx.ledger.state.since(version::FILES) {
         return Ok(0);
     }
+    metadata::put(tx, keys::quota(user), None)?;
     let prefix = keys::delivered_of(user);
     let sent = tx.metadata_after(prefix.clone(), &[], ERASED_RELATIONS)?;
     for (index, _) in &sent {
@@ -195,7 +256,7 @@ pub(crate) fn forget_user(
             metadata::put(tx, index.clone(), None)?;
             put_value(tx, key, Some(&Delivered { sender: None, ..delivered }))?;
         } else {
-            remove_delivered(tx, key, &delivered)?;
+            remove_delivered(tx, &key, &delivered)?;
         }
     }
     if sent.is_empty() { uploads::disown_some(tx, user, ERASED_RELATIONS) } else { Ok(sent.len()) }

@@ -1,16 +1,23 @@
 //! What the leader proposes for files: the end of a delivered message's files, and the deletion of those that nothing holds.
 
-use super::keys;
+use super::backups::Holds;
 use super::limits::FILES_PER_STEP;
 use super::model::Delivered;
 use super::query::decode;
+use super::{FileCommand, due, keys};
+use crate::catalogue::Kind;
 use crate::command::Command;
 use crate::model::ConversationId;
 use crate::retention::EXPIRED_KEPT_MS;
 use crate::retention::eviction_plan::Evictions as _;
 use crate::store::View;
 use crate::store::lookup::Lookup;
-use crate::{Fault, version};
+use crate::{Fault, store, version};
+
+/// Most elements that one search takes from an index.
+const DUE_PER_SEARCH: usize = 4 * FILES_PER_STEP;
+/// One of so many searches reads the indexes from their start, for what a change of the clock has put there.
+const FROM_START_EVERY: u32 = 60;
 
 /// How far one search has come.
 #[derive(Debug, Default)]
@@ -19,9 +26,28 @@ pub struct FileSearch {
     after: Vec<u8>,
     has_seen_delivered: bool,
     ended: bool,
+    clear: Clear,
+}
+
+/// Where earlier searches found nothing. The engine would step over every deleted key there again.
+#[derive(Debug, Default)]
+struct Clear {
+    searches: u32,
+    to_index: u64,
+    to_ms: u64,
+    /// The holds under which every kept file was needed.
+    holds: Option<Holds>,
 }
 
 impl FileSearch {
+    /// The search that follows this one.
+    #[must_use]
+    pub fn again(self) -> Self {
+        let searches = (self.clear.searches + 1) % FROM_START_EVERY;
+        let clear = if searches == 0 { Clear::default() } else { Clear { searches, ..self.clear } };
+        Self { clear, ..Self::default() }
+    }
+
     /// Whether it has seen everything.
     pub fn has_ended(&self) -> bool {
         self.ended
@@ -41,8 +67,7 @@ pub(super) fn has_ended(
 }
 
 impl View<'_> {
-    /// Looks at the next delivered messages, and then at the next files that nothing holds; returns the commands that
-    /// delete what is due at `now_ms`.
+    /// The next commands that delete what is due at `now_ms`.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -56,8 +81,10 @@ impl View<'_> {
             search.ended = true;
             return Ok(found);
         }
-        if !search.has_seen_delivered {
-            let times = (now_ms, self.evicted_to_ms(state.now_ms, now_ms)?);
+        let is_indexed = state.since(version::FILE_LIFECYCLE);
+        let times = (now_ms, self.evicted_to_ms(state.now_ms, now_ms)?);
+        // Eviction goes by the time of sending, which has no index.
+        if !search.has_seen_delivered && (!is_indexed || times.1.is_some()) {
             let entries =
                 self.metadata_after(keys::all_delivered(), &search.after, FILES_PER_STEP)?;
             search.has_seen_delivered = entries.len() < FILES_PER_STEP;
@@ -75,6 +102,11 @@ impl View<'_> {
             }
             search.after.clear();
         }
+        if is_indexed {
+            found.extend(self.due_files(&mut search.clear, now_ms)?);
+            search.ended = true;
+            return Ok(found);
+        }
         let entries = self.metadata_after(keys::all_unheld(), &search.after, FILES_PER_STEP)?;
         search.ended = entries.len() < FILES_PER_STEP;
         let mut files = Vec::new();
@@ -85,6 +117,58 @@ impl View<'_> {
             search.after = key;
         }
         found.extend((!files.is_empty()).then_some(Command::DropFiles { files }));
+        Ok(found)
+    }
+
+    /// Reads only what the indexes list as due.
+    fn due_files(&self, clear: &mut Clear, now_ms: u64) -> Result<Vec<Command>, Fault> {
+        let applied = self.state().applied.map_or(0, |last| last.index);
+        let listed = |kind, from: u64, to: u64| {
+            let (start, end) =
+                (keys::due(kind, from.min(to), &[]), keys::due(kind, to.saturating_add(1), &[]));
+            let entries = self.metadata_before(&start, end, DUE_PER_SEARCH)?;
+            Ok::<_, Fault>(entries.into_iter().map(move |(key, _)| key[start.len()..].to_vec()))
+        };
+        let files = listed(Kind::EndedFile, clear.to_index, u64::MAX)?.chain(listed(
+            Kind::UnsentByTime,
+            clear.to_ms,
+            now_ms,
+        )?);
+        let files = files.map(|id| keys::last_file(&id)).collect::<Result<Vec<_>, _>>()?;
+        let messages = listed(Kind::DeliveredByTime, clear.to_ms, now_ms)?;
+        let mut messages =
+            messages.map(|key| keys::delivered_message(&key)).collect::<Result<Vec<_>, _>>()?;
+        let deleted = keys::root(Kind::DeliveredInDeleted);
+        for (key, _) in self.metadata_after(deleted.clone(), &[], FILES_PER_STEP)? {
+            let prefix = keys::delivered_in(&store::keys::id(&key[deleted.len()..])?);
+            for (key, _) in self.metadata_after(prefix, &[], DUE_PER_SEARCH - messages.len())? {
+                messages.push(keys::delivered_message(&key)?);
+            }
+        }
+        let mut found = Vec::new();
+        found.extend(
+            messages
+                .chunks(FILES_PER_STEP)
+                .map(|some| Command::EndDelivered { messages: some.to_vec() }),
+        );
+        found.extend(
+            files.chunks(FILES_PER_STEP).map(|some| Command::DropFiles { files: some.to_vec() }),
+        );
+        found.extend(due::migration(self)?.flatten().map(|_| Command::File(FileCommand::Index)));
+        if found.is_empty() {
+            (clear.to_index, clear.to_ms) = (applied, now_ms);
+        }
+        let holds = self.backup_holds()?;
+        let has_expired = holds.values().any(|hold| hold.until_ms <= now_ms);
+        if has_expired || clear.holds.as_ref() != Some(&holds) {
+            let files = self.released_files(&holds)?;
+            clear.holds = files.is_empty().then_some(holds);
+            if has_expired || !files.is_empty() {
+                found.push(Command::File(FileCommand::ReleaseKept { files }));
+            }
+        }
+        // A backup may begin and end between two searches, and keep what these commands delete.
+        clear.holds.take_if(|_| !found.is_empty());
         Ok(found)
     }
 }

@@ -4,7 +4,7 @@ use super::model::FileId;
 use crate::Fault;
 use crate::catalogue::Kind;
 use crate::model::{ClientId, ConversationId, UserId};
-use crate::store::keys::{Parts, all_of, key_for, malformed};
+use crate::store::keys::{Parts, all_of, key_for, malformed, with_number};
 
 fn with_id(mut prefix: Vec<u8>, id: FileId) -> Vec<u8> {
     prefix.extend_from_slice(&id.0);
@@ -79,7 +79,12 @@ pub(super) fn file_usage(owner: Option<&UserId>) -> Vec<u8> {
 
 /// The files of a delivered message.
 pub(super) fn delivered(id: &ConversationId, seq: u64) -> Vec<u8> {
-    [&key_for(Kind::DeliveredFiles, id.as_str(), ""), &seq.to_be_bytes()[..]].concat()
+    with_number(delivered_in(id), seq)
+}
+
+/// The prefix of these for a conversation.
+pub(super) fn delivered_in(id: &ConversationId) -> Vec<u8> {
+    key_for(Kind::DeliveredFiles, id.as_str(), "")
 }
 
 /// The prefix of these.
@@ -116,4 +121,44 @@ pub(crate) fn conversation_picture(id: &ConversationId) -> Vec<u8> {
 /// The prefix of both.
 pub(super) fn all_pictures() -> Vec<u8> {
     all_of(Kind::Picture)
+}
+
+/// The only record of a kind, or the prefix of a kind whose records have no owner.
+pub(super) fn root(kind: Kind) -> Vec<u8> {
+    key_for(kind, "", "")
+}
+
+/// A file's record of a kind.
+pub(super) fn of_file(kind: Kind, id: FileId) -> Vec<u8> {
+    with_id(root(kind), id)
+}
+
+/// An element of an index that is sorted by a time or a log index.
+pub(super) fn due(kind: Kind, at: u64, what: &[u8]) -> Vec<u8> {
+    [&with_number(root(kind), at), what].concat()
+}
+
+/// That a deleted conversation still has delivered messages with files.
+pub(super) fn delivered_in_deleted(id: &ConversationId) -> Vec<u8> {
+    key_for(Kind::DeliveredInDeleted, "", id.as_str())
+}
+
+/// That a message has files.
+pub(super) fn message(id: &ConversationId, seq: u64) -> Vec<u8> {
+    with_number(messages_in(id), seq)
+}
+
+/// The prefix of these for a conversation.
+pub(super) fn messages_in(id: &ConversationId) -> Vec<u8> {
+    key_for(Kind::MessageWithFiles, id.as_str(), "")
+}
+
+/// A user's own quota.
+pub(super) fn quota(user: &UserId) -> Vec<u8> {
+    key_for(Kind::FileQuota, user.as_str(), "")
+}
+
+/// That a hold keeps a deleted file, which that log entry completed.
+pub(super) fn kept_by(hold: u64, completed: u64, id: FileId) -> Vec<u8> {
+    with_id(due(Kind::KeptByHold, hold, &completed.to_be_bytes()), id)
 }

@@ -22,3 +22,13 @@ pub const DELIVERED_FILE_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
 pub const FILES_PER_STEP: usize = 500;
 /// Parts after which a command deletes no further file.
 pub const DROPPED_PARTS: u32 = 2_048;
+/// How long an upload that cannot be resumed outlasts the last sign of its request, in milliseconds.
+pub const UPLOAD_LEASE_MS: u64 = 40_000;
+/// Most attempts that may add to one upload at a time. A further one replaces the oldest.
+pub const MAX_UPLOAD_ATTEMPTS: usize = 3;
+/// Longest text that a client keeps with an upload, in bytes.
+pub const MAX_UPLOAD_METADATA_BYTES: usize = 4_096;
+/// How long after its last progress an unsent file is safe from eviction, in milliseconds.
+pub const UNSENT_GRACE_MS: u64 = 60_000;
+/// Most backups that hold files at a time, besides the schedule's log.
+pub const MAX_BACKUP_HOLDS: usize = 16;

@@ -3,20 +3,30 @@
 pub(crate) mod model;
 mod limits;
 pub(crate) mod keys;
+mod command;
 pub(crate) mod uploads;
+mod attempts;
 pub(crate) mod holders;
+mod removal;
+pub(crate) mod backups;
 pub(crate) mod query;
+mod lists;
+pub(crate) mod due;
 mod jobs;
 pub(crate) mod check;
 
+pub use self::backups::{BackupHold, BackupNeed, LOG_HOLD};
+pub use self::command::FileCommand;
 pub use self::jobs::FileSearch;
 pub use self::limits::{
-    DELIVERED_FILE_MS, DROPPED_PARTS, FILE_OVERHEAD_BYTES, FILES_PER_STEP, MAX_FILE_NAME_BYTES,
-    MAX_FILES_PER_MESSAGE, MAX_PART_BYTES, MAX_PARTS, MAX_PARTS_PER_COMMAND, STALLED_UPLOAD_MS,
-    UNSENT_FILE_MS,
+    DELIVERED_FILE_MS, DROPPED_PARTS, FILE_OVERHEAD_BYTES, FILES_PER_STEP, MAX_BACKUP_HOLDS,
+    MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE, MAX_PART_BYTES, MAX_PARTS, MAX_PARTS_PER_COMMAND,
+    MAX_UPLOAD_ATTEMPTS, MAX_UPLOAD_METADATA_BYTES, STALLED_UPLOAD_MS, UNSENT_FILE_MS,
+    UNSENT_GRACE_MS, UPLOAD_LEASE_MS,
 };
+pub use self::lists::{ConversationFiles, FileSpace};
 pub use self::model::{
-    Attachment, FileId, FileRecord, FileRef, FileUsage, Files, Holder, InvalidFileId, Keeping,
-    PICTURE_PREFIX, Part, Upload,
+    Attachment, FileDetails, FileId, FileRecord, FileRef, FileUsage, Files, Holder, InvalidFileId,
+    Keeping, PICTURE_PREFIX, Part, Upload,
 };
-pub use self::query::parts_of_snapshot_file;
+pub use self::query::{SnapshotFile, files_of_snapshot_file, parts_of_snapshot_file};

@@ -156,6 +156,25 @@ impl FileRecord {
     }
 }
 
+/// What is recorded beside a [`FileRecord`] since version 13.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FileDetails {
+    /// The attempts that may commit parts, the oldest first; `None` while any may.
+    pub attempts: Option<Vec<u64>>,
+    /// The index of the log entry that committed its last part; 0 if none has since version 13.
+    pub completed: u64,
+    /// What the client asked to keep with the upload.
+    pub metadata: CompactString,
+}
+
+impl FileDetails {
+    /// Whether an attempt may commit parts. One that has lost this right never gets it back.
+    pub fn admits(&self, attempt: u64) -> bool {
+        self.attempts.as_ref().is_none_or(|attempts| attempts.contains(&attempt))
+    }
+}
+
 /// One version of a part of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
@@ -173,6 +192,13 @@ pub struct FileUsage {
     pub files: u64,
     /// Their bytes, received or not.
     pub bytes: u64,
+}
+
+impl FileUsage {
+    /// What they count in a quota, in bytes.
+    pub fn charged(self) -> u64 {
+        self.bytes + self.files * super::FILE_OVERHEAD_BYTES
+    }
 }
 
 /// The files of a message that was deleted because all devices have it. They may not have fetched the files yet.

@@ -4,14 +4,17 @@
 //! [`apply`](crate::store::apply) changes that count in the command that changes the holder. The leader [finds](crate::files::jobs) the files
 //! that nothing holds, and has them deleted. No byte of a file is ever read here.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
 use super::keys;
-use super::model::{Delivered, FileId, FileRecord, FileUsage, Holder, Keeping, Part};
+use super::model::{
+    Delivered, FileDetails, FileId, FileRecord, FileUsage, Holder, Keeping, Part, Upload,
+};
+use crate::catalogue::Kind;
 use crate::fs::Disk;
 use crate::limits::MAX_VALUE_BYTES;
 use crate::members::rights::Rights;
@@ -35,21 +38,45 @@ pub fn parts_of_snapshot_file(
     path: &Path,
     shard: ShardId,
 ) -> Result<Vec<(PartName, Part)>, Fault> {
-    let (prefix, mut found) = (keys::all_parts(), Vec::new());
-    let (files, mut over) = (keys::all_files(), BTreeSet::new());
+    Ok(files_of_snapshot_file(disk, path, shard)?.into_iter().flat_map(|file| file.parts).collect())
+}
+
+/// A file of the state in a snapshot file.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct SnapshotFile {
+    /// Whether its upload had ended.
+    pub is_complete: bool,
+    /// Its parts, in order.
+    pub parts: Vec<(PartName, Part)>,
+}
+
+/// [`parts_of_snapshot_file`], file by file.
+///
+/// # Errors
+/// What is wrong with the file.
+pub fn files_of_snapshot_file(
+    disk: &dyn Disk,
+    path: &Path,
+    shard: ShardId,
+) -> Result<Vec<SnapshotFile>, Fault> {
+    let (parts, files) = (keys::all_parts(), keys::all_files());
+    let (mut found, mut live) = (BTreeMap::<FileId, Vec<_>>::new(), BTreeMap::new());
     cold::each_pair_of_file(disk, path, shard, |key, value| {
-        if key.starts_with(&prefix) {
+        if key.starts_with(&parts) {
             let ((id, number), part) =
                 (keys::part_of(key)?, decode(&records::record("a note", value)?)?);
-            found.push((PartName::new(id, number, &part), part));
+            found.entry(id).or_default().push((PartName::new(id, number, &part), part));
         } else if key.starts_with(&files) {
             let record: FileRecord = decode(&records::record("a note", value)?)?;
-            over.extend((record.keeping == Keeping::Over).then_some(record.upload.file.id));
+            if record.keeping != Keeping::Over {
+                live.insert(record.upload.file.id, record.is_complete());
+            }
         }
         Ok(())
     })?;
-    found.retain(|(name, _)| !over.contains(&name.file));
-    Ok(found)
+    let file = |(id, parts)| Some(SnapshotFile { is_complete: *live.get(&id)?, parts });
+    Ok(found.into_iter().filter_map(file).collect())
 }
 
 /// What is known of files, for handlers and queries.
@@ -66,6 +93,17 @@ pub(crate) trait FileLookup: Rights + Sized {
     /// The record of a file that is not over.
     fn live_file(&self, id: FileId) -> Result<Option<FileRecord>, Fault> {
         Ok(self.any_file(id)?.filter(|record| record.keeping != Keeping::Over))
+    }
+
+    fn details(&self, id: FileId) -> Result<FileDetails, Fault> {
+        self.decoded_or_default("a file's details", &keys::of_file(Kind::FileDetails, id))
+    }
+
+    /// The file that has this upload's client ID.
+    fn named_upload(&self, owner: &UserId, upload: &Upload) -> Result<Option<FileRecord>, Fault> {
+        let Some(client_id) = &upload.client_id else { return Ok(None) };
+        self.file_metadata(&keys::named_upload(owner, client_id))?
+            .map_or(Ok(None), |id| self.live_file(id))
     }
 
     fn usage(&self, owner: Option<&UserId>) -> Result<FileUsage, Fault> {
@@ -133,6 +171,38 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn file(&self, id: FileId) -> Result<Option<FileRecord>, Fault> {
         self.any_file(id)
+    }
+
+    /// What is recorded beside it.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn file_details(&self, id: FileId) -> Result<FileDetails, Fault> {
+        self.details(id)
+    }
+
+    /// Whether an upload would find an earlier one by its client ID.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn has_upload(&self, owner: &UserId, upload: &Upload) -> Result<bool, Fault> {
+        Ok(self.named_upload(owner, upload)?.is_some())
+    }
+
+    /// Whether a message that all devices have still holds files.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn has_delivered_files(&self, id: &ConversationId, seq: u64) -> Result<bool, Fault> {
+        Ok(self.metadata_at(&keys::delivered(id, seq))?.is_some())
+    }
+
+    /// A user's quota in bytes, if it has its own.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn file_quota(&self, user: &UserId) -> Result<Option<u64>, Fault> {
+        self.file_metadata(&keys::quota(user))
     }
 
     /// A complete file, if a user, or a backend, may read it at `now_ms`. Without a holder, a user reads only its own

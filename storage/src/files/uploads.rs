@@ -2,11 +2,12 @@
 
 use super::limits::{
     DROPPED_PARTS, FILE_OVERHEAD_BYTES, FILES_PER_STEP, MAX_FILE_NAME_BYTES, MAX_PART_BYTES,
-    MAX_PARTS, MAX_PARTS_PER_COMMAND, STALLED_UPLOAD_MS, UNSENT_FILE_MS,
+    MAX_PARTS, MAX_PARTS_PER_COMMAND, STALLED_UPLOAD_MS, UNSENT_FILE_MS, UPLOAD_LEASE_MS,
 };
-use super::model::{Attachment, FileId, FileRecord, FileRef, Keeping, Part, Upload};
+use super::model::{Attachment, FileDetails, FileId, FileRecord, FileRef, Keeping, Part, Upload};
 use super::query::FileLookup as _;
-use super::{holders, keys};
+use super::{backups, due, holders, keys};
+use crate::catalogue::Kind;
 use crate::command::{Effect, Rejection, Reply};
 use crate::messages::MAX_CONTENT_TYPE_BYTES;
 use crate::model::UserId;
@@ -17,7 +18,7 @@ use crate::store::metadata;
 use crate::store::metadata::put_value;
 use crate::store::tx::{Refusal, Tx};
 use crate::users::delete::check_not_deleted;
-use crate::{Fault, planted};
+use crate::{Fault, planted, version};
 
 pub(super) fn no_file() -> Rejection {
     Rejection::NotFound("file".to_owned())
@@ -29,25 +30,31 @@ fn bad(why: &str) -> Refusal {
 
 /// Stores a file's record, and lists the file as unheld if it is.
 pub(super) fn put_record(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
-    let due_ms = match record.keeping {
-        Keeping::Unsent(until_ms) => Some(until_ms),
-        Keeping::Held(_) => None,
-        Keeping::Over => Some(0),
-    };
-    put_value(tx, keys::unheld(record.upload.file.id), due_ms.as_ref())?;
+    due::list_file(tx, record.upload.file.id, Some(record.keeping))?;
     put_value(tx, keys::file(record.upload.file.id), Some(record))
 }
 
+pub(super) fn put_details(tx: &mut Tx<'_>, id: FileId, details: &FileDetails) -> Result<(), Fault> {
+    let details = Some(details).filter(|details| **details != FileDetails::default());
+    put_value(tx, keys::of_file(Kind::FileDetails, id), details)
+}
+
 /// Stores the record of an upload that has made progress.
-fn progress(tx: &mut Tx<'_>, mut record: FileRecord) -> Result<Reply, Refusal> {
+pub(super) fn progress(tx: &mut Tx<'_>, mut record: FileRecord) -> Result<Reply, Refusal> {
     let may_wait = record.upload.is_resumable || record.is_complete();
-    let kept_ms = if may_wait { UNSENT_FILE_MS } else { STALLED_UPLOAD_MS };
+    let kept_ms = if may_wait {
+        UNSENT_FILE_MS
+    } else if tx.details(record.upload.file.id)?.attempts.is_some() {
+        UPLOAD_LEASE_MS
+    } else {
+        STALLED_UPLOAD_MS
+    };
     record.keeping = Keeping::Unsent(tx.now_ms().saturating_add(kept_ms));
     put_record(tx, &record)?;
     Ok(reply(&record))
 }
 
-fn reply(record: &FileRecord) -> Reply {
+pub(super) fn reply(record: &FileRecord) -> Reply {
     Reply::File { id: record.upload.file.id, received: record.received }
 }
 
@@ -85,8 +92,8 @@ pub(crate) fn begin(
             false => Err(Rejection::ClientIdReused.into()),
         };
     }
-    let usage = tx.usage(Some(owner))?;
-    let taken = usage.bytes + usage.files * FILE_OVERHEAD_BYTES;
+    let quota = tx.file_metadata(&keys::quota(owner))?.unwrap_or(quota);
+    let taken = tx.usage(Some(owner))?.charged();
     if taken + file.size + FILE_OVERHEAD_BYTES > quota {
         let why = format!("`size`: this user's files take {taken} of a quota of {quota} bytes");
         return Err(Rejection::TooLarge(why).into());
@@ -110,6 +117,17 @@ pub(crate) fn begin(
     progress(tx, FileRecord { upload, owner, received: 0, keeping: Keeping::Over })
 }
 
+pub(super) fn set_quota(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    quota: Option<u64>,
+) -> Result<Reply, Refusal> {
+    check_not_deleted(tx, [user])?;
+    let _slot = tx.user_slot(user)?;
+    put_value(tx, keys::quota(user), quota.as_ref())?;
+    Ok(Reply::Done)
+}
+
 /// The upload that an earlier attempt began.
 fn begun(tx: &Tx<'_>, owner: &UserId, upload: &Upload) -> Result<Option<FileRecord>, Refusal> {
     if let Some(known) = tx.any_file(upload.file.id)? {
@@ -119,11 +137,12 @@ fn begun(tx: &Tx<'_>, owner: &UserId, upload: &Upload) -> Result<Option<FileReco
             Ok(Some(known))
         };
     }
-    let Some(client_id) = &upload.client_id else { return Ok(None) };
-    match tx.file_metadata(&keys::named_upload(owner, client_id))? {
-        Some(id) => Ok(tx.live_file(id)?),
-        None => Ok(None),
+    for kind in [Kind::RemovedFile, Kind::KeptFile] {
+        if tx.metadata_at(&keys::of_file(kind, upload.file.id))?.is_some() {
+            return Err(no_file().into());
+        }
     }
+    Ok(tx.named_upload(owner, upload)?)
 }
 
 /// Commits parts. The first one replaces the file's last part if that is short.
@@ -152,10 +171,21 @@ pub(crate) fn add_parts(
         }
         return Ok(reply(&record));
     }
+    let details = tx.details(id)?;
+    if !parts.iter().all(|part| details.admits(part.attempt)) {
+        return Err(Rejection::Changed.into());
+    }
     for (number, part) in numbered() {
         put_value(tx, keys::part(id, number), Some(part))?;
     }
     record.received = end;
+    if record.is_complete() && tx.ledger.state.since(version::FILE_LIFECYCLE) {
+        put_details(
+            tx,
+            id,
+            &FileDetails { attempts: None, completed: due::entry_index(tx), ..details },
+        )?;
+    }
     tx.write(|to| to.emit(Effect::FileChanged { id }));
     progress(tx, record)
 }
@@ -191,15 +221,29 @@ pub(crate) fn drop_files(tx: &mut Tx<'_>, files: &[FileId]) -> Result<Reply, Ref
     Ok(Reply::Deleted)
 }
 
-fn remove(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
+/// Deletes a file.
+pub(super) fn remove(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
     let Attachment { id, size, thumbnail, .. } = record.upload.file;
-    (0..record.parts()).try_for_each(|number| metadata::put(tx, keys::part(id, number), None))?;
+    backups::dispose(tx, record)?;
     disown(tx, record)?;
     count(tx, None, size, false)?;
-    metadata::put(tx, keys::unheld(id), None)?;
+    due::list_file(tx, id, None)?;
     metadata::put(tx, keys::file(id), None)?;
-    tx.write(|to| to.emit(Effect::FileChanged { id }));
-    thumbnail.map_or(Ok(()), |thumbnail| holders::release(tx, thumbnail))
+    put_details(tx, id, &FileDetails::default())?;
+    let Some(thumbnail) = thumbnail else { return Ok(()) };
+    let has_failed = !record.upload.is_resumable
+        && !record.is_complete()
+        && tx.ledger.state.since(version::FILE_LIFECYCLE);
+    match tx.any_file(thumbnail)? {
+        // The retry will name it again.
+        Some(small @ FileRecord { keeping: Keeping::Held(1), owner: Some(_), .. })
+            if has_failed =>
+        {
+            let keeping = Keeping::Unsent(tx.now_ms().saturating_add(UNSENT_FILE_MS));
+            put_record(tx, &FileRecord { keeping, ..small })
+        }
+        _ => holders::release(tx, thumbnail),
+    }
 }
 
 /// Removes a file from its owner's indexes and quota.
@@ -224,6 +268,8 @@ pub(super) fn disown_some(tx: &mut Tx<'_>, user: &UserId, most: usize) -> Result
         let mut record = holders::known(tx, keys::last_file(key)?)?;
         disown(tx, &record)?;
         (record.owner, record.upload.client_id) = (None, None);
+        let id = record.upload.file.id;
+        put_details(tx, id, &FileDetails { metadata: "".into(), ..tx.details(id)? })?;
         if let Keeping::Unsent(_) = record.keeping {
             record.keeping = Keeping::Over;
         }

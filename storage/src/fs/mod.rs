@@ -44,6 +44,14 @@ pub trait Disk: Send + Sync + std::fmt::Debug + 'static {
     fn remove(&self, path: &Path) -> io::Result<()>;
     /// Makes the names in a folder durable.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
+    /// Gives a file a second name, which must be free; durable after [`Disk::sync_dir`]. Not every file system can.
+    fn link(&self, _from: &Path, _to: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+    /// The free inodes of its file system and all of them, if their number is limited.
+    fn inodes(&self) -> Option<(u64, u64)> {
+        None
+    }
 }
 
 /// An open file. All offsets and lengths are in bytes.

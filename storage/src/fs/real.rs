@@ -132,6 +132,16 @@ impl Disk for RealDisk {
         fs::rename(self.resolve(from)?, self.resolve(to)?)
     }
 
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::hard_link(self.resolve(from)?, self.resolve(to)?)
+    }
+
+    fn inodes(&self) -> Option<(u64, u64)> {
+        let disk = rustix::fs::statvfs(&self.root).ok()?;
+        // Some network file systems count none, or none as free.
+        (disk.f_files > 0 && disk.f_ffree > 0).then_some((disk.f_ffree, disk.f_files))
+    }
+
     fn remove(&self, path: &Path) -> io::Result<()> {
         fs::remove_file(self.resolve(path)?)
     }

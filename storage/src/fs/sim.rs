@@ -81,6 +81,7 @@ struct State {
     durable_names: BTreeMap<PathBuf, u64>,
     pending_names: Vec<NameChange>,
     next_file: u64,
+    inodes: Option<u64>,
 }
 
 impl SimDisk {
@@ -122,6 +123,11 @@ impl SimDisk {
     /// later, or at its own making if that is 0.
     pub fn trouble_with(&self, prefix: &str, after: u64, trouble: Trouble) {
         self.state.lock().trap = Some(Trap { prefix: prefix.to_owned(), after, trouble });
+    }
+
+    /// From now on it reports so many inodes, of which each name takes one.
+    pub fn set_inodes(&self, all: u64) {
+        self.state.lock().inodes = Some(all);
     }
 
     /// Whether it stopped at an operation.
@@ -322,6 +328,23 @@ impl Disk for SimDisk {
         state.begin()?;
         state.change_name(NameChange::Rename { from: from.to_owned(), to: to.to_owned(), file });
         Ok(())
+    }
+
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        check_relative(to)?;
+        let mut state = self.state.lock();
+        let file = state.file_of(from)?;
+        if state.names.contains_key(to) {
+            return Err(ErrorKind::AlreadyExists.into());
+        }
+        state.begin()?;
+        state.change_name(NameChange::Create { path: to.to_owned(), file });
+        Ok(())
+    }
+
+    fn inodes(&self) -> Option<(u64, u64)> {
+        let state = self.state.lock();
+        state.inodes.map(|all| (all.saturating_sub(state.names.len() as u64), all))
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {

@@ -49,6 +49,15 @@ pub(crate) fn revise(
         Admission::New(ticket) => ticket,
     };
     let (head, role) = permit(tx, Some(user), &conversation, act)?;
+    let member = (!by_back_end).then_some((user, role));
+    if act == Act::Recall && holders::recall_delivered(tx, member, (&conversation, &head), seq)? {
+        let (own, at_ms) = (tx.user_slot(user)?, tx.now_ms());
+        return Ok(tx.write(|to| {
+            let seq = to.tail(own);
+            to.remember(ticket, DedupOutcome::Revised { seq });
+            Reply::Revised { seq, at_ms }
+        }));
+    }
     let old = shown(tx, &conversation, &head, seq)?;
     if !by_back_end {
         check_visible(tx, Some(user), (&conversation, &head), seq)?;
@@ -68,7 +77,7 @@ pub(crate) fn revise(
         tx.load_endings(&conversation, seq)?;
     }
     reactions::forget(tx, &conversation, &old)?;
-    holders::release_all(tx, &old)?;
+    holders::release_all(tx, &conversation, &old)?;
     threads::forget(tx, &conversation, &old)?;
     Ok(tx.write(|to| {
         if is_recorded {

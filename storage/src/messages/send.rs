@@ -159,7 +159,7 @@ pub(crate) fn send(
     let same_ms = content.ttl_ms.filter(|ttl_ms| {
         Some(*ttl_ms) == retention.ttl_ms() && tx.ledger.state.since(version::EVICTION)
     });
-    files.attached().iter().try_for_each(|file| holders::hold(tx, file.id))?;
+    holders::hold_all(tx, &conversation, seq, &files)?;
     let Content { body, content_type, mut extras, .. } = content;
     extras.files = files;
     let more = (extras != Extras::default())

@@ -79,7 +79,7 @@ pub(crate) fn expire(
         let slot = tx.conversation_slot(conversation)?;
         for old in &over {
             reactions::forget(tx, conversation, old)?;
-            holders::release_all(tx, old)?;
+            holders::release_all(tx, conversation, old)?;
         }
         let mut early = Vec::new();
         if tx.ledger.state.since(version::SETTLED_TIME) {

@@ -34,7 +34,7 @@ const fn layout(version: u32) -> u8 {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct State {
     /// The newest applied entry.
-    pub(super) applied: Option<LogPosition>,
+    pub(crate) applied: Option<LogPosition>,
     /// The membership's bytes, with the position of its entry.
     pub(crate) membership: Option<(LogPosition, Vec<u8>)>,
     /// The store's time, in milliseconds since the Unix epoch.

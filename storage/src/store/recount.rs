@@ -69,7 +69,7 @@ pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, Sto
     scan.notes()?;
     scan.leads()?;
     scan.streams.finish(cold, state.turn, |id| ends.get(id).map(|(_, tail)| *tail))?;
-    scan.files.finish(cold)?;
+    scan.files.finish(cold, state.since(crate::version::FILE_LIFECYCLE))?;
     Ok((scan.sum, scan.counts))
 }
 

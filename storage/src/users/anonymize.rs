@@ -39,7 +39,7 @@ pub(super) fn next_messages(
         let is_gone = new.is_recalled() && !old.is_recalled();
         if is_gone {
             reactions::forget(tx, conversation, &old)?;
-            holders::release_all(tx, &old)?;
+            holders::release_all(tx, conversation, &old)?;
             tx.load_endings(conversation, old.seq)?;
         }
         // Devices that hold the message learn of it as of any recall.

@@ -245,12 +245,7 @@ fn commands(vectors: &mut Vectors) {
                 upload: Box::new(files::upload()),
                 quota: 1 << 30
             },
-            AddParts: Command::AddParts {
-                id: files::ID,
-                offset: 70_000,
-                first: 0,
-                parts: vec![files::PART]
-            },
+            AddParts: files::add_parts(),
             CancelFile: Command::CancelFile { owner: user("bob"), id: files::ID },
             SetProfile: Command::SetProfile {
                 user: user("bob"),
@@ -274,6 +269,7 @@ fn commands(vectors: &mut Vectors) {
             LinkWithMedia: application::link_with_media(),
             AttachMedia: application::attach_media(),
             ExpirePushToken: application::expire_push_token(),
+            File: Command::File(roost_storage::files::FileCommand::Index),
         }
     );
     variants!(

@@ -140,6 +140,34 @@ fn so_it_does_with_threads_reports_and_names() {
     );
 }
 
+#[test]
+fn so_it_does_with_the_life_of_files() {
+    use Kind::{
+        AddParts, BeginFile, CreateConversation, DropFiles, File, Post, Release, Retain, Revise,
+    };
+    let older = [BeginFile, BeginFile, AddParts, Post, Post, CreateConversation, Retain, Release];
+    cases(
+        6,
+        |_| &[Medium::Memory],
+        |plan| {
+            plan.writes_of(&older, 20);
+            plan.upgrade();
+            for wait_ms in [1_000, 61_000, roost_storage::files::DELIVERED_FILE_MS] {
+                plan.writes_of(&older, 10);
+                plan.writes_of(
+                    &[File, File, File, File, AddParts, AddParts, Revise, DropFiles],
+                    25,
+                );
+                plan.take(Step::Check);
+                plan.mix(4);
+                plan.wait(wait_ms);
+                plan.run(Job::Files);
+            }
+            plan.delete_all();
+        },
+    );
+}
+
 /// A burst between other commands; then all jobs, and all tiers.
 fn after_a_burst(plan: &mut Plan<'_>, burst: Burst, count: usize) {
     plan.upgrade();

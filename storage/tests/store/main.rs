@@ -59,6 +59,8 @@ mod threads;
 #[cfg(test)]
 mod reports;
 #[cfg(test)]
+mod files;
+#[cfg(test)]
 mod readers;
 #[cfg(test)]
 mod directory;

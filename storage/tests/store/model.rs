@@ -17,6 +17,7 @@ mod due;
 mod erasing;
 mod feed;
 mod files;
+mod file_lifecycle;
 mod links;
 mod members;
 mod messages;
@@ -178,6 +179,7 @@ pub(crate) struct Model {
     reach: reach::Reach,
     large: deleting::Large,
     uploads: files::Uploads,
+    pub(crate) lifecycle: file_lifecycle::Lifecycle,
     threads: threads::Threads,
     reports: reports::Reports,
     directory: directory::Directory,
@@ -341,6 +343,7 @@ impl Model {
                 self.due.is_known |= version >= version::EVICTION;
                 self.large.is_known |= version >= version::STREAMS;
                 self.uploads.is_known |= version >= version::FILES;
+                self.lifecycle.is_known |= version >= version::FILE_LIFECYCLE;
                 self.threads.is_known |= version >= version::THREADS;
                 self.links.is_known |= version >= version::LINKS;
                 self.links.knows_media |= version >= version::LATE_MEDIA;
@@ -402,6 +405,7 @@ impl Model {
                 self.set_profile(user, profile, picture)
             }
             Command::EndDelivered { messages } => self.end_delivered(messages),
+            Command::File(command) => self.file_command(command),
             Command::DropFiles { files } => self.drop_files(&files),
             Command::IndexUsers { found, done } => self.index_users(found, done),
         }

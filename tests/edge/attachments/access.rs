@@ -7,13 +7,13 @@ use super::{content, parts, request, send, start, status, try_upload, until_empt
 use crate::bots::ask;
 use crate::support::{TestNode, code, eventually};
 
-async fn group(node: &TestNode, mut fields: Value) -> Value {
+pub(super) async fn group(node: &TestNode, mut fields: Value) -> Value {
     (fields["kind"], fields["client_id"]) =
         ("group".into(), rand::random::<u64>().to_string().into());
     ask(node, "alice", "create_conversation", fields).await["conversation"].take()
 }
 
-async fn recall(node: &TestNode, user: &str, mut message: Value) {
+pub(super) async fn recall(node: &TestNode, user: &str, mut message: Value) {
     message["client_id"] = rand::random::<u64>().to_string().into();
     ask(node, user, "recall", message).await;
 }

@@ -1,6 +1,7 @@
 //! Files at one node: their [transfers](transfers) over HTTP, and [who reads them](access) for how long.
 
 mod access;
+mod lifecycle;
 mod transfers;
 
 use reqwest::{Method, RequestBuilder};

@@ -9,7 +9,7 @@ use super::{PART, content, parts, request, start, status, try_upload, until_empt
 use crate::bots::upgraded;
 use crate::support::{TestNode, code, eventually};
 
-fn header<'a>(response: &'a Response, name: &str) -> &'a str {
+pub(super) fn header<'a>(response: &'a Response, name: &str) -> &'a str {
     response
         .headers()
         .get(name)
@@ -18,17 +18,17 @@ fn header<'a>(response: &'a Response, name: &str) -> &'a str {
         .unwrap()
 }
 
-fn tus(node: &TestNode, method: Method, path: &str) -> RequestBuilder {
+pub(super) fn tus(node: &TestNode, method: Method, path: &str) -> RequestBuilder {
     request(node, "alice", method, path).header("tus-resumable", "1.0.0")
 }
 
-async fn create(node: &TestNode, size: usize) -> String {
+pub(super) async fn create(node: &TestNode, size: usize) -> String {
     let created =
         tus(node, Method::POST, "/v1/uploads").header("upload-length", size).send().await.unwrap();
     header(&created, "location").to_owned()
 }
 
-fn patch(node: &TestNode, path: &str, offset: usize, bytes: &[u8]) -> RequestBuilder {
+pub(super) fn patch(node: &TestNode, path: &str, offset: usize, bytes: &[u8]) -> RequestBuilder {
     let request =
         tus(node, Method::PATCH, path).header("content-type", "application/offset+octet-stream");
     request.header("upload-offset", offset).body(bytes.to_vec())
@@ -39,7 +39,7 @@ async fn offset(node: &TestNode, path: &str) -> usize {
 }
 
 /// Begins a request of alice's whose body is yet to come.
-async fn begin(node: &TestNode, line: &str, length: usize, headers: &str) -> TcpStream {
+pub(super) async fn begin(node: &TestNode, line: &str, length: usize, headers: &str) -> TcpStream {
     let (mut stream, token) =
         (TcpStream::connect(node.address()).await.unwrap(), node.token("alice"));
     let head = format!(
@@ -49,7 +49,7 @@ async fn begin(node: &TestNode, line: &str, length: usize, headers: &str) -> Tcp
     stream
 }
 
-async fn status_line(stream: &mut TcpStream) -> String {
+pub(super) async fn status_line(stream: &mut TcpStream) -> String {
     let mut line = [0; 12];
     stream.read_exact(&mut line).await.unwrap();
     String::from_utf8(line.into()).unwrap()
@@ -86,6 +86,9 @@ async fn files_of_every_length_come_back_whole_and_by_range() {
             (get().header("range", "bytes=0-1").header("if-range", "\"other\""), 200),
             (get().header("range", "bytes=0-1").header("if-range", tag), 206),
             (get().header("if-none-match", tag), 304),
+            (get().header("if-match", tag), 200),
+            (get().header("if-match", "\"other\""), 412),
+            (request(&node, "alice", Method::HEAD, &path).header("range", "bytes=0-1"), 200),
         ] {
             assert_eq!(request.send().await.unwrap().status(), expected);
         }
@@ -222,10 +225,11 @@ async fn a_user_has_eight_transfers_and_those_that_break_leave_nothing() {
         node.metric("roost_file_transfers").await > 7.5 && !parts(&node).is_empty()
     })
     .await;
-    let (status, answer) = try_upload(&node, "alice", "", content(1)).await;
-    assert_eq!((status, code(&answer)), (429, "rate_limited"));
+    let mut ninth = begin(&node, "POST /v1/files", 0, "").await;
+    eventually("it waits", async || node.metric("roost_file_transfers").await > 8.5).await;
     assert_eq!(try_upload(&node, "bob", "", Vec::new()).await.0, 201);
     drop(open);
+    assert_eq!(status_line(&mut ninth).await, "HTTP/1.1 201");
     until_empty(&node).await;
     upload(&node, "alice").await;
     node.node.shutdown().await;

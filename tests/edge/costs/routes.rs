@@ -26,7 +26,7 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
     ("GET /v1/backup", EVERYTHING),
     ("GET /v1/check", EVERYTHING),
     ("POST /v1/search/rebuild", "it reads every message by definition, in the background"),
-    ("GET /v1/backup/parts/{name}", "it reads a part from the disk, and no record"),
+    ("GET /v1/backup/parts/{name}", "it reads a part from the disk, and its own records"),
     ("GET /v1/wechat/{name}", "WeChat signs it; it reads the account's settings"),
     ("POST /v1/wechat/{name}", "WeChat signs it; it reads a link and sends a direct message"),
     ("POST /v1/join", NODES),
@@ -161,6 +161,14 @@ fn files() -> Vec<Case> {
     );
     let mut cases = vec![
         upload().constant().then(cancel()),
+        http("GET /v1/files?user=bea")
+            .constant()
+            .given(http("POST /v1/files?user=bea&size=0"))
+            .then(http("DELETE /v1/files/$file")),
+        http("GET /v1/files?conversation=$archive").constant(),
+        http("DELETE /v1/files/$file").constant().given(upload()).given(send()),
+        http("GET /v1/file-usage?user=ann").constant(),
+        http_with("PUT /v1/users/bea/file-quota", json!({ "quota_bytes": null })).constant(),
         http("POST /v1/uploads").constant().then(cancel()),
         cancel().constant().given(upload()),
         http("GET /v1/files/$file?conversation=$group&seq=$seq&user=ann")
@@ -177,6 +185,10 @@ fn files() -> Vec<Case> {
     let of_upload = |method| {
         http(&format!("{method} /v1/uploads/$file")).constant().given(upload()).then(cancel())
     };
+    cases.extend(both_ways(
+        http_with("PUT /v1/backup/holds/7", json!({})).constant(),
+        http("DELETE /v1/backup/holds/7").constant(),
+    ));
     cases.extend(["HEAD", "PATCH", "POST"].map(of_upload));
     cases
 }

@@ -68,6 +68,7 @@ impl Generator {
             Kind::CancelFile => self.cancel_file(),
             Kind::SetProfile => self.set_profile(),
             Kind::EndDelivered => self.end_delivered(),
+            Kind::File => self.file_command(),
             Kind::DropFiles => self.drop_files(),
             Kind::Revise => {
                 let (conversation, seq, user) = self.message();

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use roost_storage::command::{Command, Reply, Wanted};
+use roost_storage::command::{Actor, Command, Reply, Wanted};
+use roost_storage::files::{FileCommand, LOG_HOLD, MAX_BACKUP_HOLDS, MAX_UPLOAD_METADATA_BYTES};
 use roost_storage::limits::{
     FILE_OVERHEAD_BYTES, FILES_PER_STEP, MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES,
     MAX_FILES_PER_MESSAGE, MAX_PART_BYTES, MAX_PARTS, MAX_PARTS_PER_COMMAND,
@@ -32,7 +33,11 @@ pub(crate) struct KnownFiles(BTreeMap<FileId, Begun>);
 impl KnownFiles {
     pub(crate) fn learn(&mut self, command: &Command, reply: &Reply) {
         match (command, reply) {
-            (Command::BeginFile { owner, upload, .. }, Reply::File { id, received }) => {
+            (
+                Command::BeginFile { owner, upload, .. }
+                | Command::File(FileCommand::Begin { owner, upload, .. }),
+                Reply::File { id, received },
+            ) => {
                 let (owner, upload) = (owner.clone(), (**upload).clone());
                 self.0.entry(*id).or_insert(Begun {
                     owner,
@@ -129,6 +134,12 @@ impl Generator {
     }
 
     pub(crate) fn begin_file(&mut self) -> Command {
+        let (owner, upload, quota) = self.upload();
+        Command::BeginFile { owner, upload, quota }
+    }
+
+    /// An upload, with its owner and the default quota.
+    fn upload(&mut self) -> (UserId, Box<Upload>, u64) {
         let owner = self.user();
         // One user has enough files for the longest list.
         let owner = if self.rng.chance(40) { self.cast[0].clone() } else { owner };
@@ -171,17 +182,23 @@ impl Generator {
         if let Some(earlier) = earlier.cloned().filter(|_| self.rng.chance(10)) {
             upload = Upload {
                 file: Attachment { id: upload.file.id, ..earlier.upload.file },
+                is_resumable: upload.is_resumable,
                 ..earlier.upload
             };
         }
         let quota = if self.errs(10) { self.rng.below(4) * FILE_OVERHEAD_BYTES } else { u64::MAX };
-        Command::BeginFile { owner, upload: Box::new(upload), quota }
+        (owner, Box::new(upload), quota)
+    }
+
+    /// Mostly an incomplete file.
+    fn open_file(&mut self) -> FileId {
+        let open = self.known.files.0.iter().filter(|(_, it)| it.received < it.upload.file.size);
+        let open = self.rng.any(open.map(|(id, _)| *id).collect::<Vec<_>>().into_iter());
+        open.filter(|_| !self.errs(8)).unwrap_or_else(|| self.any_file())
     }
 
     pub(crate) fn add_parts(&mut self) -> Command {
-        let open = self.known.files.0.iter().filter(|(_, it)| it.received < it.upload.file.size);
-        let open = self.rng.any(open.map(|(id, _)| *id).collect::<Vec<_>>().into_iter());
-        let id = open.filter(|_| !self.errs(8)).unwrap_or_else(|| self.any_file());
+        let (id, attempt) = (self.open_file(), self.rng.below(2));
         let known = self.known.files.0.get(&id);
         let (full, size, received) =
             known.map_or((4, 8, 0), |it| (it.upload.part_bytes, it.upload.file.size, it.received));
@@ -200,7 +217,7 @@ impl Generator {
             };
             left -= whole;
             // Few different ones, so that a stale command is sometimes a repetition.
-            parts.push(Part { attempt: self.rng.below(2), len: len as u32, checksum: 7 });
+            parts.push(Part { attempt, len: len as u32, checksum: 7 });
         }
         Command::AddParts { id, offset, first, parts }
     }
@@ -230,8 +247,60 @@ impl Generator {
     }
 
     pub(crate) fn drop_files(&mut self) -> Command {
-        Command::DropFiles {
-            files: (0..self.length(6, FILES_PER_STEP)).map(|_| self.any_file()).collect(),
-        }
+        Command::DropFiles { files: self.some_files() }
+    }
+
+    fn some_files(&mut self) -> Vec<FileId> {
+        (0..self.length(6, FILES_PER_STEP)).map(|_| self.any_file()).collect()
+    }
+
+    pub(crate) fn file_command(&mut self) -> Command {
+        let attempt = self.rng.pick(&[0, 0, 1, 1, u64::MAX]);
+        Command::File(match self.rng.below(20) {
+            0..5 => {
+                let ((owner, upload, quota), metadata) =
+                    (self.upload(), self.text(MAX_UPLOAD_METADATA_BYTES).into());
+                FileCommand::Begin {
+                    owner,
+                    upload,
+                    quota,
+                    attempt: self.maybe(60, |_| attempt),
+                    metadata,
+                }
+            }
+            5..7 => FileCommand::Admit { id: self.open_file(), attempt },
+            7 => FileCommand::Renew { id: self.open_file(), attempt },
+            8 => FileCommand::Abandon { id: self.open_file(), attempt },
+            9 => FileCommand::Abandon { id: self.any_file(), attempt },
+            10..12 => {
+                let user = self.user();
+                FileCommand::Remove {
+                    id: self.own_file(&user),
+                    actor: if self.rng.chance(50) { Actor::Admin } else { Actor::User(user) },
+                }
+            }
+            12 => FileCommand::SetQuota {
+                user: self.user(),
+                quota: self.maybe(50, |this| match this.errs(50) {
+                    true => this.rng.pick(&[0, 1 << 20]),
+                    false => this.rng.pick(&[1 << 50, u64::MAX]),
+                }),
+            },
+            13..15 => FileCommand::EvictUnsent { files: self.some_files() },
+            15..17 => {
+                // In a running cluster, the log's hold is for real uploads.
+                let least = LOG_HOLD + u64::from(!self.options.kinds.contains(&Kind::AddParts));
+                let ids = if self.errs(50) { 2 * MAX_BACKUP_HOLDS as u64 } else { 2 };
+                let entries = self.rng.pick(&[0, 0, 40, u64::MAX])
+                    ..=self.rng.pick(&[0, 80, u64::MAX, u64::MAX]);
+                FileCommand::Hold {
+                    id: least + self.rng.below(ids),
+                    entries,
+                    ttl_ms: self.rng.pick(&[0, 1, 9_000, u64::MAX]),
+                }
+            }
+            17..19 => FileCommand::ReleaseKept { files: self.some_files() },
+            _ => FileCommand::Index,
+        })
     }
 }

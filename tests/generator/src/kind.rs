@@ -120,6 +120,7 @@ kinds! {
     LinkWithMedia: BackEnd, 10;
     AttachMedia: Node, 10;
     ExpirePushToken: Node, 4;
+    File: BackEnd, 40;
 }
 
 impl Kind {

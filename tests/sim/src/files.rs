@@ -2,6 +2,10 @@
 //!
 //! In the end every node must have exactly the parts that the state names, with the bytes that were uploaded.
 
+mod attempts;
+mod backups;
+pub(crate) mod causes;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
@@ -9,7 +13,8 @@ use std::time::Duration;
 
 use roost_cluster::{Cluster, FileError, SubmitError};
 use roost_storage::Fault;
-use roost_storage::command::{Attempt, Command, Reply, Revision, Target, Wanted};
+use roost_storage::command::{Actor, Attempt, Command, Reply, Revision, Target, Wanted};
+use roost_storage::files::FileCommand;
 use roost_storage::fs::Disk as _;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 use roost_storage::limits::MAX_PAGE;
@@ -64,20 +69,22 @@ pub(crate) struct Uploader {
     requests: u64,
     /// Its messages that it has not recalled, each with its file.
     sent: Vec<(ConversationId, u64, FileId)>,
+    backups: backups::Backups,
 }
 
 impl Uploader {
     pub(crate) fn new(backend: Backend, random: Random, trace: Trace) -> Self {
-        Self { backend, random, trace, requests: 0, sent: Vec::new() }
+        Self { backend, random, trace, requests: 0, sent: Vec::new(), backups: Default::default() }
     }
 
     /// Goes on until the faults end.
     pub(crate) async fn live(mut self) {
         self.backend.ready().await;
+        self.begin_backups().await;
         while !self.backend.stopping() {
             sleep(Duration::from_millis(self.random.within(10, 500))).await;
             let earlier = (!self.sent.is_empty()).then(|| self.random.pick(&self.sent).clone());
-            match (self.random.within(0, 9), earlier) {
+            match (self.random.within(0, 14), earlier) {
                 (0, Some((conversation, seq, id))) => {
                     self.send(FileRef { id, from: Some(Holder::Message(conversation, seq)) }).await;
                 }
@@ -86,9 +93,32 @@ impl Uploader {
                 (3, Some((.., id))) => {
                     drop(self.backend.submit(Command::DropFiles { files: vec![id] }).await);
                 }
+                (4, Some((.., id))) => self.remove(id).await,
+                (5, _) => self.back_up().await,
+                (6 | 7, _) => {
+                    if let Some(id) = self.overlap().await {
+                        self.send(FileRef { id, from: None }).await;
+                    }
+                }
+                (8, _) => self.abandon().await,
                 _ => self.upload().await,
             }
         }
+        // Whatever was drawn, attempts have overlapped, and a deleted file waits for a backup in the end.
+        for _ in 0..10 {
+            if let Some(id) = self.overlap().await {
+                return self.remove(id).await;
+            }
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    async fn remove(&self, id: FileId) {
+        drop(
+            self.backend
+                .submit(Command::File(FileCommand::Remove { actor: Actor::Admin, id }))
+                .await,
+        );
     }
 
     fn client_id(&mut self) -> ClientId {
@@ -96,9 +126,9 @@ impl Uploader {
         ClientId::new(format!("request-{}", self.requests)).expect("a short name")
     }
 
-    async fn upload(&mut self) {
-        let ([owner, _], part_bytes) = (users(), *self.random.pick(&[16, 300]));
-        let size = self.random.within(0, 12 * u64::from(part_bytes));
+    fn new_upload(&mut self, is_resumable: bool) -> Box<Upload> {
+        let part_bytes = *self.random.pick(&[16, 300]);
+        let size = self.random.within(u64::from(!is_resumable), 12 * u64::from(part_bytes));
         let id = FileId(
             (u128::from(self.random.next()) << 64 | u128::from(self.requests)).to_be_bytes(),
         );
@@ -112,12 +142,12 @@ impl Uploader {
             duration_ms: None,
             thumbnail: None,
         };
-        let upload = Box::new(Upload {
-            file,
-            part_bytes,
-            is_resumable: true,
-            client_id: Some(self.client_id()),
-        });
+        Box::new(Upload { file, part_bytes, is_resumable, client_id: Some(self.client_id()) })
+    }
+
+    async fn upload(&mut self) {
+        let ([owner, _], upload) = (users(), self.new_upload(true));
+        let Attachment { id, size, .. } = upload.file;
         let begin = Command::BeginFile { owner: owner.clone(), upload, quota: u64::MAX };
         if self.backend.submit(begin).await.is_err() {
             return;
@@ -141,6 +171,7 @@ impl Uploader {
                 Some(Err(_)) | None => sleep(Duration::from_millis(100)).await,
             }
         }
+        self.note_complete(id);
         self.send(FileRef { id, from: None }).await;
     }
 
@@ -208,8 +239,11 @@ pub(crate) fn stored(store: &Store) -> Result<Vec<Stored>, Fault> {
     })
 }
 
-/// A message whose file is gone, if there is one.
-fn message_without_its_file(store: &Store) -> Result<Option<u64>, Fault> {
+/// A message whose file is gone without having been removed, if there is one.
+fn message_without_its_file(
+    store: &Store,
+    removed: &BTreeSet<FileId>,
+) -> Result<Option<u64>, Fault> {
     let ([user, other], mut after) = (users(), 0);
     let id = ConversationId::direct(&user, &other);
     store.view(|view| {
@@ -217,7 +251,9 @@ fn message_without_its_file(store: &Store) -> Result<Option<u64>, Fault> {
             let page = view.history(&id, None, HistoryRange::After(after), MAX_PAGE, 0)?;
             for message in &page.messages {
                 for file in message.files() {
-                    if view.readable_file(None, file.id, None, 0)?.is_none() {
+                    if !removed.contains(&file.id)
+                        && view.readable_file(None, file.id, None, 0)?.is_none()
+                    {
                         return Ok(Some(message.seq));
                     }
                 }
@@ -266,10 +302,13 @@ impl World {
 
     /// The first way in which files are not as they must be in the end.
     pub(crate) fn check_files(&self) -> anyhow::Result<()> {
-        if let Some(seq) = message_without_its_file(&self.reference.store)? {
+        if let Some(seq) =
+            message_without_its_file(&self.reference.store, &self.reference.file_causes.removed)?
+        {
             anyhow::bail!("message {seq} has lost its file");
         }
         let files = stored(&self.reference.store)?;
+        let kept = backups::kept_parts(&self.reference.store)?;
         for node in self.nodes.iter().filter(|node| node.is_able()) {
             // A copy, since opening removes drafts.
             let disk = Parts::open(Arc::new(node.disk.crash(CrashPolicy::KeepAll)))?;
@@ -295,7 +334,19 @@ impl World {
                     listed.remove(name);
                 }
                 // An upload that may go on keeps the parts that it may still commit.
-                listed.retain(|name| name.file != id || record.is_complete());
+                let details = self.reference.store.view(|view| view.file_details(id))?;
+                listed.retain(|name| {
+                    name.file != id || record.is_complete() || !details.admits(name.attempt)
+                });
+            }
+            for (name, part) in &kept {
+                // Nothing rereads a kept part, so a flipped bit stays until a backup asks for it.
+                anyhow::ensure!(
+                    disk.read(*name, part) != Found::Missing,
+                    "node {} lacks {name}, which a backup needs",
+                    node.id
+                );
+                listed.remove(name);
             }
             anyhow::ensure!(listed.is_empty(), "node {} keeps orphans: {listed:?}", node.id);
         }

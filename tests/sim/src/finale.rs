@@ -88,6 +88,16 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
     }
     if world.trace.violation().is_none() && world.plan.work.has_files {
         settle_files(world);
+        world.end_backups();
+        wait(world, FILES_MS, "deleted files stay without a backup that needs them", |world| {
+            world.clients_stopped()
+                && world
+                    .reference
+                    .store
+                    .view(|view| view.kept_files(None, 1))
+                    .is_ok_and(|kept| kept.is_empty())
+        });
+        settle_files(world);
     }
     if world.trace.violation().is_none() {
         wait(world, AGREE_MS, "nodes did not agree", World::nodes_agree);

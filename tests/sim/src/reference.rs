@@ -20,6 +20,7 @@ use roost_storage::{Fault, codec};
 
 use crate::causes::Causes;
 use crate::coverage::Coverage;
+use crate::files::causes::FileCauses;
 use crate::node::{Node, STATE_FOLDER};
 use crate::plan::Plan;
 use crate::trace::Trace;
@@ -40,6 +41,7 @@ pub(crate) struct Reference {
     pub(crate) conversations: BTreeSet<ConversationId>,
     /// Judges deletions.
     pub(crate) causes: Causes,
+    pub(crate) file_causes: FileCauses,
     /// The most dirty memory that one entry has added. A small entry may change large messages.
     pub(crate) largest_growth: usize,
     /// Whether a leader whose clock was far behind has set the log's time back. No client need have seen that entry.
@@ -74,6 +76,7 @@ impl Reference {
             users,
             conversations,
             causes,
+            file_causes: FileCauses::default(),
             largest_growth: 0,
             was_set_back: false,
             next: 0,
@@ -87,6 +90,7 @@ impl Reference {
     pub(crate) fn succeed(&mut self, old: &mut Self) {
         self.next = self.store.applied_state().applied.map_or(0, |last| last.index + 1);
         std::mem::swap(&mut self.causes, &mut old.causes);
+        std::mem::swap(&mut self.file_causes, &mut old.file_causes);
         std::mem::swap(&mut self.users, &mut old.users);
     }
 
@@ -118,6 +122,7 @@ impl Reference {
         };
         let batch = codec::decode_batch(bytes)?;
         let before = self.store.view(|view| self.causes.before(view, &batch))?;
+        self.file_causes.before(&self.store, &batch)?;
         let dirty = self.store.tier_stats().dirty_bytes;
         let before_ms = self.store.now_ms();
         let applied = self.store.apply(entry.position, payload)?;
@@ -132,6 +137,9 @@ impl Reference {
         self.largest_growth = self.largest_growth.max(growth);
         let index = entry.position.index;
         if let Some(what) = self.store.view(|view| self.causes.after(view, &before))? {
+            self.trace.violate("cause of deletion", format!("entry {index}: {what}"));
+        }
+        if let Some(what) = self.file_causes.after(&self.store, &batch)? {
             self.trace.violate("cause of deletion", format!("entry {index}: {what}"));
         }
         if let Some(what) = self.receiver.check_cursors(&self.store)? {

@@ -153,7 +153,7 @@ impl World {
         Ok(())
     }
 
-    fn start(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn start(&mut self, task: impl Future<Output = ()> + Send + 'static) {
         self.lives.push(self.client_runtime.spawn(Box::pin(task)));
     }
 }

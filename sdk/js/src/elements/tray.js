@@ -3,6 +3,7 @@
 import { el, hasFocus, icon } from './dom.js'
 import { size } from './file.js'
 import { fileName, whyNotUploaded } from './file-words.js'
+import { withoutLocation } from './location.js'
 
 /**
  * @typedef {import('../types.js').Attachment} Attachment
@@ -116,7 +117,9 @@ export class Tray {
     }
     draft.uploads.push(upload)
     try {
-      upload.uploaded = await this.context.client.files.upload(file, {
+      const content =
+        this.context.host.attribute('photo-location') === 'keep' ? file : await withoutLocation(file)
+      upload.uploaded = await this.context.client.files.upload(content, {
         signal,
         onProgress: ({ sent, total, error }) => {
           upload.bar.value = total ? sent / total : 1

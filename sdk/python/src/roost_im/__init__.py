@@ -20,7 +20,7 @@ from roost_im.answers import (
     UserPresence,
     Webhook,
 )
-from roost_im.attachments import Attachment, FileRef, FileUrl
+from roost_im.attachments import Attachment, FileRef, FilesPage, FileUrl, FileUsage, StoredFile
 from roost_im.backend import AsyncBackend, Backend
 from roost_im.blocking import Client
 from roost_im.bot import Answer, Bot, Reply
@@ -117,6 +117,8 @@ __all__ = [
     "ExpiredItem",
     "FileRef",
     "FileUrl",
+    "FileUsage",
+    "FilesPage",
     "Follower",
     "Forbidden",
     "Item",
@@ -162,6 +164,7 @@ __all__ = [
     "SqliteStore",
     "Store",
     "StoreMismatch",
+    "StoredFile",
     "Terms",
     "Token",
     "TooLarge",

@@ -13,7 +13,7 @@ from contextlib import suppress
 from os import PathLike
 from typing import TypeVar
 
-from roost_im.attachments import Attachment, File, FileUrl
+from roost_im.attachments import Attachment, File, FilesPage, FileUrl, FileUsage
 from roost_im.files import Files, FilesOf, Transfers
 from roost_im.source import Source
 from roost_im.transfer import Progress
@@ -71,6 +71,29 @@ class AsyncFiles:
     async def delete_upload(self, file: File) -> None:
         """Deletes a file that was never sent; `Forbidden` if a message or picture has it."""
         await self._transfer(lambda files: files.delete_upload(file))
+
+    async def list_files(
+        self,
+        *,
+        user: str | None = None,
+        conversation: str | None = None,
+        after: str | None = None,
+        limit: int | None = None,
+    ) -> FilesPage:
+        """A page of the user's files. A back end lists a `user`'s, a `conversation`'s, or all."""
+        return await self._transfer(
+            lambda files: files.list_files(
+                user=user, conversation=conversation, after=after, limit=limit
+            )
+        )
+
+    async def file_usage(self, *, user: str | None = None) -> FileUsage:
+        """What the user's files take, and the quota. A back end without `user` gets the total."""
+        return await self._transfer(lambda files: files.file_usage(user=user))
+
+    async def remove_file(self, file: File) -> None:
+        """Deletes a file everywhere, including forwarded copies. A user removes only its own."""
+        await self._transfer(lambda files: files.remove_file(file))
 
     async def download(
         self,

@@ -49,7 +49,9 @@ class Attachment:
         return PICTURE + self.id
 
     @classmethod
-    def parse(cls, found: Mapping[str, Any], conversation: str, seq: int) -> Attachment:
+    def parse(
+        cls, found: Mapping[str, Any], conversation: str | None, seq: int | None
+    ) -> Attachment:
         """Takes an element of a message's `files`."""
         return cls(
             found["id"],
@@ -72,6 +74,46 @@ class FileUrl:
     url: str = field(repr=False)
     path: str = field(repr=False)
     valid_ms: int
+
+
+@dataclass(frozen=True, slots=True)
+class StoredFile:
+    """A file in a list, with its uploader. `state` is `uploading`, `unsent` or `in_use`."""
+
+    file: Attachment
+    user: str | None
+    state: str
+    expires_at_ms: int | None
+
+    @classmethod
+    def parse(cls, found: Mapping[str, Any], conversation: str | None) -> StoredFile:
+        """Takes an element of a page's `files`."""
+        file = Attachment.parse(found["file"], conversation, found.get("seq"))
+        return cls(file, found.get("user"), found["state"], found.get("expires_at_ms"))
+
+
+@dataclass(frozen=True, slots=True)
+class FileUsage:
+    """What files count in a quota. `custom_quota`: whether it was set for this user."""
+
+    files: int
+    used_bytes: int
+    quota_bytes: int
+    custom_quota: bool
+
+    @classmethod
+    def parse(cls, found: Mapping[str, Any]) -> FileUsage:
+        """Takes a node's answer."""
+        return cls(found["files"], found["used_bytes"], found["quota_bytes"], found["custom_quota"])
+
+
+@dataclass(frozen=True, slots=True)
+class FilesPage:
+    """Some files. While there are `more`, pass `next` as `after`."""
+
+    files: list[StoredFile]
+    more: bool
+    next: str | None
 
 
 File = Attachment | FileRef

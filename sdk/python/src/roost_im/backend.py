@@ -32,7 +32,7 @@ from roost_im.answers import (
     Webhook,
 )
 from roost_im.async_files import AsyncFiles
-from roost_im.attachments import Attachment, File
+from roost_im.attachments import Attachment, File, FileUsage
 from roost_im.errors import NotFound, Unreachable
 from roost_im.files import Files, Transfers
 from roost_im.http import Http, path
@@ -498,6 +498,11 @@ class Backend(Files):
         events = [Event(event["id"], event["kind"], event) for event in page["events"]]
         return EventsPage(events, page["next"], page["more"])
 
+    def set_file_quota(self, user: str, quota_bytes: int | None) -> FileUsage:
+        """Sets one user's quota for files; None returns to the default."""
+        body = {"quota_bytes": quota_bytes}
+        return FileUsage.parse(self._http.request("PUT", path("users", user, "file-quota"), body))
+
     def reports(self) -> Iterator[Report]:
         """All open reports, the oldest first. It reads pages as they are needed."""
         return map(Report.parse, self._all("reports"))
@@ -731,6 +736,7 @@ class AsyncBackend(AsyncFiles):
     events = in_thread(Backend.events)
     reports = each_in_thread(Backend.reports)
     report = in_thread(Backend.report)
+    set_file_quota = in_thread(Backend.set_file_quota)
     close_report = in_thread(Backend.close_report)
     webhooks = in_thread(Backend.webhooks)
     set_webhook = in_thread(Backend.set_webhook)

@@ -9,10 +9,19 @@ from dataclasses import dataclass, field, replace
 from os import PathLike
 from urllib.parse import urlencode
 
-from roost_im.attachments import Attachment, File, FileUrl, file_fields, place_fields
+from roost_im.attachments import (
+    Attachment,
+    File,
+    FilesPage,
+    FileUrl,
+    FileUsage,
+    StoredFile,
+    file_fields,
+    place_fields,
+)
 from roost_im.download import Download, save
 from roost_im.http import Http, path
-from roost_im.model import given
+from roost_im.model import Json, given
 from roost_im.source import Source, guess_type, opened
 from roost_im.transfer import Progress, Stop
 from roost_im.upload import Upload, delete
@@ -101,6 +110,32 @@ class Files:
         """Deletes a file that was never sent; `Forbidden` if a message or picture has it."""
         transfers = self._transfers()
         delete(transfers.http, file.id, transfers.http.trouble(), stop=transfers.stop())
+
+    def list_files(
+        self,
+        *,
+        user: str | None = None,
+        conversation: str | None = None,
+        after: str | None = None,
+        limit: int | None = None,
+    ) -> FilesPage:
+        """A page of the user's files. A back end lists a `user`'s, a `conversation`'s, or all."""
+        query = given(user=user, conversation=conversation, after=after, limit=limit)
+        page = self._about_files("GET", path("files"), query)
+        files = [StoredFile.parse(found, conversation) for found in page["files"]]
+        return FilesPage(files, page["more"], page["next"])
+
+    def file_usage(self, *, user: str | None = None) -> FileUsage:
+        """What the user's files take, and the quota. A back end without `user` gets the total."""
+        return FileUsage.parse(self._about_files("GET", path("file-usage"), given(user=user)))
+
+    def remove_file(self, file: File) -> None:
+        """Deletes a file everywhere, including forwarded copies. A user removes only its own."""
+        self._about_files("DELETE", path("files", file.id))
+
+    def _about_files(self, method: str, place: str, query: Json | None = None) -> Json:
+        transfers = self._transfers()
+        return transfers.http.request(method, place, query=query, sleep=transfers.stop().sleep)
 
     def download(
         self,

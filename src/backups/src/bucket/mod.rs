@@ -165,7 +165,7 @@ impl Bucket {
     }
 
     /// The names directly under the prefix.
-    pub(crate) async fn names(&self) -> anyhow::Result<Vec<String>> {
+    pub(crate) async fn sizes(&self) -> anyhow::Result<Vec<(String, u64)>> {
         let prefix = (!self.prefix.as_ref().is_empty()).then(|| format!("{}/", self.prefix));
         let mut options =
             PaginatedListOptions { delimiter: Some("/".into()), ..Default::default() };
@@ -174,7 +174,9 @@ impl Bucket {
             let page = self.retry(|| self.store.list_paginated(prefix.as_deref(), options.clone()));
             let page = page.await?;
             let objects = page.result.objects.iter();
-            names.extend(objects.filter_map(|it| it.location.filename().map(str::to_owned)));
+            names.extend(
+                objects.filter_map(|it| Some((it.location.filename()?.to_owned(), it.size))),
+            );
             options.page_token = page.page_token;
             if options.page_token.is_none() {
                 return Ok(names);

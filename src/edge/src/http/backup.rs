@@ -6,14 +6,16 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
-use roost_api::backups::{BACKUP_PART_PATH, BACKUP_PATH, BACKUPS_PATH, BackupRange};
+use roost_api::backups::{
+    BACKUP_HOLD_PATH, BACKUP_PART_PATH, BACKUP_PATH, BACKUPS_PATH, BackupRange,
+};
 use roost_api::files::PartChecksum;
 use roost_service::Admin;
 
 use super::ApiError;
 use super::bind::bind;
 use super::input::{By, Params, Path};
-use super::route::{Route, Shape, binary, get, group, put};
+use super::route::{Route, Shape, binary, delete, get, group, put};
 use super::tags::WithETag;
 use crate::Context;
 
@@ -29,10 +31,19 @@ pub(super) fn routes() -> Vec<Route> {
             .with(file),
         get(BACKUP_PART_PATH, "backupPart", part)
             .summary("Download a part of an uploaded file that a backup names")
-            .details("The node keeps the parts of deleted files for two minutes after each request for a backup or a part.")
+            .details("With `full` or `after`, the response is empty if the backup does not need this part. Without them, the \
+                 cluster keeps the parts of deleted files for up to two minutes after each request.")
             .ok(200, "Its bytes")
             .errors(&[404])
             .with(file),
+        put(BACKUP_HOLD_PATH, "setBackupHold", bind!(set_backup_hold(&by, path, body)))
+            .summary("Keep the deleted files that a running backup needs")
+            .details("The ID is a random 32-bit number. Set the hold before the download, and again within two minutes.")
+            .ok(200, "The hold")
+            .errors(&[413]),
+        delete(BACKUP_HOLD_PATH, "endBackupHold", bind!(end_backup_hold(&by, path)))
+            .summary("End a backup's hold")
+            .ok(200, "It has ended"),
         get(BACKUPS_PATH, "showBackups", bind!(backup_schedule(&by), WithETag))
             .summary("Read the schedule of automatic backups, and the last results")
             .ok(200, "The schedule"),
@@ -68,6 +79,5 @@ async fn part(
     Path(name): Path<String>,
     Params(wanted): Params<PartChecksum>,
 ) -> Result<Response, ApiError> {
-    Ok(([(CONTENT_TYPE, FILE)], context.backup_part(&by, &name, &wanted.checksum).await?)
-        .into_response())
+    Ok(([(CONTENT_TYPE, FILE)], context.backup_part(&by, &name, &wanted).await?).into_response())
 }

@@ -6,6 +6,7 @@
 pub(crate) mod destination;
 pub(crate) mod health;
 mod round;
+mod holds;
 mod admin;
 
 use std::sync::Arc;
@@ -39,6 +40,10 @@ async fn run(service: &Arc<Service>) {
         noted.mark_unchanged();
         let leads = service.cluster.status().leader == Some(service.cluster.node_id());
         let schedule = read::<Schedule>(service, about_schedule()).await.ok().flatten();
+        if leads && schedule.is_some() {
+            // The next look tries again.
+            let _ = Box::pin(holds::follow_log(service)).await;
+        }
         let schedule = schedule.filter(|schedule| leads && schedule.paused.is_none());
         // A changed schedule is tried at once: the change may be the fix.
         if scheduler.as_ref().map(|scheduler| &scheduler.schedule) != schedule.as_ref() {

@@ -11,18 +11,20 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, bail};
 use futures_util::FutureExt as _;
+use roost_api::backups::BackupHold;
 use roost_backups::{
-    Catalog, DRAFT, Key, Name, Origin, Place, Record, Schedule, Scratch, Source, Tip, Unsaved,
-    Writer, about_schedule, check_backup, check_part, descendant, name_files, prune_files,
-    save_files,
+    Catalog, DRAFT, Key, MissingFiles, Name, Origin, Place, Record, Schedule, Scratch, Source, Tip,
+    Unsaved, Writer, about_schedule, check_backup, check_part, descendant, prune_files, save_files,
+    while_holding,
 };
 use roost_cluster::{Cluster, host, state_part};
 use roost_protocol::ErrorBody;
 use roost_storage::model::LogPosition;
 use roost_storage::store::Lineage;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::{Service, destination, refused};
+use super::{Service, destination, holds, refused};
 use crate::settings::change::change;
 use crate::settings::read;
 
@@ -129,7 +131,10 @@ impl<'a> Round<'a> {
             return Ok(None);
         };
         let start = Name::parse(&tip.name).map(|name| name.end());
-        let tip = self.put(&draft, start).await?;
+        let saved = self.put(&draft, start, Some(tip.upto.index)).await;
+        // No later log part could fill that gap: a full backup starts a new chain.
+        self.tip.take_if(|_| saved.as_ref().is_err_and(|why| why.is::<MissingFiles>()));
+        let tip = saved?;
         update(self.service, |record| record.tip = Some(tip.clone())).await?;
         self.service.cluster.keep_for_backup(Some(tip.upto.index + 1));
         self.tip = Some(tip.clone());
@@ -139,13 +144,22 @@ impl<'a> Round<'a> {
     /// Saves a full backup, and prunes.
     pub(super) async fn save_full(&self, began_ms: u64) -> anyhow::Result<Saved> {
         let store = Arc::clone(self.service.cluster.store());
-        if self.schedule.log_ms.is_some() && self.tip.is_none() {
+        if let Some(log_ms) = self.schedule.log_ms.filter(|_| self.tip.is_none()) {
             self.service.cluster.keep_for_backup(store.lineage().applied.map(|last| last.index));
+            holds::begin_log(self.service, log_ms).await.map_err(refused)?;
         }
         let cluster = self.service.cluster.clone();
         let draft =
             self.draft(move |file| write_state(&cluster, file).map(|()| true), check_backup);
-        let full = self.put(&draft.await?.context("nothing was written")?, None).await?;
+        let needed = watch::Sender::<BackupHold>::default();
+        let save = Box::pin(async {
+            let draft = draft.await?.context("nothing was written")?;
+            needed.send_modify(|hold| hold.upto = draft.lineage.applied.map(|last| last.index));
+            self.put(&draft, None, None).await
+        });
+        let full =
+            while_holding(&needed, |id, hold| holds::set_running(self.service, id, hold), save)
+                .await?;
         // The log goes on from the last part, so that the times before this backup stay restorable.
         let tip = self.tip.as_ref().unwrap_or(&full);
         update(self.service, |record| {
@@ -181,8 +195,13 @@ impl<'a> Round<'a> {
         host::background(move || Ok::<_, std::io::Error>(draft())).await?
     }
 
-    /// Moves a draft to the destination; with a `start` it is a log part.
-    async fn put(&self, draft: &Draft, start: Option<u64>) -> anyhow::Result<Tip> {
+    /// Moves a draft to the destination; with a `start` it is the log `after` an entry.
+    async fn put(
+        &self,
+        draft: &Draft,
+        start: Option<u64>,
+        after: Option<u64>,
+    ) -> anyhow::Result<Tip> {
         let end = draft.lineage.mark().zip(draft.lineage.applied);
         let (mark, upto) = end.context("the file names no history")?;
         let origin = Some(Origin { cluster: self.cluster.clone(), mark, start });
@@ -195,28 +214,27 @@ impl<'a> Round<'a> {
         let catalog = fresh.as_ref().unwrap_or(&self.catalog);
         let name = catalog.next_name(now_ms, origin, self.key.is_some());
         let _uploading = self.service.uploading.lock().await;
-        self.save_files(draft, &name).await?;
+        self.save_files(draft, &name, after).await?;
         let name = name.text;
         self.place.put(&draft.file, &name, stopped(self.service)).await?;
         Ok(Tip { name, upto, key: self.key.as_ref().map(Key::fingerprint) })
     }
 
     /// Copies the uploaded files that a draft needs.
-    async fn save_files(&self, draft: &Draft, name: &Name) -> anyhow::Result<()> {
+    async fn save_files(
+        &self,
+        draft: &Draft,
+        name: &Name,
+        after: Option<u64>,
+    ) -> anyhow::Result<()> {
         let (cluster, key) = (&self.service.cluster, self.key.as_ref());
         let file = Source::new("the new file", &draft.file, || key.cloned().context("no key"))?;
-        let read =
-            |name, part| async move { Ok(cluster.part_for_backup(name, part).await.ok()) }.boxed();
+        let read = |name, part| {
+            async move { holds::found(cluster.part_to_save(name, part, after).await).map_err(refused) }.boxed()
+        };
         let unsaved = Unsaved { file, name, key, scratch: &draft.scratch };
         let gaps = save_files(&self.place, unsaved, &read, pin!(stopped(self.service))).await?;
-        if !gaps.is_empty() {
-            tracing::warn!(
-                "the backup {} lacks files that no reachable node has any more: {}",
-                name.text,
-                name_files(&gaps)
-            );
-        }
-        Ok(())
+        MissingFiles::check(gaps)
     }
 
     /// Removes the cluster's oldest chains, by the schedule and the files as they are now.
@@ -275,7 +293,7 @@ fn write_state(cluster: &Cluster, file: &mut Writer) -> anyhow::Result<()> {
     let mut snapshot = None;
     loop {
         let began = Instant::now();
-        cluster.keep_parts_for_backup();
+
         let (part, further) = state_part(cluster.store(), snapshot)?;
         if part.is_empty() {
             return Ok(());

@@ -10,7 +10,7 @@ use roost_config::auth::Rights;
 use roost_protocol::{ErrorBody, current as protocol};
 use roost_storage::Fault;
 use roost_storage::model::{FileId, FileRecord, Holder, Part, UserId};
-use roost_storage::parts::PartName;
+
 use roost_storage::store::View;
 use serde::{Deserialize, Serialize};
 
@@ -18,10 +18,10 @@ use super::slots::Slot;
 use super::{acting, attachment_out, file_error, no_file};
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, field};
-use crate::{Admin, Authenticated, Service};
+use crate::{Authenticated, Service};
 
-/// Parts of one download that are read at a time.
-const READ_AHEAD: usize = 2;
+/// The bytes by which a format is recognized.
+const BEGINNING_BYTES: u32 = 16;
 
 /// Who wants to read which file, and where it sees that.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -72,7 +72,7 @@ impl Reading {
 pub struct Download {
     /// The file.
     pub file: protocol::Attachment,
-    /// The bytes of its first part.
+    /// Its first few bytes.
     pub beginning: Bytes,
     cluster: Cluster,
     id: FileId,
@@ -84,30 +84,26 @@ pub struct Download {
 impl Download {
     /// A range of its bytes, which lies within the file.
     pub fn read(self, range: Range<u64>) -> BoxStream<'static, Result<Bytes, ErrorBody>> {
-        let Self { beginning, cluster, id, part_bytes, parts, slot, .. } = self;
-        let Range { start, end } = range;
-        let numbered = (0_u32..).zip(parts).filter(move |(number, part)| {
-            let first = u64::from(*number) * part_bytes;
-            first < end && start < first + u64::from(part.len)
-        });
-        let mut beginning = Some(beginning).filter(|_| start < part_bytes);
-        let reads = stream::iter(numbered).map(move |(number, part)| {
-            // The slot is taken for as long as the stream lives.
-            let (_slot, cluster, known) = (&slot, cluster.clone(), beginning.take());
-            async move {
-                let bytes = match known {
-                    Some(bytes) => bytes,
-                    None => {
-                        cluster.read_part(id, number, part).await.map_err(|why| file_error(&why))?
-                    }
+        let pieces =
+            stream::try_unfold((self, range), |(download, Range { start, end })| async move {
+                let number = start / download.part_bytes;
+                let Some(&part) = download.parts.get(number as usize).filter(|_| start < end)
+                else {
+                    return Ok(None);
                 };
-                let first = u64::from(number) * part_bytes;
-                let within =
-                    |offset: u64| offset.saturating_sub(first).min(part.len.into()) as usize;
-                Ok(bytes.slice(within(start)..within(end)))
-            }
-        });
-        reads.buffered(READ_AHEAD).boxed()
+                let turn = download.slot.read_turn().await;
+                let read = download.cluster.read_part(download.id, number as u32, part).await;
+                let within = |offset: u64| {
+                    (offset - number * download.part_bytes).min(part.len.into()) as usize
+                };
+                let bytes = download.slot.buffered(
+                    read.map_err(|why| file_error(&why))?.slice(within(start)..within(end)),
+                );
+                drop(turn);
+                let rest = start + bytes.len() as u64..end;
+                Ok(Some((bytes, (download, rest))))
+            });
+        pieces.boxed()
     }
 }
 
@@ -120,7 +116,7 @@ impl Service {
         place: &FilePlace,
     ) -> Result<Download, ErrorBody> {
         let reading = Reading::of(by, id.parse().map_err(|_| no_file())?, place)?;
-        let slot = self.transfers.take((by.rights < Rights::Backend).then_some(&by.user))?;
+        let slot = self.transfers.take((by.rights < Rights::Backend).then_some(&by.user));
         self.refreshed(false).await?;
         self.check_still_valid(by)?;
         self.open(reading, slot).await
@@ -135,12 +131,12 @@ impl Service {
     ) -> Result<Vec<u8>, ErrorBody> {
         let reading =
             Reading { reader: Some(reader.clone()), id, holder: Some(holder), is_thumbnail: false };
-        let download = self.open(reading, self.transfers.take(None)?).await?;
+        let download = self.open(reading, self.transfers.take(None)).await?;
         let size = download.file.size;
         Ok(download.read(0..size).try_collect::<Vec<_>>().await?.concat())
     }
 
-    /// Finds a file, after a read barrier, and reads its first part.
+    /// Finds a file, after a read barrier, and reads its first bytes.
     pub(super) async fn open(&self, reading: Reading, slot: Slot) -> Result<Download, ErrorBody> {
         let now_ms = self.cluster.unix_ms();
         let found = self.reads.view(move |view| {
@@ -152,24 +148,13 @@ impl Service {
         let (upload, parts) = found.await?.ok_or_else(no_file)?;
         let (id, cluster) = (upload.file.id, self.cluster.clone());
         let beginning = match parts.first() {
-            Some(part) => cluster.read_part(id, 0, *part).await.map_err(|why| file_error(&why))?,
+            Some(part) => cluster
+                .read_file_start(id, *part, BEGINNING_BYTES)
+                .await
+                .map_err(|why| file_error(&why))?,
             None => Bytes::new(),
         };
         let (file, part_bytes) = (attachment_out(&upload.file), upload.part_bytes.into());
         Ok(Download { file, beginning, cluster, id, part_bytes, parts, slot })
-    }
-
-    /// The bytes of a part that a backup names, also if its file was deleted since.
-    pub async fn backup_part(
-        &self,
-        _: &Admin,
-        name: &str,
-        checksum: &str,
-    ) -> Result<Bytes, ErrorBody> {
-        let name = PartName::parse(name).ok_or_else(no_file)?;
-        let checksum = u128::from_str_radix(checksum, 16)
-            .map_err(|_| bad_request("`checksum` is not hexadecimal"))?;
-        let part = Part { attempt: name.attempt, len: name.len, checksum };
-        self.cluster.part_for_backup(name, part).await.map_err(|_| no_file())
     }
 }

@@ -1,14 +1,15 @@
 //! Files: who may upload and read them, within which limits. The bytes are the [cluster](roost_cluster::FileWriter)'s.
 //!
 //! [`upload`] takes them in, [`download`] gives them out, [`urls`] signs addresses that need no token, and [`slots`] bounds
-//! the transfers that run at once.
+//! the transfers that run at once. [`manage`] lists and removes files.
 
 mod download;
+mod manage;
 mod slots;
 mod upload;
 mod urls;
 
-use roost_cluster::FileError;
+use roost_cluster::{FileError, SubmitError};
 use roost_config::auth::Rights;
 use roost_protocol::{CompactString, ErrorBody, ErrorCode, current as protocol};
 use roost_storage::model::{Attachment, FileId, FileRef, Files, Holder, UserId};
@@ -44,6 +45,10 @@ fn acting(by: &Authenticated, named: Option<&str>) -> Result<Option<UserId>, Err
 
 pub(crate) fn file_error(why: &FileError) -> ErrorBody {
     match why {
+        FileError::Submit(why @ SubmitError::NoRoom(node)) => {
+            let message = format!("node {node} has too little disk space for this file");
+            ErrorBody { message, ..submit_error(why) }
+        }
         FileError::Submit(why) => submit_error(why),
         FileError::TooLong => bad_request("the body is longer than the declared length"),
         _ => error(ErrorCode::NotAvailable, why.to_string()),

@@ -1,57 +1,120 @@
-//! How many uploads and downloads run at once, at a node and for a user.
+//! Whose turn it is to upload or to read a part. Nobody is refused, and nobody waits for a slow reader.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
-use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::UserId;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::errors::error;
-use crate::limits::{MAX_TRANSFERS, MAX_TRANSFERS_PER_USER};
+use crate::limits::{MAX_TRANSFERS, MAX_TRANSFERS_PER_USER, SMALL_TRANSFER_BYTES};
 
-/// When to try again, for whoever got no slot.
-const RETRY_AFTER_MS: u64 = 1_000;
+/// Parts that a node reads for downloads at a time.
+const READS: usize = 32;
+/// Whole parts that wait in memory for their readers.
+const BUFFERED_PARTS: usize = 64;
 
-/// The transfers that run, by user. Backends count as no user. Clones share them.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Slots(Arc<Mutex<HashMap<Option<UserId>, usize>>>);
+/// The queues of a node or of a user.
+#[derive(Debug)]
+struct Turns {
+    uploads: Semaphore,
+    reads: Semaphore,
+}
 
-/// One transfer's place, until it is dropped.
+impl Turns {
+    fn new(uploads: usize, reads: usize) -> Self {
+        Self { uploads: Semaphore::new(uploads), reads: Semaphore::new(reads) }
+    }
+}
+
+/// How many transfers a user has, and their queues.
+type Transfers = (usize, Arc<Turns>);
+
+#[derive(Debug)]
+struct Shared {
+    node: Turns,
+    /// Backends count as no user.
+    users: Mutex<HashMap<Option<UserId>, Transfers>>,
+    buffers: Arc<Semaphore>,
+}
+
+/// The transfers that run or wait. Clones share them.
+#[derive(Debug, Clone)]
+pub(crate) struct Slots(Arc<Shared>);
+
+/// One transfer, until it is dropped.
 #[derive(Debug)]
 pub(super) struct Slot {
-    slots: Slots,
+    shared: Arc<Shared>,
     user: Option<UserId>,
+    own: Arc<Turns>,
+}
+
+impl Default for Slots {
+    fn default() -> Self {
+        let (node, buffers) = (Turns::new(MAX_TRANSFERS, READS), Semaphore::new(BUFFERED_PARTS));
+        Self(Arc::new(Shared { node, users: Mutex::default(), buffers: buffers.into() }))
+    }
 }
 
 impl Slots {
-    /// How many are taken.
+    /// How many there are.
     pub(crate) fn taken(&self) -> usize {
-        self.0.lock().values().sum()
+        self.0.users.lock().values().map(|(count, _)| count).sum()
     }
 
-    pub(super) fn take(&self, user: Option<&UserId>) -> Result<Slot, ErrorBody> {
-        let (mut taken, user) = (self.0.lock(), user.cloned());
-        let refusal = if user.is_some() && taken.get(&user) >= Some(&MAX_TRANSFERS_PER_USER) {
-            let why =
-                format!("a user has at most {MAX_TRANSFERS_PER_USER} transfers at a node at once");
-            error(ErrorCode::RateLimited, why)
-        } else if taken.values().sum::<usize>() >= MAX_TRANSFERS {
-            error(ErrorCode::Overloaded, format!("this node has {MAX_TRANSFERS} transfers running"))
-        } else {
-            *taken.entry(user.clone()).or_default() += 1;
-            return Ok(Slot { slots: self.clone(), user });
+    pub(super) fn take(&self, user: Option<&UserId>) -> Slot {
+        let turns = || match user {
+            Some(_) => Turns::new(MAX_TRANSFERS_PER_USER, MAX_TRANSFERS_PER_USER),
+            None => Turns::new(MAX_TRANSFERS / 2, READS / 2),
         };
-        Err(refusal.after_ms(RETRY_AFTER_MS))
+        let mut users = self.0.users.lock();
+        let (count, own) = users.entry(user.cloned()).or_insert_with(|| (0, turns().into()));
+        *count += 1;
+        Slot { shared: self.0.clone(), user: user.cloned(), own: own.clone() }
+    }
+}
+
+impl Slot {
+    /// Waits until an upload of this length may run. It has its turn until the result is dropped.
+    pub(super) async fn upload_turn(&self, length: Option<u64>) -> impl Send {
+        let own = self.own.uploads.acquire().await;
+        let is_small = length.is_some_and(|length| length <= SMALL_TRANSFER_BYTES as u64);
+        (own, if is_small { None } else { Some(self.shared.node.uploads.acquire().await) })
+    }
+
+    /// The same for reading one part.
+    pub(super) async fn read_turn(&self) -> impl Send {
+        (self.own.reads.acquire().await, self.shared.node.reads.acquire().await)
+    }
+
+    /// What may wait for a reader: all of these bytes while the node has buffers, and otherwise a copy of the first ones.
+    pub(super) fn buffered(&self, bytes: Bytes) -> Bytes {
+        struct Counted {
+            bytes: Bytes,
+            _buffer: OwnedSemaphorePermit,
+        }
+
+        impl AsRef<[u8]> for Counted {
+            fn as_ref(&self) -> &[u8] {
+                &self.bytes
+            }
+        }
+
+        match self.shared.buffers.clone().try_acquire_owned() {
+            Ok(buffer) => Bytes::from_owner(Counted { bytes, _buffer: buffer }),
+            Err(_) => Bytes::copy_from_slice(&bytes[..bytes.len().min(SMALL_TRANSFER_BYTES)]),
+        }
     }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        let mut taken = self.slots.0.lock();
-        match taken.get_mut(&self.user) {
-            Some(count @ 2..) => *count -= 1,
-            _ => drop(taken.remove(&self.user)),
+        let mut users = self.shared.users.lock();
+        match users.get_mut(&self.user) {
+            Some((count @ 2.., _)) => *count -= 1,
+            _ => drop(users.remove(&self.user)),
         }
     }
 }

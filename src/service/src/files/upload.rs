@@ -1,23 +1,26 @@
 //! Uploads: in one request, or in several that may go to different nodes.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::stream::{BoxStream, StreamExt as _};
 use parking_lot::Mutex;
 use roost_api::files::NewFile;
-use roost_cluster::{FileError, FileWriter, SubmitError, host};
+use roost_cluster::{FileError, FileWriter, SubmitError};
 use roost_config::auth::Rights;
 use roost_protocol::{ErrorBody, ErrorCode, current as protocol};
 use roost_storage::command::{Command, Rejection, Reply};
+use roost_storage::files::{FileCommand, MAX_UPLOAD_METADATA_BYTES};
 use roost_storage::limits::{MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES, MAX_PART_BYTES};
 use roost_storage::model::{Attachment, FileId, FileRecord, Keeping, Upload, UserId};
-use tokio::time::{Instant, timeout_at};
+use roost_storage::version;
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::slots::Slot;
 use super::{acting, attachment_out, file_error, file_id, no_file};
 use crate::convert::client_id;
-use crate::errors::{bad_request, error, field, submit_error, unexpected_reply};
+use crate::errors::{bad_request, error, field, unexpected_reply};
 use crate::limits::{MIN_TRANSFER_BYTES, TRANSFER_PATIENCE, check_text};
 use crate::policies::rates::Allowance;
 use crate::settings::active;
@@ -39,6 +42,8 @@ pub struct UploadState {
     pub offset: u64,
     /// When it is deleted unless it was sent, in milliseconds since the Unix epoch.
     pub expires_at_ms: Option<u64>,
+    /// What its client asked to keep with it, where that is read.
+    pub metadata: String,
 }
 
 /// Why bytes were not added to an upload.
@@ -69,18 +74,11 @@ impl From<&FileRecord> for UploadState {
     fn from(record: &FileRecord) -> Self {
         let expires_at_ms =
             if let Keeping::Unsent(at_ms) = record.keeping { Some(at_ms) } else { None };
-        Self { file: attachment_out(&record.upload.file), offset: record.received, expires_at_ms }
-    }
-}
-
-/// Cancels a plain upload that does not come to its end, also if its request is dropped.
-struct Unfinished(Option<(Arc<Service>, Command)>);
-
-impl Drop for Unfinished {
-    fn drop(&mut self) {
-        if let Some((service, cancel)) = self.0.take() {
-            // If this fails too, the upload ends when it has stalled for an hour.
-            host::spawn(async move { drop(service.commit(cancel).await) });
+        Self {
+            file: attachment_out(&record.upload.file),
+            offset: record.received,
+            expires_at_ms,
+            metadata: String::new(),
         }
     }
 }
@@ -93,9 +91,10 @@ impl Service {
         wanted: NewFile,
         body: Body<'_>,
     ) -> Result<protocol::Attachment, ErrorBody> {
-        let _slot = self.slot_of(by)?;
         let owner = owner_of(by, &wanted)?;
         let upload = self.validate(wanted, false)?;
+        let slot = self.slot_of(by);
+        let _turn = slot.upload_turn(Some(upload.file.size)).await;
         Ok(attachment_out(&self.upload_whole(Some(by), owner, upload, body).await?))
     }
 
@@ -121,36 +120,47 @@ impl Service {
         upload: Upload,
         body: Body<'_>,
     ) -> Result<Attachment, ErrorBody> {
-        let drawn = upload.file.id;
-        let record = self.begin(by, &owner, upload).await?;
+        let (record, attempt) = self.begin(by, &owner, upload, "").await?;
         let Attachment { id, size, .. } = record.upload.file;
-        // An earlier request under the same client ID may still be running.
-        let cancel = (id == drawn).then(|| (Arc::clone(self), Command::CancelFile { owner, id }));
-        let mut unfinished = Unfinished(cancel);
         let stored = async {
-            let mut writer = self.cluster.write_file(&record).await?;
-            let (count, ended) = pour(body, record.received, &mut writer).await?;
-            ended?;
-            if count != size {
-                let why = format!("the body has {count} bytes, but the declared length is {size}");
-                return Err(bad_request(why).into());
-            }
-            Ok::<_, UploadError>(writer.finish().await?)
+            let mut writer = self.cluster.write_file_as(&record, attempt).await?;
+            let renewals = writer.renewals();
+            let written = async {
+                let (count, ended) = pour(body, record.received, &mut writer).await?;
+                ended?;
+                if count != size {
+                    let why =
+                        format!("the body has {count} bytes, but the declared length is {size}");
+                    return Err(bad_request(why).into());
+                }
+                Ok::<_, UploadError>(writer.finish().await?)
+            };
+            while_renewed(renewals, written).await
         };
         match stored.await {
-            Ok(_) => {
-                unfinished.0 = None;
-                Ok(record.upload.file)
-            }
-            Err(UploadError::Offset) => {
-                unfinished.0 = None;
-                Err(error(
-                    ErrorCode::NotAvailable,
-                    "another request is uploading under this `client_id`",
-                ))
-            }
+            Ok(_) => Ok(record.upload.file),
+            Err(UploadError::Offset) => self.completed_by_another(id).await,
             Err(UploadError::Other(why)) => Err(why),
         }
+    }
+
+    /// Waits a while for the attempt that has overtaken this one.
+    async fn completed_by_another(&self, id: FileId) -> Result<Attachment, ErrorBody> {
+        const LOOK_EVERY: Duration = Duration::from_millis(100);
+        let deadline = self.deadline();
+        while Instant::now() < deadline {
+            match self
+                .reads
+                .view(move |view| view.file(id))
+                .await?
+                .filter(|it| it.keeping != Keeping::Over)
+            {
+                Some(record) if record.is_complete() => return Ok(record.upload.file),
+                Some(_) => sleep(LOOK_EVERY).await,
+                None => break,
+            }
+        }
+        Err(error(ErrorCode::NotAvailable, "another request is uploading under this `client_id`"))
     }
 
     /// Begins an upload that can be resumed.
@@ -158,9 +168,10 @@ impl Service {
         &self,
         by: &Authenticated,
         wanted: NewFile,
+        metadata: &str,
     ) -> Result<UploadState, ErrorBody> {
         let owner = owner_of(by, &wanted)?;
-        Ok((&self.begin(Some(by), &owner, self.validate(wanted, true)?).await?).into())
+        Ok((&self.begin(Some(by), &owner, self.validate(wanted, true)?, metadata).await?.0).into())
     }
 
     /// How far an upload is, at whichever nodes it was received.
@@ -169,7 +180,10 @@ impl Service {
         by: &Authenticated,
         id: &str,
     ) -> Result<UploadState, ErrorBody> {
-        Ok((&self.own_upload(by, id).await?).into())
+        let record = self.own_upload(by, id).await?;
+        let id = record.upload.file.id;
+        let details = self.reads.view(move |view| view.file_details(id)).await?;
+        Ok(UploadState { metadata: details.metadata.into(), ..(&record).into() })
     }
 
     /// Adds bytes to an upload. If they end early, those that came are kept.
@@ -180,7 +194,8 @@ impl Service {
         (offset, length): (u64, Option<u64>),
         body: Body<'_>,
     ) -> Result<UploadState, UploadError> {
-        let _slot = self.slot_of(by)?;
+        let slot = self.slot_of(by);
+        let _turn = slot.upload_turn(length).await;
         let record = self.own_upload(by, id).await?;
         if offset != record.received {
             return Err(UploadError::Offset);
@@ -189,9 +204,13 @@ impl Service {
             return Err(FileError::TooLong.into());
         }
         let mut writer = self.cluster.write_file(&record).await?;
-        let (_, ended) = pour(body, 0, &mut writer).await?;
-        let offset = writer.finish().await?;
-        ended?;
+        let renewals = writer.renewals();
+        let written = async {
+            let (_, ended) = pour(body, 0, &mut writer).await?;
+            let offset = writer.finish().await?;
+            Ok(ended.map(|()| offset)?)
+        };
+        let offset = while_renewed(renewals, written).await?;
         let id = record.upload.file.id;
         let now = self.reads.view(move |view| view.file(id)).await?.ok_or_else(no_file)?;
         Ok(UploadState { offset, ..(&now).into() })
@@ -204,12 +223,16 @@ impl Service {
         self.commit(Command::CancelFile { owner, id }).await.map(drop)
     }
 
-    fn slot_of(&self, by: &Authenticated) -> Result<Slot, ErrorBody> {
+    fn slot_of(&self, by: &Authenticated) -> Slot {
         self.transfers.take((by.rights < Rights::Backend).then_some(&by.user))
     }
 
     /// A file's record as of now, for its owner or a backend.
-    async fn own_upload(&self, by: &Authenticated, id: &str) -> Result<FileRecord, ErrorBody> {
+    pub(super) async fn own_upload(
+        &self,
+        by: &Authenticated,
+        id: &str,
+    ) -> Result<FileRecord, ErrorBody> {
         let id: FileId = id.parse().map_err(|_| no_file())?;
         self.refreshed(false).await?;
         self.check_still_valid(by)?;
@@ -261,28 +284,38 @@ impl Service {
         Ok(Upload { file, part_bytes: MAX_PART_BYTES, is_resumable, client_id })
     }
 
-    /// Commits an upload's record, or finds the one under its client ID.
+    /// Commits an upload's record, or finds the one under its client ID. A plain upload gets its attempt with it.
     async fn begin(
         &self,
         by: Option<&Authenticated>,
         owner: &UserId,
         upload: Upload,
-    ) -> Result<FileRecord, ErrorBody> {
-        let (size, deadline) = (upload.file.size, self.deadline());
-        let (upload, quota) = (Box::new(upload), self.options.file_quota_bytes);
-        let command = Command::BeginFile { owner: owner.clone(), upload, quota };
+        metadata: &str,
+    ) -> Result<(FileRecord, Option<u64>), ErrorBody> {
+        let deadline = self.deadline();
         if let Some(by) = by.filter(|by| by.rights < Rights::Backend) {
             let rates = policies::rates::of(&active::fresh(self, deadline).await?.policies);
             self.check_still_valid(by)?;
             self.paces.take(rates, owner, &Mutex::default(), Allowance::Changes, Instant::now())?;
         }
-        self.cluster.check_space(size).await.map_err(|why| match why {
-            SubmitError::NoRoom(node) => {
-                let message = format!("node {node} has too little disk space for this file");
-                ErrorBody { message, ..submit_error(&why) }
+        if let Err(why) = self.cluster.check_space(upload.file.size).await {
+            // An upload that is resumed has some of its bytes on the disks already.
+            self.refreshed(false).await?;
+            let (owner, upload) = (owner.clone(), upload.clone());
+            if !self.reads.view(move |view| view.has_upload(&owner, &upload)).await? {
+                return Err(file_error(&why.into()));
             }
-            why => submit_error(&why),
-        })?;
+        }
+        let has_attempts = self.cluster.store().rules() >= version::FILE_LIFECYCLE;
+        let attempt = (has_attempts && !upload.is_resumable).then(|| self.cluster.new_attempt());
+        let (owner, upload, quota) =
+            (owner.clone(), Box::new(upload), self.options.file_quota_bytes);
+        let metadata =
+            if metadata.len() <= MAX_UPLOAD_METADATA_BYTES { metadata } else { "" }.into();
+        let command = match has_attempts {
+            true => Command::File(FileCommand::Begin { owner, upload, quota, attempt, metadata }),
+            false => Command::BeginFile { owner, upload, quota },
+        };
         // Whether or not it was committed, asking again is safe: an upload that nobody continues expires.
         let committed = self.commit(command).await.map_err(|why| match why.code {
             ErrorCode::DeadlineExceeded => file_error(&FileError::NoMajority),
@@ -290,7 +323,19 @@ impl Service {
         })?;
         let Reply::File { id, .. } = committed.reply else { return Err(unexpected_reply()) };
         self.reads.wait(committed.index, deadline).await?;
-        self.reads.view(move |view| view.file(id)).await?.ok_or_else(no_file)
+        Ok((self.reads.view(move |view| view.file(id)).await?.ok_or_else(no_file)?, attempt))
+    }
+}
+
+/// Runs an attempt until it ends, or the state no longer admits it.
+async fn while_renewed(
+    renewals: impl Future<Output = FileError>,
+    written: impl Future<Output = Result<u64, UploadError>>,
+) -> Result<u64, UploadError> {
+    tokio::select! {
+        biased;
+        written = written => written,
+        why = renewals => Err(why.into()),
     }
 }
 

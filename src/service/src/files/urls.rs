@@ -65,14 +65,18 @@ impl Service {
             found.collect::<Result<Vec<_>, _>>()
         });
         let (readable, key) = (readable.await?, self.url_key().await?);
-        let token =
-            (by.user.clone(), by.device.clone(), by.issued_at_ms, by.rights == Rights::User);
+        let token = (
+            by.user.clone(),
+            by.device.clone(),
+            self.earliest_issue(by),
+            by.rights == Rights::User,
+        );
         let sign = |reading: Reading| {
             let id = reading.id;
             let mut grant = codec::encode(&Grant {
                 reading,
                 token: token.clone(),
-                until_ms: now_ms + FILE_URL_MS,
+                until_ms: now_ms.next_multiple_of(FILE_URL_MS) + FILE_URL_MS,
             });
             grant.extend(mac(&key, &grant).finalize().into_bytes());
             format!("/v1/files/{id}/signed?grant={}", URL_SAFE_NO_PAD.encode(grant))
@@ -81,6 +85,17 @@ impl Service {
         urls.urls = readable.into_iter().map(|reading| reading.map(sign)).collect();
         urls.valid_ms = FILE_URL_MS;
         Ok(urls)
+    }
+
+    /// A time of issue that later tokens of this device share, so that they get the same URLs. It is not later than the token's
+    /// own, so whatever revokes the token revokes the URLs.
+    fn earliest_issue(&self, token: &Identity) -> Option<u64> {
+        let at_ms = token.issued_at_ms?;
+        let is_valid = |at_ms: &u64| {
+            self.check_still_valid(&Identity { issued_at_ms: Some(*at_ms), ..token.clone() })
+                .is_ok()
+        };
+        [at_ms.min(1), at_ms - at_ms % FILE_URL_MS].into_iter().find(is_valid).or(Some(at_ms))
     }
 
     async fn url_key(&self) -> Result<Key, ErrorBody> {
@@ -113,7 +128,7 @@ impl Service {
         let rights = if is_users { Rights::User } else { Rights::Backend };
         let token = Identity { user, device, rights, expires_at_ms: until_ms, issued_at_ms };
         self.check_still_valid(&token).map_err(|why| forbidden(&why.message))?;
-        let slot = self.transfers.take(reading.reader.as_ref())?;
+        let slot = self.transfers.take(reading.reader.as_ref());
         self.open(reading, slot).await
     }
 }

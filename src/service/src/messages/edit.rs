@@ -125,12 +125,15 @@ impl Service {
         let found = self.reads.view(move |view| {
             let range = HistoryRange::Before(seq.saturating_add(1));
             let page = view.history(&conversation, None, range, 1, shown_ms(view, clock_ms))?;
-            let Some(message) = page.messages.into_iter().find(|message| message.seq == seq) else {
+            let sender = page.messages.into_iter().find(|it| it.seq == seq).map(|it| it.sender);
+            if sender.is_none() && !view.has_delivered_files(&conversation, seq)? {
                 return Ok(None);
-            };
+            }
             // The store knows changes by members alone: the sender, or the conversation's owner.
-            if view.role_of(&message.sender, &conversation)?.is_some() {
-                return Ok(Some(Some(message.sender)));
+            if let Some(sender) = sender
+                && view.role_of(&sender, &conversation)?.is_some()
+            {
+                return Ok(Some(Some(sender)));
             }
             // One that users joined by themselves may have none.
             let any = view.members_after(&conversation, None, 1)?.pop().map(|(user, _)| user);

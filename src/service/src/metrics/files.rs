@@ -12,6 +12,7 @@ pub(super) struct FileMetrics {
     pending: Gauge,
     unavailable: Gauge,
     transfers: Gauge,
+    free_inodes: Gauge,
     fetched: Counter,
     corrupt: Counter,
     failed: Counter,
@@ -40,6 +41,11 @@ impl FileMetrics {
             self.transfers.clone(),
         );
         registry.register(
+            "files_free_inodes",
+            "Inodes that parts of files may still take; -1 without a limit",
+            self.free_inodes.clone(),
+        );
+        registry.register(
             "file_parts_fetched",
             "Parts of files that this node fetched from its peers",
             self.fetched.clone(),
@@ -63,6 +69,8 @@ impl FileMetrics {
             (&self.unavailable, status.unavailable),
             (&self.transfers, transfers as u64),
         ];
+        self.free_inodes
+            .set(status.free_inodes.and_then(|free| free.try_into().ok()).unwrap_or(-1));
         for (gauge, value) in gauges {
             gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
         }

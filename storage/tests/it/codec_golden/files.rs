@@ -1,5 +1,7 @@
 //! The vectors of files.
 
+use roost_storage::command::{Actor, Command};
+use roost_storage::files::{FileCommand, FileDetails};
 use roost_storage::model::{
     Attachment, Extras, FileId, FileRecord, FileRef, FileUsage, Files, Holder, Keeping, Part, Tone,
     Upload,
@@ -23,6 +25,10 @@ pub(super) fn upload() -> Upload {
         thumbnail: Some(FileId([7; 16])),
     };
     Upload { file, part_bytes: 1 << 20, is_resumable: true, client_id: Some(client_id()) }
+}
+
+pub(super) fn add_parts() -> Command {
+    Command::AddParts { id: ID, offset: 70_000, first: 0, parts: vec![PART] }
 }
 
 pub(super) fn files(vectors: &mut Vectors) {
@@ -52,4 +58,30 @@ pub(super) fn files(vectors: &mut Vectors) {
     vectors.add("PartName", &PartName::new(ID, 2, &PART));
     vectors.add("PartName as a path", &PartName::new(ID, 2, &PART).path());
     vectors.add("FileUsage", &FileUsage { files: 2, bytes: 70_000 });
+    let (id, attempt, upload) = (ID, 300, Box::new(upload()));
+    for (name, command) in [
+        (
+            "Begin",
+            FileCommand::Begin {
+                owner: user("bob"),
+                upload,
+                quota: 9,
+                attempt: Some(attempt),
+                metadata: "a".into(),
+            },
+        ),
+        ("Admit", FileCommand::Admit { id, attempt }),
+        ("Renew", FileCommand::Renew { id, attempt }),
+        ("Abandon", FileCommand::Abandon { id, attempt }),
+        ("Remove", FileCommand::Remove { actor: Actor::Admin, id }),
+        ("SetQuota", FileCommand::SetQuota { user: user("bob"), quota: Some(9) }),
+        ("EvictUnsent", FileCommand::EvictUnsent { files: vec![id] }),
+        ("Hold", FileCommand::Hold { id: 7, entries: 2..=300, ttl_ms: 9 }),
+        ("ReleaseKept", FileCommand::ReleaseKept { files: vec![id] }),
+    ] {
+        vectors.add(&format!("FileCommand::{name}"), &command);
+    }
+    let mut details = FileDetails::default();
+    (details.attempts, details.completed, details.metadata) = (Some(vec![attempt]), 7, "a".into());
+    vectors.add("FileDetails", &details);
 }

@@ -1,7 +1,10 @@
 //! Compares the store's files with the model's: their records, their parts, and who may read them.
 
-use roost_storage::model::{FileRecord, FileUsage, Keeping, UserId};
-use roost_storage::store::Store;
+use std::collections::BTreeMap;
+
+use roost_storage::Fault;
+use roost_storage::model::{FileRecord, FileUsage, Holder, Keeping, UserId};
+use roost_storage::store::{Store, View};
 
 use super::compare::same;
 use crate::model::Model;
@@ -14,6 +17,7 @@ pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) 
         same(&format!("parts: of {id}"), &store.view(|view| view.parts(id)).unwrap(), parts);
     }
     let places = model.file_places();
+    store.view(|view| lifecycle(view, model, users, now_ms)).unwrap();
     for reader in users.iter().copied().map(Some).chain([None]) {
         let own = due.iter().filter(|record| reader.is_none() || record.owner.as_ref() == reader);
         let usage = FileUsage {
@@ -46,4 +50,70 @@ pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) 
             assert_eq!(may_read(id, None), due, "readable: {id} by {reader:?} without a holder");
         }
     }
+}
+
+/// Attempts, quotas, holds, and the lists of users and conversations.
+fn lifecycle(view: &View<'_>, model: &Model, users: &[&UserId], now_ms: u64) -> Result<(), Fault> {
+    let known = &model.lifecycle;
+    for id in model.files().map(|(record, _)| record.upload.file.id) {
+        let details = view.file_details(id)?;
+        assert_eq!(details.attempts.as_ref(), known.attempts.get(&id), "attempts: of {id}");
+        assert_eq!(
+            details.completed,
+            known.completed.get(&id).copied().unwrap_or(0),
+            "completed: {id}"
+        );
+        assert_eq!(
+            details.metadata,
+            known.metadata.get(&id).map_or("", |it| it),
+            "metadata: of {id}"
+        );
+    }
+    let holds: Vec<_> =
+        view.backup_holds()?.into_iter().map(|(id, it)| (id, it.entries, it.until_ms)).collect();
+    assert_eq!(
+        holds,
+        Vec::from_iter(known.holds.iter().map(|(id, it)| (*id, it.entries.clone(), it.until_ms))),
+        "holds"
+    );
+    assert_eq!(
+        view.kept_files(None, usize::MAX)?,
+        Vec::from_iter(known.kept.keys().copied()),
+        "kept files"
+    );
+    for (id, kept) in &known.kept {
+        assert_eq!(view.parts(*id)?, kept.parts, "kept parts: of {id}");
+    }
+    for user in users {
+        assert_eq!(view.file_quota(user)?.as_ref(), known.quotas.get(user), "quota: of {user}");
+        let own = model.files().filter(|(it, _)| it.owner.as_ref() == Some(user));
+        assert_eq!(
+            view.files_of_user(user, None, usize::MAX)?,
+            Vec::from_iter(own.map(|(it, _)| it.upload.file.id)),
+            "files: of {user}"
+        );
+    }
+    let mut lists = BTreeMap::<_, Vec<_>>::new();
+    for (holder, file) in model.file_places() {
+        let (id, seq) = match &holder {
+            Holder::Message(id, seq) => (id, *seq),
+            Holder::Conversation(id) => (id, 0),
+            Holder::Profile(_) => continue,
+        };
+        lists
+            .entry(id.clone())
+            .or_default()
+            .extend(model.sees(None, &holder, file, now_ms).then_some((seq, file)));
+    }
+    for (id, mut due) in lists {
+        due.sort_by_key(|(seq, _)| *seq);
+        let (mut found, mut next) = (Vec::new(), Some(0));
+        while let Some(after) = next {
+            let page = view.files_in(&id, after, 2, now_ms)?;
+            found.extend(page.files.iter().map(|(seq, record)| (*seq, record.upload.file.id)));
+            next = page.next;
+        }
+        assert_eq!(found, due, "files: in {id}");
+    }
+    Ok(())
 }

@@ -190,6 +190,7 @@ impl Rig {
         let in_memory = self.shadow.apply_at(at_ms, commands.to_vec());
         same("outcomes without checkpoints", &applied.outcomes, &in_memory.outcomes);
         same("effects without checkpoints", &applied.effects, &in_memory.effects);
+        model.lifecycle.entry = self.shadow.store.applied_state().applied.unwrap().index;
         let due = model.apply(Batch { at_ms, commands: commands.to_vec() });
         assert_eq!(applied.outcomes.len(), due.len());
         for ((command, found), due) in commands.iter().zip(&applied.outcomes).zip(due) {

@@ -46,6 +46,7 @@ impl Model {
     pub(super) fn restored(&mut self, skip: u64) -> Outcome {
         self.batches.done()?;
         self.batches.newest.clear();
+        self.lifecycle.holds.clear();
         self.assigned += skip.min(MAX_SKIPPED_IDS);
         self.reports.made += skip.min(MAX_SKIPPED_IDS);
         self.evict(self.eviction().version, EvictStep::Recovered)

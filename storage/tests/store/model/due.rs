@@ -30,7 +30,7 @@ impl Model {
         if self.due.is_known { Ok(()) } else { Err(not_yet()) }
     }
 
-    fn oldest(&self) -> Oldest {
+    pub(super) fn oldest(&self) -> Oldest {
         self.notes().get(&About::Oldest).map(|note| Oldest::read(note)).unwrap_or_default()
     }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use roost_storage::command::{Outcome, Rejection, Reply};
+use roost_storage::files::UPLOAD_LEASE_MS;
 use roost_storage::limits::{
     DELIVERED_FILE_MS, DROPPED_PARTS, ERASED_RELATIONS, EXPIRED_KEPT_MS, FILE_OVERHEAD_BYTES,
     FILES_PER_STEP, MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE,
@@ -20,9 +21,9 @@ use super::{Model, bad, forbidden, not_yet, shown, too_large};
 
 /// The files of a message that all devices have.
 #[derive(Debug)]
-struct Delivered {
+pub(super) struct Delivered {
     files: Vec<FileId>,
-    sender: Option<UserId>,
+    pub(super) sender: Option<UserId>,
     until_ms: u64,
 }
 
@@ -30,10 +31,10 @@ struct Delivered {
 pub(super) struct Uploads {
     /// Whether the ninth rules are in force.
     pub(super) is_known: bool,
-    all: BTreeMap<FileId, (FileRecord, Vec<Part>)>,
+    pub(super) all: BTreeMap<FileId, (FileRecord, Vec<Part>)>,
     /// The messages whose content with files is still stored, by their places.
     pub(super) messages: BTreeSet<(ConversationId, usize)>,
-    delivered: BTreeMap<(ConversationId, usize), Delivered>,
+    pub(super) delivered: BTreeMap<(ConversationId, usize), Delivered>,
     pub(super) profiles: BTreeMap<UserId, FileId>,
     pub(super) pictures: BTreeMap<ConversationId, FileId>,
 }
@@ -43,13 +44,13 @@ impl Uploads {
         if self.is_known { Ok(()) } else { Err(not_yet()) }
     }
 
-    fn live(&self, id: FileId) -> Result<&FileRecord, Rejection> {
+    pub(super) fn live(&self, id: FileId) -> Result<&FileRecord, Rejection> {
         let record = self.all.get(&id).map(|(record, _)| record);
         record.filter(|record| record.keeping != Keeping::Over).ok_or_else(no_file)
     }
 }
 
-fn no_file() -> Rejection {
+pub(super) fn no_file() -> Rejection {
     Rejection::NotFound("file".to_owned())
 }
 
@@ -105,6 +106,7 @@ impl Model {
             user.is_none_or(|user| self.conversations.contains_key(id) && self.is_member(user, id))
         };
         match holder {
+            _ if self.lifecycle.removed.contains(&file) => false,
             Holder::Profile(of) => self.uploads.profiles.get(of) == Some(&file),
             Holder::Conversation(id) => is_in(id) && self.uploads.pictures.get(id) == Some(&file),
             Holder::Message(id, seq) => {
@@ -168,6 +170,7 @@ impl Model {
         held.extend(uploads.delivered.values().flat_map(|it| &it.files));
         held.extend(uploads.profiles.values().chain(uploads.pictures.values()));
         held.extend(uploads.all.values().filter_map(|(record, _)| record.upload.file.thumbnail));
+        self.lifecycle.removed.retain(|id| held.contains(id));
         for (id, (record, _)) in &mut uploads.all {
             record.keeping = match (held.iter().filter(|one| *one == id).count(), record.keeping) {
                 (0, Keeping::Held(_)) => Keeping::Over,
@@ -177,8 +180,11 @@ impl Model {
         }
     }
 
-    fn unsent(&self, upload: &Upload, received: u64) -> Keeping {
+    pub(super) fn unsent(&self, upload: &Upload, received: u64) -> Keeping {
         let may_wait = upload.is_resumable || received == upload.file.size;
+        if !may_wait && self.lifecycle.attempts.contains_key(&upload.file.id) {
+            return Keeping::Unsent(self.now_ms + UPLOAD_LEASE_MS);
+        }
         Keeping::Unsent(self.now_ms + if may_wait { UNSENT_FILE_MS } else { STALLED_UPLOAD_MS })
     }
 
@@ -196,6 +202,10 @@ impl Model {
             return Err(too_large());
         }
         self.check_there([&owner])?;
+        if self.lifecycle.removed.contains(&file.id) || self.lifecycle.kept.contains_key(&file.id) {
+            return Err(no_file());
+        }
+        let quota = self.lifecycle.quotas.get(&owner).copied().unwrap_or(quota);
         let own =
             self.files().map(|(record, _)| record).filter(|it| it.owner.as_ref() == Some(&owner));
         let own: Vec<&FileRecord> = own.collect();
@@ -264,6 +274,13 @@ impl Model {
                 Err(Rejection::Changed)
             };
         }
+        if new.iter().any(|part| !self.lifecycle.admits(id, part.attempt)) {
+            return Err(Rejection::Changed);
+        }
+        if end == upload.file.size && self.lifecycle.is_known {
+            self.lifecycle.attempts.remove(&id);
+            self.lifecycle.completed.insert(id, self.lifecycle.entry);
+        }
         parts.splice(place.., new.iter().copied());
         (record.received, record.keeping) = (end, keeping);
         Ok(Reply::File { id, received: end })
@@ -293,9 +310,7 @@ impl Model {
                 keeping => keeping == Keeping::Over,
             });
             if is_due && parts < DROPPED_PARTS as usize {
-                parts += self.uploads.all.remove(id).unwrap().1.len();
-                // Its thumbnail may be next.
-                self.settle_files();
+                parts += self.delete_file(*id);
             }
         }
         Ok(Reply::Deleted)
@@ -354,6 +369,7 @@ impl Model {
 
     /// One step of a user's deletion; returns how many delivered messages or files it changed.
     pub(super) fn forget_files(&mut self, user: &UserId, keeps_messages: bool) -> usize {
+        self.lifecycle.quotas.remove(user);
         self.settle_files();
         let sent = self.uploads.delivered.iter().filter(|(_, it)| it.sender.as_ref() == Some(user));
         let mut sent: Vec<_> = sent.map(|(own, _)| own.clone()).collect();
@@ -372,6 +388,7 @@ impl Model {
         let mut count = 0;
         for (record, _) in own.take(ERASED_RELATIONS) {
             (record.owner, record.upload.client_id, count) = (None, None, count + 1);
+            self.lifecycle.metadata.remove(&record.upload.file.id);
             if matches!(record.keeping, Keeping::Unsent(_)) {
                 record.keeping = Keeping::Over;
             }

@@ -175,6 +175,10 @@ impl Model {
         if !by_back_end {
             self.check_visible(&user, id, seq)?;
         }
+        if is_recall && self.recall_delivered((!by_back_end).then_some(&user), id, seq)? {
+            let reply = Reply::Revised { seq: self.tail(&user), at_ms };
+            return self.remember(user, client_id, request, attempt, reply);
+        }
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
         let (role, _) = &conversation.members[&user];

@@ -480,6 +480,7 @@ impl Seen {
             Command::EndDelivered { messages } => {
                 self.size("messages", messages.len(), FILES_PER_STEP);
             }
+            Command::File(command) => self.file_command(command),
             Command::DropFiles { files } => self.size("files", files.len(), FILES_PER_STEP),
             Command::TrimStream { conversation } => self.conversation(conversation),
             Command::RestoreUser { user } | Command::Erase { user } => self.user("user", user),

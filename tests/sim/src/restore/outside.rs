@@ -75,7 +75,7 @@ impl Customer {
             let wanted = from_value(json!({ "user": name, "size": 1 })).expect("a valid upload");
             async move {
                 let (service, by) = edge.backend(&token).await?;
-                Ok(service.create_upload(&by, wanted).await?.file.id)
+                Ok(service.create_upload(&by, wanted, "").await?.file.id)
             }
         })?;
         let file = file.map_err(|why| anyhow!("an upload was refused: {why:?}"))?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::http::header::{CONTENT_LENGTH, CONTENT_RANGE, IF_NONE_MATCH, IF_RANGE, RANGE};
+use axum::http::header::{CONTENT_LENGTH, CONTENT_RANGE, IF_MATCH, IF_NONE_MATCH, IF_RANGE, RANGE};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse as _, Response};
@@ -28,7 +28,7 @@ pub(super) fn routes() -> Vec<Route> {
         let route = route
             .ok(200, "The file")
             .ok(206, "The range that was asked for")
-            .errors(&[403, 404, 416, 429]);
+            .errors(&[403, 404, 412, 416, 429]);
         route.with(|shape: &mut Shape| {
             shape.header("Range", "One range of bytes; with several, the whole file is sent");
             shape.content.push(("application/octet-stream", binary()));
@@ -73,11 +73,19 @@ async fn respond(request: &Parts, download: Download) -> Result<Response, ApiErr
     let (size, tag) = (download.file.size, headers::entity_tag(&download.file));
     let mut head = headers::of(&download.file, &download.beginning);
     let text = |name| request.headers.get(name).and_then(|value| value.to_str().ok());
+    if text(IF_MATCH)
+        .is_some_and(|tags| !tags.split(',').any(|it| ["*", &tag].contains(&it.trim())))
+    {
+        let why = ApiError::new(ErrorCode::BadRequest, "If-Match does not name this file");
+        return Err(why.with_status(StatusCode::PRECONDITION_FAILED));
+    }
     let is_known = |known: &str| known == "*" || known.trim_start_matches("W/") == tag;
     if text(IF_NONE_MATCH).is_some_and(|known| known.split(',').map(str::trim).any(is_known)) {
         return Ok((StatusCode::NOT_MODIFIED, head).into_response());
     }
-    let range = text(RANGE).filter(|_| text(IF_RANGE).is_none_or(|known| known == tag));
+    let range = text(RANGE).filter(|_| {
+        request.method == Method::GET && text(IF_RANGE).is_none_or(|known| known == tag)
+    });
     let value = |text: String| HeaderValue::try_from(text).ok();
     let (status, range) = match range.map_or(Wanted::All, |range| headers::range(range, size)) {
         Wanted::All => (StatusCode::OK, 0..size),

@@ -2,6 +2,7 @@
 
 mod download;
 mod headers;
+mod manage;
 mod plain;
 pub(super) mod tus;
 
@@ -19,7 +20,10 @@ use super::route::{Route, group};
 pub(super) fn routes() -> Vec<Route> {
     group(
         "files",
-        [plain::routes(), tus::routes(), download::routes()].into_iter().flatten().collect(),
+        [plain::routes(), tus::routes(), download::routes(), manage::routes()]
+            .into_iter()
+            .flatten()
+            .collect(),
     )
 }
 
@@ -30,7 +34,7 @@ pub(super) struct Transfer;
 /// Whether a request may take any time, as long as it makes progress.
 pub(super) fn is_upload(method: &Method, path: &str) -> bool {
     let is_upload = path.strip_prefix(UPLOADS_PATH).is_some_and(|rest| rest.starts_with('/'));
-    path == FILES_PATH || is_upload && [Method::PATCH, Method::POST].contains(method)
+    (path == FILES_PATH || is_upload) && [Method::PATCH, Method::POST].contains(method)
 }
 
 /// A header's value, if it is a whole number without a sign.

@@ -172,7 +172,8 @@ async fn create(
         number(&headers, LENGTH)
             .ok_or_else(|| bad("Upload-Length is missing, or is not a number"))?,
     );
-    let upload = context.create_upload(&by, wanted).await?;
+    let given = headers.get(METADATA).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let upload = context.create_upload(&by, wanted, given).await?;
     Ok(progress(StatusCode::CREATED, &upload, &[(LOCATION, UPLOAD_PATH.fill([&upload.file.id]))]))
 }
 
@@ -186,10 +187,11 @@ async fn show(
     let upload = context.upload_state(&by, &id).await?;
     let [name, kind] =
         [&upload.file.name, &upload.file.content_type].map(|text| STANDARD.encode(text));
-    let more = [
-        (LENGTH, upload.file.size.to_string()),
-        (METADATA, format!("filename {name},filetype {kind}")),
-    ];
+    let metadata = match upload.metadata.is_empty() {
+        true => format!("filename {name},filetype {kind}"),
+        false => upload.metadata.clone(),
+    };
+    let more = [(LENGTH, upload.file.size.to_string()), (METADATA, metadata)];
     Ok(progress(
         StatusCode::OK,
         &upload,

@@ -1,5 +1,6 @@
 //! The fields of uploads, and of the files of a message.
 
+use roost_storage::files::{FILES_PER_STEP, FileCommand, MAX_UPLOAD_METADATA_BYTES};
 use roost_storage::limits::{
     MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE, MAX_PART_BYTES, MAX_PARTS,
 };
@@ -8,6 +9,32 @@ use roost_storage::model::{Attachment, FileRef, Files, Holder, Upload};
 use super::Seen;
 
 impl Seen {
+    pub(super) fn file_command(&mut self, command: &FileCommand) {
+        variant!(self, "command", command,
+            FileCommand::Begin { owner, attempt, metadata, .. } => {
+                self.user("owner", owner);
+                self.maybe_number("first attempt", *attempt);
+                self.size("metadata", metadata.len(), MAX_UPLOAD_METADATA_BYTES);
+            },
+            FileCommand::Admit { attempt, .. } => self.number("admitted", *attempt),
+            FileCommand::Renew { attempt, .. } => self.number("renewed", *attempt),
+            FileCommand::Abandon { attempt, .. } => self.number("abandoned", *attempt),
+            FileCommand::Remove { actor, .. } => self.flag("by a user", actor.user().is_some()),
+            FileCommand::SetQuota { user, quota } => {
+                self.user("user", user);
+                self.maybe_number("quota", *quota);
+            },
+            FileCommand::EvictUnsent { files } => self.size("evicted", files.len(), FILES_PER_STEP),
+            FileCommand::Hold { entries, ttl_ms, .. } => {
+                self.number("first entry", *entries.start());
+                self.number("last entry", *entries.end());
+                self.number("ttl_ms", *ttl_ms);
+            },
+            FileCommand::ReleaseKept { files } => self.size("released", files.len(), FILES_PER_STEP),
+            _ => assert_eq!(*command, FileCommand::Index),
+        );
+    }
+
     pub(super) fn upload(&mut self, Upload { file, part_bytes, is_resumable, client_id }: &Upload) {
         let Attachment { id: _, name, content_type, size, dimensions, duration_ms, thumbnail } =
             file;

@@ -1,0 +1,97 @@
+//! When the parts of uploads are stored: a few at a time, in the order in which they come, and spaced out beside messages.
+
+use std::sync::Arc;
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roost_storage::command::Effect;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, sleep_until};
+
+/// Parts that all uploads at a node store at a time.
+const PARTS_AT_ONCE: usize = 8;
+/// What a node's uploads store in a second while messages are sent.
+const BYTES_PER_SECOND: u32 = 32 * 1024 * 1024;
+/// How long that lasts after a message.
+const QUIET: Duration = Duration::from_millis(250);
+
+/// The bytes after which a part is synced meanwhile, and so the most that a sync of the log waits behind.
+const SLICE_BYTES: usize = 64 * 1024;
+
+pub(crate) struct Pace {
+    places: Arc<Semaphore>,
+    disk: Semaphore,
+    last_message: Mutex<Option<Instant>>,
+    /// When the next part may begin.
+    next: Mutex<Option<Instant>>,
+}
+
+impl Default for Pace {
+    fn default() -> Self {
+        Self {
+            places: Arc::new(Semaphore::new(PARTS_AT_ONCE)),
+            disk: Semaphore::new(1),
+            last_message: None.into(),
+            next: None.into(),
+        }
+    }
+}
+
+impl Pace {
+    /// Takes in an applied entry. Called on the apply path.
+    pub(crate) fn applied(&self, effects: &[Effect]) {
+        if effects
+            .iter()
+            .any(|it| matches!(it, Effect::QueueGrew { .. } | Effect::StreamGrew { .. }))
+        {
+            *self.last_message.lock() = Some(Instant::now());
+        }
+    }
+
+    fn has_messages(&self) -> bool {
+        self.last_message.lock().is_some_and(|at| at.elapsed() < QUIET)
+    }
+
+    /// Waits until so many bytes may be written to this node's disk; returns the length of their slices, and their turn.
+    pub(super) async fn disk_turn(&self, len: usize) -> (usize, impl Send) {
+        match len > SLICE_BYTES && self.has_messages() {
+            true => (SLICE_BYTES, self.disk.acquire().await.ok()),
+            false => (usize::MAX, None),
+        }
+    }
+
+    /// Waits until a part of this length may be stored. It has its place until the result is dropped.
+    pub(super) async fn turn(&self, len: u32) -> Option<OwnedSemaphorePermit> {
+        let (place, now) = (self.places.clone().acquire_owned().await.ok(), Instant::now());
+        let begins = {
+            let mut next = self.next.lock();
+            let begins = next.filter(|_| self.has_messages()).map_or(now, |next| next.max(now));
+            *next = Some(begins + Duration::from_secs(len.into()) / BYTES_PER_SECOND);
+            begins
+        };
+        if begins > now {
+            sleep_until(begins).await;
+        }
+        place
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn parts_are_spaced_only_while_messages_are_sent() {
+        let message = [Effect::QueueGrew { user: "ann".parse().unwrap(), seq: 1 }];
+        for (effects, seconds) in [(&message[..0], 0), (&message[..], 2)] {
+            let (pace, began) = (Pace::default(), Instant::now());
+            for _ in 0..=64 {
+                pace.applied(effects);
+                drop(pace.turn(BYTES_PER_SECOND / 32).await);
+            }
+            assert_eq!(began.elapsed().as_secs(), seconds);
+            assert_eq!(pace.disk_turn(1 << 20).await.0 == SLICE_BYTES, !effects.is_empty());
+        }
+    }
+}

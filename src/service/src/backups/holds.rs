@@ -1,0 +1,141 @@
+//! What backups need of uploaded files: the holds that keep deleted ones, and their parts.
+
+use bytes::Bytes;
+use roost_api::Deleted;
+use roost_api::backups::{BackupHold, HOLD_MS};
+use roost_api::files::PartChecksum;
+use roost_backups::{Name, Record, Schedule, about_schedule};
+use roost_cluster::FileError;
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::command::Command;
+use roost_storage::files::{FileCommand, LOG_HOLD, Part};
+use roost_storage::parts::PartName;
+use roost_storage::version;
+
+use crate::errors::{bad_request, error, submit_error};
+use crate::settings::read;
+use crate::{Admin, Service};
+
+/// How long deleted files wait for a log backup that is overdue.
+const OVERDUE_MS: u64 = 24 * 60 * 60 * 1_000;
+
+impl Service {
+    /// Sets the hold of a running backup.
+    pub async fn set_backup_hold(
+        &self,
+        _: &Admin,
+        id: u32,
+        hold: BackupHold,
+    ) -> Result<BackupHold, ErrorBody> {
+        set_running(self, id, Some(hold)).await.map(|()| hold)
+    }
+
+    /// Ends it.
+    pub async fn end_backup_hold(&self, _: &Admin, id: u32) -> Result<Deleted, ErrorBody> {
+        set_running(self, id, None).await?;
+        Ok(Deleted { deleted: true, applied: self.cluster.applied() })
+    }
+
+    /// The bytes of a part that a backup names, also if its file was deleted since.
+    pub async fn backup_part(
+        &self,
+        _: &Admin,
+        name: &str,
+        wanted: &PartChecksum,
+    ) -> Result<Bytes, ErrorBody> {
+        let missing = || error(ErrorCode::NotFound, "file not found");
+        let name = PartName::parse(name).ok_or_else(missing)?;
+        let checksum = u128::from_str_radix(&wanted.checksum, 16)
+            .map_err(|_| bad_request("`checksum` is not hexadecimal"))?;
+        let part = Part { attempt: name.attempt, len: name.len, checksum };
+        let read = match wanted.full || wanted.after.is_some() {
+            true => self.cluster.part_to_save(name, part, wanted.after).await,
+            false => self.cluster.part_for_backup(name, part).await,
+        };
+        found(read)?.ok_or_else(missing)
+    }
+}
+
+/// Tells a part that is missing from a failure to look for it.
+pub(super) fn found(read: Result<Bytes, FileError>) -> Result<Option<Bytes>, ErrorBody> {
+    match read {
+        Err(FileError::Submit(why)) => Err(submit_error(&why)),
+        read => Ok(read.ok()),
+    }
+}
+
+/// Commits a hold and applies it here. Until all nodes are upgraded there are none.
+async fn commit(service: &Service, hold: FileCommand) -> Result<(), ErrorBody> {
+    if service.cluster.store().rules() >= version::FILE_LIFECYCLE {
+        let done = service.propose(Command::File(hold), service.deadline()).await;
+        service
+            .reads
+            .wait(done.map_err(|why| submit_error(&why))?.index, service.deadline())
+            .await?;
+    }
+    Ok(())
+}
+
+/// Sets or ends the hold of a running backup. A cluster without files needs none.
+pub(super) async fn set_running(
+    service: &Service,
+    id: u32,
+    hold: Option<BackupHold>,
+) -> Result<(), ErrorBody> {
+    // Above the cluster's own.
+    let id = 1 << 32 | u64::from(id);
+    service.refreshed(false).await?;
+    let matters = service.reads.view(move |view| {
+        Ok(view.backup_holds()?.contains_key(&id) || view.file_usage(None)?.files > 0)
+    });
+    if !matters.await? {
+        return Ok(());
+    }
+    let BackupHold { after, upto, .. } = hold.unwrap_or_default();
+    let entries = after.map_or(0, |after| after.saturating_add(1))..=upto.unwrap_or(u64::MAX);
+    commit(service, FileCommand::Hold { id, entries, ttl_ms: hold.map_or(0, |_| HOLD_MS) }).await
+}
+
+/// The hold for the log after an entry that was saved `age_ms` ago.
+fn log_hold(saved: u64, log_ms: u64, age_ms: u64) -> FileCommand {
+    let ttl_ms = log_ms.saturating_add(OVERDUE_MS).saturating_sub(age_ms);
+    FileCommand::Hold { id: LOG_HOLD, entries: saved + 1..=u64::MAX, ttl_ms }
+}
+
+/// Holds the files from now on, before the full backup that starts a chain.
+pub(super) async fn begin_log(service: &Service, log_ms: u64) -> Result<(), ErrorBody> {
+    commit(service, log_hold(service.cluster.applied(), log_ms, 0)).await
+}
+
+/// Moves the log's hold up to what is saved, or ends it with the schedule.
+pub(super) async fn follow_log(service: &Service) -> Result<(), ErrorBody> {
+    if due_for_log(service).await?.is_some() {
+        // A new leader may not have applied the newest schedule.
+        service.refreshed(false).await?;
+        if let Some(hold) = due_for_log(service).await? {
+            commit(service, hold).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn due_for_log(service: &Service) -> Result<Option<FileCommand>, ErrorBody> {
+    let Some(schedule) = read::<Schedule>(service, about_schedule()).await? else {
+        return Ok(None);
+    };
+    let held = service.reads.view(|view| view.backup_holds()).await?.remove(&LOG_HOLD);
+    let Some(log_ms) = schedule.to.and(schedule.log_ms) else {
+        return Ok(held.map(|hold| FileCommand::Hold {
+            id: LOG_HOLD,
+            entries: hold.entries,
+            ttl_ms: 0,
+        }));
+    };
+    let tip = read::<Record>(service, Record::about()).await?.and_then(|record| record.tip);
+    let ahead = tip.filter(|tip| held.is_none_or(|hold| *hold.entries.start() <= tip.upto.index));
+    let hold = ahead.and_then(|tip| {
+        let age_ms = service.cluster.unix_ms().saturating_sub(Name::parse(&tip.name)?.time_ms);
+        Some(log_hold(tip.upto.index, log_ms, age_ms))
+    });
+    Ok(hold.filter(|hold| matches!(hold, FileCommand::Hold { ttl_ms: 1.., .. })))
+}

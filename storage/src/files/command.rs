@@ -1,0 +1,75 @@
+//! The commands of [`FILE_LIFECYCLE`](crate::version::FILE_LIFECYCLE). Their order is the log's format.
+
+use std::ops::RangeInclusive;
+
+use compact_str::CompactString;
+use serde::{Deserialize, Serialize};
+
+use super::model::{FileId, Upload};
+use super::{attempts, backups, due, removal, uploads};
+use crate::command::{Actor, Reply};
+use crate::model::UserId;
+use crate::store::tx::{Refusal, Tx};
+use crate::users::ERASE_WORK;
+
+/// A change of a file, of a quota, or of what backups hold.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum FileCommand {
+    /// Begins an upload or finds it again, and admits an attempt. `quota` applies to an owner who has none of its own.
+    Begin {
+        owner: UserId,
+        upload: Box<Upload>,
+        quota: u64,
+        attempt: Option<u64>,
+        metadata: CompactString,
+    },
+    /// Lets an attempt commit parts. Its number is never used again.
+    Admit { id: FileId, attempt: u64 },
+    /// Says that an attempt's request still runs.
+    Renew { id: FileId, attempt: u64 },
+    /// Ends an attempt. The last one takes along an incomplete upload that cannot be resumed.
+    Abandon { id: FileId, attempt: u64 },
+    /// Deletes a file at once, whatever holds it. A user removes only its own.
+    Remove { actor: Actor, id: FileId },
+    /// Sets a user's quota in bytes; `None` returns to the default.
+    SetQuota { user: UserId, quota: Option<u64> },
+    /// Internal: ends those of these files that are unsent and idle, if eviction is enabled.
+    EvictUnsent { files: Vec<FileId> },
+    /// Keeps the parts of the files that these log entries completed, also after their deletion. A `ttl_ms` of 0 ends the hold.
+    Hold { id: u64, entries: RangeInclusive<u64>, ttl_ms: u64 },
+    /// Internal: ends expired holds, and erases those of these deleted files that no hold needs.
+    ReleaseKept { files: Vec<FileId> },
+    /// Migration: indexes the next files and delivered messages from before this version.
+    Index,
+}
+
+impl FileCommand {
+    /// The number of users that stands for its cost.
+    pub(crate) fn work(&self) -> usize {
+        match self {
+            Self::Remove { .. }
+            | Self::EvictUnsent { .. }
+            | Self::ReleaseKept { .. }
+            | Self::Index => ERASE_WORK as usize,
+            _ => 0,
+        }
+    }
+
+    pub(crate) fn apply(self, tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
+        match self {
+            Self::Begin { owner, upload, quota, attempt, metadata } => {
+                attempts::begin(tx, &owner, *upload, quota, attempt, metadata)
+            }
+            Self::Admit { id, attempt } => attempts::admit(tx, id, attempt),
+            Self::Renew { id, attempt } => attempts::renew(tx, id, attempt),
+            Self::Abandon { id, attempt } => attempts::abandon(tx, id, attempt),
+            Self::Remove { actor, id } => removal::remove(tx, &actor, id),
+            Self::SetQuota { user, quota } => uploads::set_quota(tx, &user, quota),
+            Self::EvictUnsent { files } => removal::evict_unsent(tx, &files),
+            Self::Hold { id, entries, ttl_ms } => backups::hold(tx, id, entries, ttl_ms),
+            Self::ReleaseKept { files } => backups::release(tx, &files),
+            Self::Index => due::index_older(tx),
+        }
+    }
+}

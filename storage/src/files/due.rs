@@ -1,0 +1,120 @@
+//! The indexes of what is to be deleted: ended files by log entry, and unsent files and delivered messages by time.
+
+use super::limits::FILES_PER_STEP;
+use super::model::{Delivered, FileId, Keeping};
+use super::query::{FileLookup as _, decode};
+use super::{holders, keys};
+use crate::catalogue::Kind;
+use crate::command::Reply;
+use crate::model::ConversationId;
+use crate::retention::EXPIRED_KEPT_MS;
+use crate::store::keys::last_number;
+use crate::store::lookup::Lookup;
+use crate::store::metadata::{self, put_value};
+use crate::store::tx::{Refusal, Tx};
+use crate::{Fault, version};
+
+/// The index of the entry that is being applied.
+pub(super) fn entry_index(tx: &Tx<'_>) -> u64 {
+    tx.ledger.state.applied.map_or(0, |last| last.index + 1)
+}
+
+/// Lists a file by why it is kept; with `None`, nowhere.
+pub(super) fn list_file(
+    tx: &mut Tx<'_>,
+    id: FileId,
+    keeping: Option<Keeping>,
+) -> Result<(), Fault> {
+    let is_indexed = tx.ledger.state.since(version::FILE_LIFECYCLE);
+    let new = match keeping {
+        Some(Keeping::Unsent(until_ms)) => Some((Kind::UnsentByTime, until_ms)),
+        Some(Keeping::Over) => {
+            Some((Kind::EndedFile, if is_indexed { entry_index(tx) } else { 0 }))
+        }
+        Some(Keeping::Held(_)) | None => None,
+    };
+    if is_indexed {
+        if let Some(old) = tx.file_metadata(&keys::unheld(id))? {
+            metadata::put(tx, keys::due(Kind::UnsentByTime, old, &id.0), None)?;
+            metadata::put(tx, keys::due(Kind::EndedFile, old, &id.0), None)?;
+        }
+        if let Some((kind, at)) = new {
+            put_value(tx, keys::due(kind, at, &id.0), Some(&()))?;
+        }
+    }
+    put_value(tx, keys::unheld(id), new.map(|(_, at)| at).as_ref())
+}
+
+/// Where the delivered message under `key` is listed.
+pub(super) fn delivered_key(key: &[u8], delivered: &Delivered) -> Vec<u8> {
+    keys::due(Kind::DeliveredByTime, delivered.until_ms.saturating_add(EXPIRED_KEPT_MS), key)
+}
+
+/// Adds an element to an index, if the active version has these.
+pub(super) fn list(tx: &mut Tx<'_>, key: Vec<u8>) -> Result<(), Fault> {
+    let is_indexed = tx.ledger.state.since(version::FILE_LIFECYCLE);
+    if is_indexed { put_value(tx, key, Some(&())) } else { Ok(()) }
+}
+
+/// Lists a conversation while it has delivered messages up to the one at which it was deleted.
+pub(crate) fn list_deleted(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    deleted_to: u64,
+) -> Result<(), Fault> {
+    if deleted_to == 0 || !tx.ledger.state.since(version::FILE_LIFECYCLE) {
+        return Ok(());
+    }
+    let first = tx.metadata_after(keys::delivered_in(id), &[], 1)?.pop();
+    let first = first.map(|(key, _)| last_number(&key)).transpose()?;
+    put_value(
+        tx,
+        keys::delivered_in_deleted(id),
+        first.filter(|seq| *seq <= deleted_to).map(|_| &()),
+    )
+}
+
+/// The same, after the delivered message under `key` was indexed or removed.
+pub(super) fn relist_deleted(tx: &mut Tx<'_>, key: &[u8]) -> Result<(), Fault> {
+    let (id, _) = keys::delivered_message(key)?;
+    let deleted_to = tx.conversation(&id)?.map_or(0, |record| record.deleted_to());
+    list_deleted(tx, &id, deleted_to)
+}
+
+/// `None` if no file is older than the indexes. Otherwise the last key that was indexed, until all are.
+pub(super) fn migration(store: &impl Lookup) -> Result<Option<Option<Vec<u8>>>, Fault> {
+    store.file_metadata(&keys::root(Kind::FileMigration))
+}
+
+/// Records what is unknown of older files, if this version is the first with the indexes.
+pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
+    let state = &tx.ledger.state;
+    if version < version::FILE_LIFECYCLE
+        || state.since(version::FILE_LIFECYCLE)
+        || !state.since(version::FILES)
+    {
+        return Ok(());
+    }
+    put_value(tx, keys::root(Kind::ErasedFiles), Some(&entry_index(tx)))?;
+    let start = (tx.usage(None)?.files > 0).then(|| Some(Vec::<u8>::new()));
+    put_value(tx, keys::root(Kind::FileMigration), start.as_ref())
+}
+
+pub(super) fn index_older(tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
+    let Some(after) = migration(tx)?.flatten() else { return Ok(Reply::Done) };
+    let mut last = None;
+    for (key, _) in tx.metadata_after(keys::all_unheld(), &after, FILES_PER_STEP)? {
+        let id = keys::last_file(&key)?;
+        list_file(tx, id, Some(holders::known(tx, id)?.keeping))?;
+        last = Some(key);
+    }
+    if last.is_none() {
+        for (key, value) in tx.metadata_after(keys::all_delivered(), &after, FILES_PER_STEP)? {
+            list(tx, delivered_key(&key, &decode(&value)?))?;
+            relist_deleted(tx, &key)?;
+            last = Some(key);
+        }
+    }
+    put_value(tx, keys::root(Kind::FileMigration), Some(&last))?;
+    Ok(Reply::Done)
+}

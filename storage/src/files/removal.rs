@@ -1,0 +1,45 @@
+//! Files that go before their time: on request, or for lack of disk space.
+//!
+//! Any number of messages may name a removed file, and they are not rewritten. Only their count stays, until the last is gone.
+
+use super::keys;
+use super::limits::{FILES_PER_STEP, UNSENT_FILE_MS, UNSENT_GRACE_MS};
+use super::model::{FileId, FileRecord, Keeping};
+use super::query::FileLookup as _;
+use super::uploads::{self, no_file, put_record};
+use crate::catalogue::Kind;
+use crate::command::{Actor, Reply};
+use crate::retention::eviction_plan::Evictions as _;
+use crate::store::apply::check_size;
+use crate::store::metadata::put_value;
+use crate::store::tx::{Refusal, Tx};
+
+pub(super) fn remove(tx: &mut Tx<'_>, actor: &Actor, id: FileId) -> Result<Reply, Refusal> {
+    let is_allowed =
+        |record: &FileRecord| actor.user().is_none_or(|user| record.owner.as_ref() == Some(user));
+    let record = tx.live_file(id)?.filter(is_allowed).ok_or_else(no_file)?;
+    if let Keeping::Held(holders) = record.keeping {
+        put_value(tx, keys::of_file(Kind::RemovedFile, id), Some(&holders))?;
+    }
+    uploads::remove(tx, &record)?;
+    uploads::drop_files(tx, record.upload.file.thumbnail.as_slice())
+}
+
+/// Whether a file is unsent, and its uploader has had the time to send or continue it.
+pub(super) fn is_idle(record: &FileRecord, now_ms: u64) -> bool {
+    let Keeping::Unsent(until_ms) = record.keeping else { return false };
+    (record.upload.is_resumable || record.is_complete())
+        && until_ms <= now_ms.saturating_add(UNSENT_FILE_MS - UNSENT_GRACE_MS)
+}
+
+pub(super) fn evict_unsent(tx: &mut Tx<'_>, files: &[FileId]) -> Result<Reply, Refusal> {
+    check_size("files in one command", files.len(), FILES_PER_STEP)?;
+    if tx.oldest()?.goes {
+        for &id in files {
+            if let Some(record) = tx.any_file(id)?.filter(|it| is_idle(it, tx.now_ms())) {
+                put_record(tx, &FileRecord { keeping: Keeping::Over, ..record })?;
+            }
+        }
+    }
+    Ok(Reply::Done)
+}

@@ -1,0 +1,130 @@
+//! When files go, and what finding them costs.
+
+use roost_storage::command::{Actor, Command};
+use roost_storage::files::*;
+use roost_storage::version;
+
+use crate::due::node_under;
+use crate::support::*;
+
+fn id(number: u32) -> FileId {
+    FileId(u128::from(number).to_be_bytes())
+}
+
+fn upload(number: u32) -> Box<Upload> {
+    let (name, content_type, dimensions, duration_ms, thumbnail) = Default::default();
+    let file = Attachment {
+        id: id(number),
+        name,
+        content_type,
+        size: 1,
+        dimensions,
+        duration_ms,
+        thumbnail,
+    };
+    Box::new(Upload { file, part_bytes: 1, is_resumable: false, client_id: None })
+}
+
+fn complete(node: &mut Node, numbers: std::ops::Range<u32>) {
+    let commands = numbers.flat_map(|n| {
+        [
+            Command::BeginFile { owner: user("ann"), upload: upload(n), quota: u64::MAX },
+            Command::AddParts { id: id(n), offset: 0, first: 0, parts: vec![Part::of(b"a", 0)] },
+        ]
+    });
+    assert!(node.apply_at(1, commands.collect()).outcomes.iter().all(Result::is_ok));
+}
+
+/// Runs the leader's search until it finds nothing; returns how many files and kept files are left.
+fn collect(node: &mut Node, now_ms: u64) -> (u64, usize) {
+    node.run_at(now_ms, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
+    for _ in 0..20 {
+        let found =
+            node.store.view(|view| view.unheld_files(&mut FileSearch::default(), now_ms)).unwrap();
+        if found.is_empty() {
+            assert_whole(node);
+            return node
+                .store
+                .view(|view| {
+                    Ok((view.file_usage(None)?.files, view.kept_files(None, usize::MAX)?.len()))
+                })
+                .unwrap();
+        }
+        assert!(node.apply_at(now_ms, found).outcomes.iter().all(Result::is_ok));
+    }
+    panic!("the search does not end");
+}
+
+#[test]
+fn a_search_reads_neither_waiting_nor_kept_files() {
+    let [few, many] = [10, 200].map(|count| {
+        let mut node = node_under(version::NEWEST);
+        node.run_at(
+            1,
+            Command::File(FileCommand::Hold { id: LOG_HOLD, entries: 0..=u64::MAX, ttl_ms: 9 }),
+        )
+        .unwrap();
+        complete(&mut node, 0..2 * count);
+        node.apply_at(
+            1,
+            (1..=count)
+                .map(|n| Command::File(FileCommand::Remove { actor: Actor::Admin, id: id(n) }))
+                .collect(),
+        );
+        assert_eq!(collect(&mut node, 1), (count.into(), count as usize));
+        let mut search = FileSearch::default();
+        assert_eq!(node.store.view(|view| view.unheld_files(&mut search, 1)).unwrap(), []);
+        node.run_at(1, Command::CancelFile { owner: user("ann"), id: id(0) }).unwrap();
+        let (mut search, before) = (search.again(), node.store.records_read());
+        assert_eq!(
+            node.store.view(|view| view.unheld_files(&mut search, 1)).unwrap(),
+            [Command::DropFiles { files: vec![id(0)] }]
+        );
+        let read = node.store.records_read() - before;
+        assert_eq!(collect(&mut node, 10).1, 0, "the hold has expired");
+        read
+    });
+    assert_eq!(few, many);
+}
+
+#[test]
+fn a_plain_upload_ends_soon_after_its_last_renewal() {
+    let mut node = node_under(version::NEWEST);
+    let begin = FileCommand::Begin {
+        owner: user("ann"),
+        upload: upload(0),
+        quota: u64::MAX,
+        attempt: Some(7),
+        metadata: "".into(),
+    };
+    node.run_at(1, Command::File(begin)).unwrap();
+    node.run_at(9, Command::File(FileCommand::Renew { id: id(0), attempt: 7 })).unwrap();
+    assert_eq!([8, 9].map(|ms| collect(&mut node, UPLOAD_LEASE_MS + ms).0), [1, 0]);
+}
+
+#[test]
+fn unsent_files_from_before_the_index_expire() {
+    let (mut node, count) = (node_under(version::FILES), FILES_PER_STEP as u32 + 9);
+    complete(&mut node, 0..9);
+    complete(&mut node, 9..count);
+    node.run_at(1, Command::Rules { version: version::NEWEST }).unwrap();
+    assert_whole(&node);
+    assert_eq!([0, 1].map(|ms| collect(&mut node, UNSENT_FILE_MS + ms).0), [count.into(), 0]);
+}
+
+#[test]
+fn eviction_takes_an_unsent_file_only_after_its_uploader_had_time_to_send_it() {
+    let mut node = node_under(version::NEWEST);
+    complete(&mut node, 0..1);
+    for (enabled, ms, left) in [(true, 0, 1), (false, 1, 1), (true, 1, 0)] {
+        let (now_ms, evict) =
+            (UNSENT_GRACE_MS + ms, Command::File(FileCommand::EvictUnsent { files: vec![id(0)] }));
+        let space = node.store.view(|view| view.file_space(now_ms)).unwrap();
+        assert_eq!((space.held, space.idle.len() as u64), (0, ms));
+        node.apply_at(
+            now_ms,
+            vec![Command::SetEviction { enabled: Some(enabled), min_age_ms: None }, evict],
+        );
+        assert_eq!(collect(&mut node, now_ms).0, left);
+    }
+}

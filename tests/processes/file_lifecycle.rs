@@ -1,0 +1,175 @@
+//! What backups and a scarce disk do to files, on real nodes.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, SystemTime};
+
+use futures_util::FutureExt as _;
+use reqwest::Method;
+use roost_backups::{Name, Place, Scratch, Source, Unsaved, save_files};
+use serde_json::{Value, json};
+
+use crate::files::{
+    MIB, at, await_on_disk, below, content, header, id_in, parts, recall, request, send_file,
+    start, succeeds,
+};
+use crate::harness::{Cluster, eventually, roost, said, within_deadline};
+
+fn offline(cluster: &Cluster, words: &str, saved: &Path) -> Command {
+    let mut command = roost();
+    command.args(words.split(' ')).arg(saved).arg("--keys").arg(cluster.keys());
+    command
+}
+
+fn get(cluster: &Cluster, node: usize, path: &str) -> Value {
+    cluster.ask(node, "GET", path, &Value::Null).map_or(Value::Null, |(_, answer)| answer)
+}
+
+#[test]
+fn a_deleted_file_waits_for_its_log_backup_through_a_restart_and_a_new_leader() {
+    let mut cluster = start(3, &[]);
+    let (saved, leader) = (cluster.folder().join("saved"), cluster.leader());
+    let (other, old) = ((leader + 1) % 3, send_file(&cluster, 0, &content(500)));
+    succeeds(
+        at(&cluster, leader, "backup schedule every=1d log=1h")
+            .arg(format!("to={}", saved.display())),
+    );
+    eventually("the first backup", || {
+        get(&cluster, other, "/v1/backups")["last"]["name"].as_str().map(drop)
+    });
+    let new = send_file(&cluster, other, &content(700));
+    std::thread::sleep(Duration::from_millis(100));
+    let moment = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
+    std::thread::sleep(Duration::from_millis(100));
+    recall(&cluster, other, &new);
+    recall(&cluster, other, &old);
+    eventually("the saved file waits for nothing", || {
+        let mut left = (0..3).flat_map(|node| parts(&cluster, node));
+        left.all(|part| !part.to_str().unwrap().contains(id_in(&old))).then_some(())
+    });
+    cluster.kill(other);
+    cluster.kill(leader);
+    cluster.restart(other);
+    await_on_disk(&cluster, other, &[]);
+    let data = cluster.folder().join("restored");
+    succeeds(offline(&cluster, "restore", &saved).args(["--until", &moment, "--data"]).arg(&data));
+    assert_eq!(below(&data.join(roost_storage::parts::FOLDER)).len(), 2);
+}
+
+#[test]
+fn a_backup_is_whole_or_fails() {
+    let cluster = start(1, &[]);
+    let saved = cluster.folder().join("saved");
+    let backup = |words: &str| succeeds(at(&cluster, 0, words).arg(&saved));
+    send_file(&cluster, 0, &content(700));
+    backup("backup");
+    for (damaged, words) in [(9, "backup"), (700, "backup --repair")] {
+        fs::write(&below(&saved)[0], vec![0; damaged]).unwrap();
+        backup(words);
+        succeeds(&mut offline(&cluster, "backup verify", &saved));
+    }
+
+    // Neither an unfinished upload nor a cancelled one leaves a gap.
+    for is_cancelled in [false, true] {
+        let create = request(&cluster, 0, Method::POST, "/v1/uploads").header("upload-length", 9);
+        let path = header(&cluster, create.header("upload-metadata", "user YWxpY2U="), "location")
+            .unwrap();
+        let patch =
+            request(&cluster, 0, Method::PATCH, &path).header("upload-offset", 0).body("abc");
+        header(
+            &cluster,
+            patch.header("content-type", "application/offset+octet-stream"),
+            "upload-offset",
+        )
+        .unwrap();
+        if is_cancelled {
+            succeeds(at(&cluster, 0, "file remove").arg(path.rsplit('/').next().unwrap()));
+        }
+    }
+    assert!(backup("backup --since-last").contains(".log"));
+    assert_eq!(below(&saved).len(), 1);
+    succeeds(&mut offline(&cluster, "backup verify", &saved));
+    succeeds(at(&cluster, 0, "file remove").arg(id_in(&send_file(&cluster, 0, &content(800)))));
+    assert!(backup("backup --since-last").contains(".backup"), "the log would lack a file");
+
+    let lost = send_file(&cluster, 0, &content(900));
+    assert!(succeeds(&mut at(&cluster, 0, "file list --user alice")).contains(id_in(&lost)));
+    fs::remove_file(
+        parts(&cluster, 0).iter().find(|it| it.to_str().unwrap().contains(id_in(&lost))).unwrap(),
+    )
+    .unwrap();
+    succeeds(at(&cluster, 0, "backup schedule every=1d").arg(format!("to={}", saved.display())));
+    eventually("the alert's metric and the status", || {
+        (cluster.status(0)?["backups"]["state"] == "failing").then_some(())
+    });
+    for command in
+        [at(&cluster, 0, "backup --since-last").arg(&saved), &mut at(&cluster, 0, "status")]
+    {
+        let output = command.output().unwrap();
+        assert!(
+            !output.status.success() && said(&output).contains(id_in(&lost)),
+            "{}",
+            said(&output)
+        );
+    }
+    succeeds(at(&cluster, 0, "file remove").arg(id_in(&lost)));
+    backup("backup");
+}
+
+#[test]
+fn declared_lengths_reserve_nothing_and_unsent_files_evict_nothing() {
+    let cluster = start(1, &["--max-disk", "512MiB"]);
+    cluster.administer(0, "PUT", "/v1/disk", &json!({ "when_full": "evict", "min_age_ms": 1_000 }));
+    assert!(succeeds(&mut at(&cluster, 0, "file quota eve 2GiB")).contains("this user's"));
+    let declare = |metadata: &str| {
+        let create =
+            request(&cluster, 0, Method::POST, "/v1/uploads").header("upload-length", 100 * MIB);
+        header(
+            &cluster,
+            create.header("upload-metadata", format!("user ZXZl{metadata}")),
+            "location",
+        )
+    };
+    let resumable = declare(",client_id aw==");
+    assert!((0..10).all(|_| declare("").is_some()));
+    let (message, piece) = (send_file(&cluster, 0, &content(50 * MIB)), content(8 * MIB));
+    let upload = || request(&cluster, 0, Method::POST, "/v1/files?user=eve").body(piece.clone());
+    assert!(
+        (0..200).any(|_| header(&cluster, upload(), "content-type").is_none()),
+        "the disk never fills"
+    );
+    assert_eq!(declare(",client_id aw=="), resumable);
+    // A node measures its disk every few seconds.
+    std::thread::sleep(Duration::from_secs(8));
+    let list = format!("/v1/files?conversation={}", message["conversation"].as_str().unwrap());
+    assert_eq!(get(&cluster, 0, &list)["files"][0]["file"]["id"], id_in(&message));
+}
+
+#[test]
+fn backups_and_restores_move_several_parts_at_once() {
+    let cluster = start(1, &[]);
+    let [saved, copy, data] = ["saved", "copy", "restored"].map(|name| cluster.folder().join(name));
+    (0..3).for_each(|_| drop(send_file(&cluster, 0, b"same")));
+    let printed = succeeds(at(&cluster, 0, "backup").arg(&saved));
+    let path = printed.split(" (").next().unwrap();
+    let file = Source::new(path, Path::new(path), || unreachable!()).unwrap();
+    let (name, scratch) =
+        (&Name::parse(path.rsplit('/').next().unwrap()).unwrap(), &Scratch::new(&copy).unwrap());
+    let all_asked = &tokio::sync::Barrier::new(3);
+    let read = |_, _| all_asked.wait().map(|_| Ok(Some("same".into()))).boxed();
+    let (place, never) =
+        (Place::parse(copy.to_str().unwrap()).unwrap(), std::pin::pin!(std::future::pending()));
+    let save =
+        save_files(&place, Unsaved { file: file.clone(), name, key: None, scratch }, &read, never);
+    assert!(cluster.run(within_deadline("three parts at once", save)).unwrap().is_empty());
+
+    let config =
+        roost::config::Settings { data: Some(data), ..Default::default() }.resolve().unwrap();
+    let saved = roost::node::Saved { file, log: Vec::new(), until_ms: u64::MAX };
+    let restored = roost::node::restore_in_batches(&config, &saved, &|parts| {
+        assert_eq!(parts.len(), 3);
+        Ok(vec![Some(b"same".to_vec()); 3])
+    });
+    assert!(restored.unwrap().missing_files.is_empty());
+}

@@ -1,0 +1,75 @@
+//! A complete file of the uploader goes only for a cause that its entry shows.
+
+use std::collections::BTreeSet;
+
+use roost_storage::Fault;
+use roost_storage::command::{Batch, Command};
+use roost_storage::files::{FileCommand, FileId, Keeping};
+use roost_storage::store::Store;
+
+use super::{message_without_its_file, users};
+
+#[derive(Default)]
+pub(crate) struct FileCauses {
+    /// The files whose removal was asked for.
+    pub(super) removed: BTreeSet<FileId>,
+    /// The complete files before the entry.
+    before: Vec<(FileId, Keeping)>,
+}
+
+impl FileCauses {
+    /// Looks at the store before an entry that acts on files. Any other can only take a file from a message, which the end checks.
+    pub(crate) fn before(&mut self, store: &Store, batch: &Batch) -> Result<(), Fault> {
+        let acts = |command: &Command| {
+            matches!(
+                command,
+                Command::File(_)
+                    | Command::DropFiles { .. }
+                    | Command::CancelFile { .. }
+                    | Command::Revise { .. }
+            )
+        };
+        if !batch.commands.iter().any(acts) {
+            return Ok(());
+        }
+        store.view(|view| {
+            for id in view.files_of_user(&users()[0], None, usize::MAX)? {
+                self.before
+                    .extend(view.readable_file(None, id, None, 0)?.map(|it| (id, it.keeping)));
+            }
+            Ok(())
+        })
+    }
+
+    /// Names a file that the entry has ended without a cause.
+    pub(crate) fn after(&mut self, store: &Store, batch: &Batch) -> Result<Option<String>, Fault> {
+        let mut given_up = BTreeSet::new();
+        for command in &batch.commands {
+            match command {
+                Command::File(FileCommand::Remove { id, .. }) => self.removed.extend([id]),
+                Command::File(FileCommand::EvictUnsent { files }) => {
+                    given_up.extend(files.iter().copied());
+                }
+                Command::CancelFile { id, .. } => given_up.extend([*id]),
+                _ => {}
+            }
+        }
+        for (id, keeping) in std::mem::take(&mut self.before) {
+            if self.removed.contains(&id)
+                || store.view(|view| view.readable_file(None, id, None, 0))?.is_some()
+            {
+                continue;
+            }
+            let has_cause = match keeping {
+                Keeping::Unsent(until_ms) => {
+                    given_up.contains(&id) || until_ms <= store.times().settled_ms
+                }
+                _ => message_without_its_file(store, &self.removed)?.is_none(),
+            };
+            if !has_cause {
+                return Ok(Some(format!("the complete file {id} was {keeping:?}, and is gone")));
+            }
+        }
+        Ok(None)
+    }
+}
