@@ -196,6 +196,11 @@ compare *ARGS:
     cargo build --release --locked -p roost -p roost-bench
     target/release/measure targets {{ ARGS }}
 
+# Instructions, allocations and system calls for each delivery, against their budgets. Needs Valgrind, and Python's `websockets`.
+counts *ARGS:
+    cargo build --release --locked
+    python3 -B tests/counts.py target/release/roost {{ ARGS }}
+
 # Search beside SQLite FTS5, at a million messages (`docs/performance.md`). ARGS may name traces; `--help` lists the options.
 search-bench *ARGS:
     cargo build --release --locked

@@ -72,6 +72,14 @@ impl Roost {
         }
         command.envs(self.environment.iter().copied()).stderr(Stdio::null());
         let supervisor = launcher.start(START)?;
+        // `roost dev` turns search on, unlike `roost serve`. Older releases have no search.
+        if Command::new(&program).args(["search", "--help"]).output()?.status.success() {
+            let mut disable = Command::new(&program);
+            let output =
+                disable.args(["search", "disable", "--data"]).arg(folder.path()).output()?;
+            let errors = String::from_utf8_lossy(&output.stderr);
+            anyhow::ensure!(output.status.success(), "cannot turn search off: {errors}");
+        }
         Ok(Cluster { program, launcher, supervisor, folder })
     }
 }

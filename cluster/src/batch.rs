@@ -136,7 +136,8 @@ impl<T> Batches<T> {
         lingers: bool,
         size_of: impl Fn(&T) -> Size,
     ) -> Option<(Vec<T>, Size)> {
-        let mut batch = Filling { items: Vec::new(), size: Size::default(), came: Came::none() };
+        let items = Vec::with_capacity(self.queue.len().min(MAX_BATCH_COMMANDS));
+        let mut batch = Filling { items, size: Size::default(), came: Came::none() };
         if let Some(held) = self.held.take() {
             batch.take_in(held, &size_of);
         }

@@ -23,7 +23,7 @@ mod released;
 
 pub use compact_str::{CompactString, format_compact};
 
-pub use self::codec::{DecodeError, Encoding, FrameError, Framing, PlainItem};
+pub use self::codec::{DecodeError, Encoding, FrameError, Framing};
 pub use self::current::{CloseCode, ErrorBody, ErrorCode};
 pub use self::released::*;
 

@@ -6,7 +6,8 @@ use bytes::Bytes;
 
 use super::encoding::Encoding;
 use super::items;
-use super::plain::{PlainItem, Writer};
+use super::plain::Writer;
+use crate::current::PlainItem;
 use crate::current::{Frame, Push, Response};
 use crate::frame::HEADER_BYTES;
 use crate::websocket::{self, Opcode};

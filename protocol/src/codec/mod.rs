@@ -10,7 +10,6 @@ mod framing;
 
 pub use self::encoding::Encoding;
 pub use self::framing::Framing;
-pub use self::plain::PlainItem;
 pub use self::request::DecodeError;
 pub(crate) use self::request::Outgoing;
 pub use self::response::FrameError;

@@ -3,24 +3,7 @@
 //! The bytes equal those of `Serialize`, but the keys are constants and the values are borrowed.
 
 use super::encoding::Encoding;
-use crate::current::{Body, Sent};
-
-/// A `message` item without optional fields other than these.
-#[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
-pub struct PlainItem<'a> {
-    /// Its sequence in the queue.
-    pub seq: u64,
-    pub conversation: &'a str,
-    /// Its sequence in the conversation.
-    pub message_seq: u64,
-    pub sender: &'a str,
-    pub at_ms: u64,
-    pub body: &'a [u8],
-    pub content_type: Option<&'a str>,
-    pub client_id: &'a str,
-    pub expires_at_ms: Option<u64>,
-}
+use crate::current::{Body, PlainItem, Sent};
 
 /// Appends to an envelope, in either encoding.
 pub(super) struct Writer<'a> {

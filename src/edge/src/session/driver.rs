@@ -222,7 +222,9 @@ impl<L: Link> Driver<L> {
         let mut next = Some(event);
         let mut flow = ControlFlow::Continue(());
         while let Some(event) = next.take().or_else(|| following.pop_front()) {
-            self.spans.end(&self.context, &event);
+            if self.context.traces.is_some() {
+                self.spans.end(&self.context, &event);
+            }
             self.session.set_room(self.unsent.room());
             self.session.step(&|| self.context.unix_ms(), event, &mut actions);
             self.unsent.set(self.session.unsent_bytes());
@@ -336,7 +338,9 @@ impl<L: Link> Driver<L> {
 
     /// Carries out an action; the event that follows from it at once, if there is one.
     fn carry_out(&mut self, action: Action) -> ControlFlow<Farewell, Option<Event>> {
-        self.spans.begin(&self.context, &action, self.now);
+        if self.context.traces.is_some() {
+            self.spans.begin(&self.context, &action, self.now);
+        }
         match action {
             Action::Send(frame) => {
                 self.outbox.push(frame);

@@ -35,11 +35,12 @@ impl Early {
     }
 
     /// What came first.
+    #[inline]
     pub(super) fn next(&mut self) -> Option<Inbound> {
-        let next = self.waiting.pop_front();
+        let next = self.waiting.pop_front()?;
         if self.waiting.is_empty() {
             *self = Self::default();
         }
-        next
+        Some(next)
     }
 }

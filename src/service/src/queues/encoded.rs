@@ -1,7 +1,8 @@
 //! A push that is encoded straight from the store's memory, without a copy of its messages.
 
 use bytes::Bytes;
-use roost_protocol::{Framing, PlainItem, build};
+use roost_protocol::current::PlainItem;
+use roost_protocol::{Framing, build};
 use roost_storage::model::UserId;
 use roost_storage::queues::{PlainMessage, QueueBounds};
 
