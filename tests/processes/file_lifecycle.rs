@@ -58,6 +58,22 @@ fn a_deleted_file_waits_for_its_log_backup_through_a_restart_and_a_new_leader() 
 }
 
 #[test]
+fn deleted_files_that_pile_up_bring_the_log_backup_forward() {
+    let cluster = start(1, &[]);
+    let saved = cluster.folder().join("saved");
+    succeeds(
+        at(&cluster, 0, "backup schedule every=1d log=1h").arg(format!("to={}", saved.display())),
+    );
+    eventually("the first backup", || {
+        get(&cluster, 0, "/v1/backups")["last"]["name"].as_str().map(drop)
+    });
+    let message = send_file(&cluster, 0, &vec![7; 65 * MIB]);
+    succeeds(at(&cluster, 0, "file remove").arg(id_in(&message)));
+    eventually("the parts leave the node", || parts(&cluster, 0).is_empty().then_some(()));
+    assert_eq!(below(&saved).len(), 65);
+}
+
+#[test]
 fn a_backup_is_whole_or_fails() {
     let cluster = start(1, &[]);
     let saved = cluster.folder().join("saved");

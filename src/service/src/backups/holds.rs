@@ -18,6 +18,8 @@ use crate::{Admin, Service};
 
 /// How long deleted files wait for a log backup that is overdue.
 const OVERDUE_MS: u64 = 24 * 60 * 60 * 1_000;
+/// The bytes on a node that may be in nobody's quota before the log is saved early.
+const MAX_UNCHARGED_BYTES: u64 = 64 * 1024 * 1024;
 
 impl Service {
     /// Sets the hold of a running backup.
@@ -105,6 +107,16 @@ fn log_hold(saved: u64, log_ms: u64, age_ms: u64) -> FileCommand {
 /// Holds the files from now on, before the full backup that starts a chain.
 pub(super) async fn begin_log(service: &Service, log_ms: u64) -> Result<(), ErrorBody> {
     commit(service, log_hold(service.cluster.applied(), log_ms, 0)).await
+}
+
+/// Whether deleted files take so much disk space that they should not wait for the log's interval.
+pub(super) async fn keeps_too_much(service: &Service) -> bool {
+    let stored = service.cluster.file_status().bytes;
+    let is_too_much = service.reads.view(move |view| {
+        Ok(stored.saturating_sub(view.file_usage(None)?.charged()) > MAX_UNCHARGED_BYTES
+            && !view.kept_files(None, 1)?.is_empty())
+    });
+    is_too_much.await.unwrap_or(false)
 }
 
 /// Moves the log's hold up to what is saved, or ends it with the schedule.

@@ -27,6 +27,8 @@ use crate::settings::{keep, next_look, read};
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 /// The longest pause after a full backup failed, and between two listings of the destination.
 const AGAIN_AFTER: Duration = Duration::from_secs(10 * 60);
+/// The shortest pause between two rounds that deleted files bring forward.
+const EARLY_PAUSE: Duration = Duration::from_secs(30);
 
 /// Makes backups while this node leads, and keeps the metrics current.
 pub(crate) async fn follow(service: Arc<Service>) {
@@ -71,22 +73,30 @@ struct Scheduler {
     next_round: Instant,
     /// No full backup is tried before this.
     retry_at: Instant,
+    /// No round is brought forward before this.
+    early_at: Instant,
 }
 
 impl Scheduler {
     fn new(schedule: Schedule) -> Option<Self> {
         let (to, now) = (schedule.to.clone()?, Instant::now());
-        Some(Self { schedule, to, place: None, next_round: now, retry_at: now })
+        Some(Self { schedule, to, place: None, next_round: now, retry_at: now, early_at: now })
     }
 
     /// Saves what is due; returns how long to wait.
     async fn step(&mut self, service: &Arc<Service>) -> Duration {
         let now = Instant::now();
         let may_retry = now >= self.retry_at;
-        if now >= self.next_round || may_retry && self.is_due(service).await {
+        let is_early = self.schedule.log_ms.is_some()
+            && now >= self.early_at
+            && holds::keeps_too_much(service).await;
+        if is_early || now >= self.next_round || may_retry && self.is_due(service).await {
             let every = self.schedule.log_ms.map_or(AGAIN_AFTER, Duration::from_millis);
             self.next_round = now + every.min(Duration::from_millis(self.schedule.every_ms));
             self.round(service, may_retry).await;
+        }
+        if is_early {
+            self.early_at = Instant::now() + EARLY_PAUSE;
         }
         LOOK_EVERY.min(self.next_round.saturating_duration_since(Instant::now()))
     }
