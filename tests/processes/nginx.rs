@@ -5,6 +5,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::process::{Command, Stdio};
 
+use reqwest::{RequestBuilder, Url};
 use roost_launcher::{Process, free_ports, loopback};
 use tempfile::TempDir;
 
@@ -98,4 +99,29 @@ fn curl_uploads_a_file_and_reads_ranges_through_nginx() {
         assert!(curl(&path, &[]) == bytes);
         assert!(curl(&path, &["--range", "1048570-2097160"]) == bytes[1_048_570..=2_097_160]);
     }
+}
+
+#[test]
+#[ignore = "needs nginx"]
+fn a_resumable_upload_stays_under_a_path_prefix() {
+    let mut spans = include_str!("../../docs/files.md").split('`');
+    let redirect =
+        spans.find(|it| it.starts_with("proxy_redirect")).expect("the page has that line");
+    let cluster = files::start(1, &[]);
+    let nginx = Nginx::start(cluster.address(0), |site| {
+        site.replace("location /v1/", "location /chat/v1/")
+            .replace("http://roost;", &format!("http://roost/v1/; {redirect}"))
+    });
+    let (client, token) = (reqwest::Client::new(), cluster.token(&["alice"]));
+    let tus = |request: RequestBuilder, wanted| {
+        let request = request.bearer_auth(&token).header("tus-resumable", "1.0.0");
+        files::header(&cluster, request, wanted).unwrap()
+    };
+    let endpoint = Url::parse(&format!("http://{}/chat/v1/uploads", nginx.address)).unwrap();
+    let location = tus(client.post(endpoint.clone()).header("upload-length", 3), "location");
+    let patch = client
+        .patch(endpoint.join(&location).unwrap())
+        .header("upload-offset", 0)
+        .header("content-type", "application/offset+octet-stream");
+    assert_eq!(tus(patch.body("abc"), "upload-offset"), "3");
 }

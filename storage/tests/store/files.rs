@@ -1,6 +1,6 @@
 //! When files go, and what finding them costs.
 
-use roost_storage::command::{Actor, Command};
+use roost_storage::command::{Actor, Command, Rejection};
 use roost_storage::files::*;
 use roost_storage::version;
 
@@ -127,4 +127,37 @@ fn eviction_takes_an_unsent_file_only_after_its_uploader_had_time_to_send_it() {
         );
         assert_eq!(collect(&mut node, now_ms).0, left);
     }
+}
+
+#[test]
+fn running_backups_at_their_limit_stop_neither_renewals_nor_the_log() {
+    let mut node = node_under(version::NEWEST);
+    let mut hold = |id, ttl_ms| {
+        node.run_at(1, Command::File(FileCommand::Hold { id, entries: 0..=u64::MAX, ttl_ms }))
+            .is_ok()
+    };
+    assert!((1..=MAX_BACKUP_HOLDS as u64).all(|id| hold(id, 9)));
+    assert!(!hold(u64::MAX, 9));
+    assert!(hold(1, 9) && hold(LOG_HOLD, 9));
+    assert!(hold(1, 0) && hold(u64::MAX, 9));
+}
+
+#[test]
+fn an_attempt_that_newer_ones_replaced_neither_commits_nor_ends_the_upload() {
+    let (mut node, id) = (node_under(version::NEWEST), id(0));
+    node.run_at(1, Command::BeginFile { owner: user("ann"), upload: upload(0), quota: u64::MAX })
+        .unwrap();
+    for attempt in 0..=MAX_UPLOAD_ATTEMPTS as u64 {
+        node.run_at(1, Command::File(FileCommand::Admit { id, attempt })).unwrap();
+    }
+    let add = |attempt| Command::AddParts {
+        id,
+        offset: 0,
+        first: 0,
+        parts: vec![Part::of(b"a", attempt)],
+    };
+    assert_eq!(node.run_at(1, add(0)), Err(Rejection::Changed));
+    node.run_at(1, Command::File(FileCommand::Abandon { id, attempt: 0 })).unwrap();
+    node.run_at(1, add(1)).unwrap();
+    assert_eq!(collect(&mut node, 1), (1, 0));
 }
