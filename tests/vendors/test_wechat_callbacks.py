@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import json
 import os
@@ -228,6 +229,61 @@ def test_media_follow_through_a_change_of_leader(
         until("the device is told", lambda: "image.png" in repr(desk.next(60)))
     (file,) = (file for it in bridge.inbox() for file in it.files)
     assert b"".join(backend.stream(file, user=bridge.shop)) == PICTURES["png"]
+
+
+@pytest.mark.nightly
+def test_a_deleted_followers_media_is_not_fetched(
+    cluster: Cluster, bridge: Bridge, follower: Follower
+) -> None:
+    wechat, other = bridge.wechat, Follower(bridge)
+    wechat.media_gate.is_shut = True
+    follower.deliver(follower.does("image", MediaId="unwanted"))
+    cluster.backend.delete_user(follower.user)
+    until("it has no name", lambda: bridge.inbox()[0].sender != follower.user)
+    other.deliver(other.does("image", MediaId="wanted"))
+    cluster.kill(*cluster.nodes)
+    asked: list[str | None] = []
+
+    async def busy(request: Request) -> Response:
+        asked.append(request.query.get("media_id"))
+        return Response(503) if asked[-1] else await wechat.handle(request)
+
+    wechat.intercept = busy
+    cluster.start()
+    until("the other one is retried", lambda: asked.count("wanted") > 1)
+    assert "unwanted" not in asked
+
+
+def test_the_filter_refuses_media_unless_it_was_removed_meanwhile(
+    cluster: Cluster, bridge: Bridge, follower: Follower
+) -> None:
+    refused: list[Json] = []
+
+    async def refuse_files(request: Request) -> Response:
+        for file in json.loads(request.body).get("files", []):
+            if file["name"] == "image.png":
+                await asyncio.to_thread(cluster.call, "DELETE", "/v1/filter")
+            refused.append(file)
+            return Response.of(200, {"refuse": "no"})
+        return Response.of(200, {})
+
+    def send(kind: str) -> None:
+        media_id = bridge.wechat.keep(PICTURES[kind], f"image/{kind}")
+        follower.deliver(follower.does("image", MediaId=media_id))
+
+    with closing(Server()) as moderator:
+        moderator.intercept = refuse_files
+        settings = {"url": moderator.url, "timeout_ms": 3000, "otherwise": "refuse"}
+        cluster.admin.request("PUT", "/v1/filter", settings)
+        try:
+            send("gif")
+            path = f"/v1/files/{until('the filter sees the file', lambda: refused)[0]['id']}"
+            until("it is removed", lambda: cluster.call("GET", path).status == 404)
+            send("png")
+            until("the other file follows", lambda: bridge.inbox()[1].files)
+        finally:
+            cluster.call("DELETE", "/v1/filter")
+    assert (refused[-1]["name"], list(bridge.inbox()[0].files)) == ("image.png", [])
 
 
 def test_a_wrong_key_is_reported_and_the_previous_one_works(

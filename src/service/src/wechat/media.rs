@@ -7,7 +7,7 @@ use std::time::Duration;
 use roost_outbound::MAX_ATTEMPTS;
 use roost_protocol::current::{FileRef, SendMessage, Target};
 use roost_protocol::{ErrorBody, build};
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Condition};
 use roost_storage::model::{ConversationId, FileId, Message, UserId};
 use serde::{Deserialize, Serialize};
 use tokio::task::{Id, JoinSet};
@@ -88,7 +88,8 @@ impl Source {
     ) -> Result<bool, ErrorBody> {
         let send = build!(SendMessage {
             target: Target::User(Account::read(service, &self.account)?.user.into()),
-            client_id: message.client_id.as_str().into(),
+            // With the message's own ID it would be a retry, which skips the filter.
+            client_id: format!("{:032x}", rand::random::<u128>()).into(),
             body: message.body.clone().into(),
             content_type: message.content_type.clone(),
             files: vec![FileRef::uploaded(file.to_string())]
@@ -101,20 +102,30 @@ impl Source {
     }
 }
 
-/// Ends a message's wait, with its media unless that `is_hopeless` or no longer wanted.
+/// Ends a message's wait, with its media unless that `is_hopeless` or no longer wanted. The media is given up only under
+/// this version of the `settings`: a change may have corrected the bridge or the filter.
 async fn settle(
     service: Arc<Service>,
     (conversation, seq): Place,
     source: Source,
     is_hopeless: bool,
+    settings: u64,
 ) -> Result<(), Failure> {
     let (id, now_ms) = (conversation.clone(), service.cluster.unix_ms());
-    let message = service.reads.view(move |view| view.message(&id, None, seq, now_ms)).await;
-    let attach = async |file| {
-        service.commit(Command::AttachMedia { conversation, seq, file }).await?;
+    let message = service.reads.view(move |view| match view.message(&id, None, seq, now_ms)? {
+        // A deleted user can own no file.
+        Some(message) if view.deletion(&message.sender)?.is_none() => Ok(Some(message)),
+        _ => Ok(None),
+    });
+    let attach = async |file: Option<FileId>| {
+        let mut command = Command::AttachMedia { conversation, seq, file };
+        if file.is_none() {
+            command = command.only_if(Condition::Settings(settings));
+        }
+        service.commit(command).await?;
         service.refreshed(false).await
     };
-    let attached = match message.map_err(Failure::of_cluster)? {
+    let attached = match message.await.map_err(Failure::of_cluster)? {
         None => attach(None).await,
         Some(message) if is_hopeless || now_ms.saturating_sub(message.at_ms) > KEPT_MS => {
             tracing::warn!(
@@ -162,7 +173,7 @@ struct Downloads {
 }
 
 impl Downloads {
-    async fn look(&mut self, service: &Arc<Service>) {
+    async fn look(&mut self, service: &Arc<Service>, settings: u64) {
         let after = self.after.clone();
         let Ok(page) =
             service.reads.view(move |view| view.awaited_media(after.as_ref(), PAGE)).await
@@ -196,6 +207,7 @@ impl Downloads {
                     place.clone(),
                     source,
                     tried.strikes >= MAX_ATTEMPTS,
+                    settings,
                 );
                 self.running.insert(self.tasks.spawn(task).id(), place);
             }
@@ -231,7 +243,7 @@ pub(crate) async fn run(service: Arc<Service>) {
         if !service.leads() {
             downloads = Downloads::default();
         } else if !(accounts.is_empty() && downloads.is_idle) {
-            downloads.look(&service).await;
+            downloads.look(&service, version.unwrap_or(0)).await;
         }
         tokio::select! {
             Some(ended) = downloads.tasks.join_next_with_id() => {
