@@ -11,7 +11,7 @@ from itertools import pairwise
 from pathlib import Path
 
 import pytest
-from launcher import until
+from launcher import default_binary, execute, until
 
 from loopback import Authority, Request, Response, Server
 from nodes import Cluster, unique
@@ -19,6 +19,7 @@ from push import Apns, Fcm, Sender, WebPush
 from services import Acme, Bucket, Provider, Receiver
 from wechat import PICTURES, Bridge, Follower
 
+LASTING = "refusing_all", "refusing_half", "stalling", "slow", "throttling"
 RETRY_AFTER_S = 7
 #: ACME's third pause is the longest.
 RECOVERY_S = 300
@@ -62,6 +63,8 @@ class Caller:
         if self.failure == "throttling":
             return Response(429, headers={"retry-after": str(RETRY_AFTER_S)})
         if self.failure == "refusing_half" and (device if self.devices else len(times)) % 2 == 0:
+            return await self.mock.handle(request)
+        if self.failure == "brief" and len(times) > 1:
             return await self.mock.handle(request)
         return Response(503)
 
@@ -143,6 +146,9 @@ def endure(node: Cluster, table: list[Caller], failure: str, sent: list[bytes]) 
         each("done", table, lambda it: sent and it.is_done(), RECOVERY_S)
         assert "keep failing" not in node.log()
         return
+    if failure == "brief":
+        each("recovered", table, lambda it: sent and it.tried and it.is_done(), RECOVERY_S)
+        return
     # A key set that comes at the second attempt has not failed for long.
     lasting = [it for it in table if (it.kind, failure) != ("jwks", "refusing_half")]
     each("reported", lasting, is_reported, 120)
@@ -155,9 +161,8 @@ def endure(node: Cluster, table: list[Caller], failure: str, sent: list[bytes]) 
         assert min(pauses) >= RETRY_AFTER_S, caller.kind
 
 
-@pytest.mark.nightly
 @pytest.mark.parametrize(
-    "failure", ["refusing_all", "refusing_half", "stalling", "slow", "throttling"]
+    "failure", ["brief", *(pytest.param(it, marks=pytest.mark.nightly) for it in LASTING)]
 )
 def test_every_caller_through_a_failure(
     tmp_path: Path, authority: Authority, monkeypatch: pytest.MonkeyPatch, failure: str
@@ -202,3 +207,43 @@ def test_every_caller_through_a_failure(
             Caller("bucket", "", bucket, lambda: len(bucket.objects) > saved + 1),
         ]
         endure(node, table + [it.fail(failure) for it in rest], failure, sent)
+
+
+def test_a_bucket_follows_the_client_variables(tmp_path: Path, authority: Authority) -> None:
+    seen: list[Request] = []
+
+    async def listing(request: Request) -> Response:
+        seen.append(request)
+        return Response(200, b"<ListBucketResult></ListBucketResult>")
+
+    def run(**variables: str) -> str:
+        variables |= {"ENDPOINT": bucket.url, "ACCESS_KEY_ID": "id", "SECRET_ACCESS_KEY": "key"}
+        env = {f"AWS_{name}": value for name, value in variables.items()}
+        env |= {"NO_PROXY": "*", "ROOST_WEBHOOK_AUTHORITIES": str(authority.file)}
+        seen.clear()
+        return execute(tmp_path, default_binary(), "backup", "list", "s3://chat/p", env=env).stderr
+
+    with closing(Server(authority.context("h2", "http/1.1"))) as bucket:
+        bucket.intercept = listing
+        for more in ({}, {"HTTP1_ONLY": "false"}, {"HTTP2_ONLY": "true"}):
+            said = run(USER_AGENT="shop/1", **more)
+            found = {(it.headers["user-agent"], ":path" in it.headers) for it in seen}
+            assert found == {("shop/1", bool(more))}, said
+        for name in ("CONNECT_TIMEOUT", "POOL_IDLE_TIMEOUT", "POOL_MAX_IDLE_PER_HOST"):
+            assert f"AWS_{name}" in run(**{name: "some"})
+
+
+@pytest.mark.nightly
+def test_a_proxy_that_refuses_is_named(tmp_path: Path, authority: Authority) -> None:
+    async def refuse(_: Request) -> Response:
+        return Response(403)
+
+    with (
+        closing(Server()) as proxy,
+        closing(Cluster(tmp_path, authority, f"--outbound-proxy={proxy.url}", nodes=1)) as node,
+        closing(Apns(node)) as sender,
+    ):
+        proxy.intercept = refuse
+        assert sender.set().status == 200
+        sender.device().write("一")
+        until("it is reported", lambda: "Allow this host at the proxy" in node.warnings(), 120)

@@ -115,6 +115,8 @@ pub struct Profile {
     is_own: bool,
     /// Whether `HTTPS_PROXY` and the like apply in place of the [`Network`]'s proxy.
     pub has_system_proxy: bool,
+    /// Whether a host's addresses are tried in random order.
+    pub is_shuffled: bool,
     /// Sets what else the service needs. A proxy that it adds comes first.
     pub adapt: Box<dyn Fn(ClientBuilder) -> ClientBuilder + Send + Sync>,
 }
@@ -122,7 +124,8 @@ pub struct Profile {
 impl Profile {
     /// For a service on the internet.
     pub fn vendor(reach: Reach, stall: Duration) -> Self {
-        Self { reach, stall, is_own: false, has_system_proxy: false, adapt: Box::new(|it| it) }
+        let adapt = Box::new(|it| it);
+        Self { reach, stall, is_own: false, has_system_proxy: false, is_shuffled: false, adapt }
     }
 
     /// For a service of the operator's, which may be on the local network.
@@ -192,7 +195,8 @@ impl Client {
             network.authorities.iter().cloned().fold(http, ClientBuilder::add_root_certificate);
         let http = (profile.adapt)(if profile.has_system_proxy { http } else { http.no_proxy() });
         let proxy = network.proxy.clone().filter(|_| is_proxied);
-        let resolver = Resolver { reach: profile.reach.clone(), proxy: proxy.clone() };
+        let (reach, is_shuffled) = (profile.reach.clone(), profile.is_shuffled);
+        let resolver = Resolver { reach, proxy: proxy.clone(), is_shuffled };
         let exempt = NoProxy::from_env().filter(|_| profile.is_own);
         let http = match proxy {
             Some(url) => http.proxy(Proxy::all(url)?.no_proxy(exempt)),
@@ -208,9 +212,16 @@ impl Client {
         }
         match timeout(*stall, lookup_host((host(url), 0))).await {
             Ok(Ok(mut found)) => found.all(|it| is_public(it.ip()) && reach.includes(it.ip())),
-            // Perhaps only the proxy resolves it, but that would not keep to a list of networks.
-            _ => !matches!(reach, Reach::Within(networks) if !networks.is_empty()),
+            _ => self.is_left_to_proxy(url),
         }
+    }
+
+    /// Whether the proxy gets a name that this node cannot resolve. It would not keep to a list of networks, and must not
+    /// get a local service's calls while DNS is down.
+    fn is_left_to_proxy(&self, url: &Url) -> bool {
+        let origin = url.origin().ascii_serialization();
+        !matches!(&self.profile.reach, Reach::Within(networks) if !networks.is_empty())
+            && self.hosts.lock().get(&origin).is_none_or(|(host, _)| host.is_proxied)
     }
 
     async fn host(&self, url: &Url) -> Result<Arc<Host>, Error> {
@@ -344,6 +355,8 @@ mod tests {
             for (host, expected) in ["localhost", "10.1.2.3", "17.0.0.1"].iter().zip(expected) {
                 let url = format!("http://{host}/").parse().unwrap();
                 assert_eq!(client.is_proxied(&url).await, expected, "{host}");
+                client.host(&url).await.ok();
+                assert_eq!(client.is_left_to_proxy(&url), expected, "{host} without DNS");
             }
         }
     }

@@ -72,13 +72,17 @@ impl From<Error> for Problem {
     fn from(why: Error) -> Self {
         let scope =
             if matches!(why, Error::Connection(_)) { Scope::Service } else { Scope::Request };
-        let remedy = match why.to_string().contains("certificate") {
-            true => "Renew the service's certificate, or add its CA to webhook_authorities",
-            false => {
-                "Check that the service runs, and this node's DNS, firewall and outbound_proxy"
-            }
+        let why = why.to_string();
+        let remedy = if why.contains("certificate") {
+            "Renew the service's certificate, or add its CA to webhook_authorities"
+        } else if why.contains("tunnel error") {
+            "Allow this host at the proxy, and check the credentials in outbound_proxy"
+        } else if why.contains("webhook_networks") {
+            "Correct the URL, or allow its address"
+        } else {
+            "Check that the service runs, and this node's DNS, firewall and outbound_proxy"
         };
-        Self::new(scope, why.to_string(), remedy)
+        Self::new(scope, why, remedy)
     }
 }
 

@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use ipnet::IpNet;
+use rand::seq::SliceRandom as _;
 use reqwest::Url;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 
@@ -95,15 +96,20 @@ pub(crate) struct Resolver {
     pub(crate) reach: Reach,
     /// It may be anywhere.
     pub(crate) proxy: Option<Url>,
+    pub(crate) is_shuffled: bool,
 }
 
 impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
         let is_proxy = self.proxy.as_ref().is_some_and(|url| host(url) == name.as_str());
         let reach = if is_proxy { Reach::Any } else { self.reach.clone() };
+        let is_shuffled = self.is_shuffled;
         Box::pin(async move {
             let found = tokio::net::lookup_host((name.as_str(), 0)).await?;
-            let allowed: Vec<_> = found.filter(|address| reach.includes(address.ip())).collect();
+            let mut allowed: Vec<_> = found.filter(|it| reach.includes(it.ip())).collect();
+            if is_shuffled {
+                allowed.shuffle(&mut rand::rng());
+            }
             let refusal = match reach {
                 _ if !allowed.is_empty() => return Ok(Box::new(allowed.into_iter()) as Addrs),
                 Reach::Within(_) => {

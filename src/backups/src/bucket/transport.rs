@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::Context as _;
 use async_trait::async_trait;
 use http_body_util::BodyExt as _;
 use object_store::client::{
@@ -65,14 +66,15 @@ impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let (network, monitor) = NETWORK.lock().clone().unwrap_or_default();
         let client = profile(options, self.0)
-            .map_err(|why| why.to_string())
+            .map_err(|why| format!("{why:#}"))
             .and_then(|profile| Client::new(&network, profile))
             .map_err(|why| object_store::Error::Generic { store: "S3", source: why.into() })?;
         Ok(HttpClient::new(Transport { client, monitor }))
     }
 }
 
-fn profile(options: &ClientOptions, stall: Duration) -> reqwest::Result<Profile> {
+/// Applies the library's client options, which the `AWS_*` variables set.
+fn profile(options: &ClientOptions, stall: Duration) -> anyhow::Result<Profile> {
     use ClientConfigKey as Key;
     let option = |key| options.get_config_value(&key);
     let excludes = option(Key::ProxyExcludes).and_then(|it| NoProxy::from_string(&it));
@@ -80,23 +82,41 @@ fn profile(options: &ClientOptions, stall: Duration) -> reqwest::Result<Profile>
     let authority = option(Key::ProxyCaCertificate)
         .map(|pem| Certificate::from_pem(pem.as_bytes()))
         .transpose()?;
-    let connect = option(Key::ConnectTimeout).and_then(|it| humantime::parse_duration(&it).ok());
-    let [is_plain, is_unchecked] =
-        [Key::AllowHttp, Key::AllowInvalidCertificates].map(|key| is_on(options, key));
+    let name = |key: Key| format!("AWS_{}", key.as_ref().to_uppercase());
+    let time = |key| option(key).map(|it| humantime::parse_duration(&it).context(name(key)));
+    let number = |key| option(key).map(|it| it.parse::<u32>().context(name(key)));
+    let connect = time(Key::ConnectTimeout).transpose()?;
+    let idle = time(Key::PoolIdleTimeout).transpose()?;
+    let ping = time(Key::Http2KeepAliveInterval).transpose()?;
+    let pong = time(Key::Http2KeepAliveTimeout).transpose()?;
+    let most_idle = number(Key::PoolMaxIdlePerHost).transpose()?;
+    let frame = number(Key::Http2MaxFrameSize).transpose()?;
+    let agent = option(Key::UserAgent);
     let is_set = |name| std::env::var_os(name).is_some_and(|it| !it.is_empty());
     let mut variables =
         "HTTPS_PROXY https_proxy HTTP_PROXY http_proxy ALL_PROXY all_proxy".split(' ');
     let mut profile = Profile::own(Reach::Any, stall);
     profile.has_system_proxy = proxy.is_some() || variables.any(is_set);
+    profile.is_shuffled = is_on(options, Key::RandomizeAddresses);
+    let options = options.clone();
     profile.adapt = Box::new(move |http| {
+        let is_on = |key| is_on(&options, key);
         let http = proxy.iter().cloned().fold(http, ClientBuilder::proxy);
         let http = authority.iter().cloned().fold(http, ClientBuilder::add_root_certificate);
-        http.http1_only()
+        let http = agent.iter().fold(http, ClientBuilder::user_agent);
+        let http = idle.into_iter().fold(http, ClientBuilder::pool_idle_timeout);
+        let http = pong.into_iter().fold(http, ClientBuilder::http2_keep_alive_timeout);
+        let http = if is_on(Key::Http1Only) { http.http1_only() } else { http };
+        let http = if is_on(Key::Http2Only) { http.http2_prior_knowledge() } else { http };
+        http.pool_max_idle_per_host(most_idle.map_or(usize::MAX, |it| it as usize))
+            .http2_keep_alive_interval(ping)
+            .http2_keep_alive_while_idle(is_on(Key::Http2KeepAliveWhileIdle))
+            .http2_max_frame_size(frame)
             .tls_built_in_webpki_certs(true)
             .connect_timeout(connect.unwrap_or(stall))
             .redirect(redirect::Policy::default())
-            .https_only(!is_plain)
-            .danger_accept_invalid_certs(is_unchecked)
+            .https_only(!is_on(Key::AllowHttp))
+            .danger_accept_invalid_certs(is_on(Key::AllowInvalidCertificates))
     });
     Ok(profile)
 }
