@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from email.utils import formatdate
 from itertools import pairwise
 from pathlib import Path
@@ -50,22 +51,29 @@ def test_each_device_fails_alone(cluster: Cluster, senders: list[Sender]) -> Non
         sender.reaches(delivered=6, failed=2, removed=1, dropped=0, waiting=0)
 
 
+class Http1WebPush(WebPush):
+    """A service whose responses can be slow."""
+
+    protocols = ("http/1.1",)
+
+
 @pytest.mark.nightly
-def test_more_hanging_devices_than_requests_at_a_time(cluster: Cluster, web: WebPush) -> None:
-    assert web.set().status == 200
-    users = [unique("bob") for _ in range(3)]
-    with ThreadPoolExecutor(10) as threads:
-        hanging = list(threads.map(web.device, users * 50, map(str, range(150))))
-    for device in hanging:
-        device.gate.is_shut = True
-    healthy = web.device()
-    write_to_all(cluster, hanging[:3], "一")
-    time.sleep(1)
-    healthy.write("二")
-    healthy.gets("二")
-    assert web.status()["failed"] == 0, "it has waited for their timeout"
-    for device in hanging:
-        device.is_tried()
+def test_more_hanging_devices_than_requests_at_a_time(cluster: Cluster) -> None:
+    with closing(Http1WebPush(cluster)) as web:
+        assert web.set().status == 200
+        users = [unique("bob") for _ in range(3)]
+        with ThreadPoolExecutor(10) as threads:
+            hanging = list(threads.map(web.device, users * 50, map(str, range(150))))
+        for device in hanging:
+            # A byte a second: no timeout frees its place, however long the test takes.
+            device.answer = Response(201, bytes(3600), seconds=3600)
+        healthy = web.device()
+        write_to_all(cluster, hanging[:3], "一")
+        healthy.write("二")
+        healthy.gets("二")
+        for device in hanging:
+            device.is_tried()
+        web.reaches(delivered=1, waiting=150)
 
 
 @pytest.mark.nightly

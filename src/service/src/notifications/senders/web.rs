@@ -193,16 +193,17 @@ impl Client {
             .body(body.ok_or_else(|| "the notification could not be encrypted".to_owned())?);
         let answer = outbound::ask(&self.http, request).await?;
         let code = outbound::error_code(&answer.json["reason"]);
-        match answer.status {
-            StatusCode::NOT_FOUND | StatusCode::GONE => Err(Failure::Dead(describe(&answer, code), None)),
-            _ => judge(&answer, code).map_err(|mut failure| {
-if let Failure::Credentials(why) = &mut failure && code != "BadJwtToken" {
-why.scope = Scope::Device;
-why.remedy = "The subscriptions may be for another VAPID key: import it with --key, or have browsers subscribe again";
-}
-failure
-}),
+        if matches!(answer.status, StatusCode::NOT_FOUND | StatusCode::GONE) {
+            return Err(Failure::Dead(describe(&answer, code), None));
         }
+        let mut result = judge(&answer, code);
+        if let Err(Failure::Credentials(why)) = &mut result
+            && code != "BadJwtToken"
+        {
+            why.scope = Scope::Device;
+            why.remedy = "The subscriptions may be for another VAPID key: import it with --key, or have browsers subscribe again";
+        }
+        result
     }
 }
 
