@@ -39,7 +39,8 @@ fn a_deleted_file_waits_for_its_log_backup_through_a_restart_and_a_new_leader() 
         get(&cluster, other, "/v1/backups")["last"]["name"].as_str().map(drop)
     });
     let new = send_file(&cluster, other, &content(700));
-    std::thread::sleep(Duration::from_millis(100));
+    // The time of a backup is rounded up to the second.
+    std::thread::sleep(Duration::from_millis(1_100));
     let moment = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
     std::thread::sleep(Duration::from_millis(100));
     recall(&cluster, other, &new);
