@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use roost_cluster::SubmitError;
 use roost_generator::{Burst, Generator, Kind, Options};
+use roost_storage::command::Command;
 use tokio::time::sleep;
 
 use crate::backend::Backend;
@@ -13,8 +14,10 @@ use crate::random::Random;
 use crate::webhooks::URL;
 
 /// Commands that the generator must not issue here: they would lie to the nodes about their clocks, leaders, members and
-/// disks, and about the bytes of files. The nodes and [`space`](crate::space) issue them, and [`coverage`](crate::coverage) checks that they do.
-const LEFT_TO_OTHERS: [Kind; 8] = [
+/// disks, and about the bytes of files, or end the feed that is checked.
+/// The nodes and [`space`](crate::space) issue them, and [`coverage`](crate::coverage) checks that they do.
+const LEFT_TO_OTHERS: [Kind; 9] = [
+    Kind::Feed,
     Kind::Clock,
     Kind::Life,
     Kind::RetireNode,
@@ -32,6 +35,8 @@ const LARGEST_BURST: usize = 120;
 const LONG_MESSAGES: usize = 20;
 /// The same for webhooks. Three such bursts leave places for those of [`webhooks`](crate::webhooks).
 const WEBHOOKS: usize = 6;
+/// The share of commands for which every kind is equally likely. A run is too short for the rare ones otherwise.
+const UNWEIGHTED_PERCENT: u64 = 25;
 
 /// What a seed decides about them.
 #[derive(Debug, Clone)]
@@ -72,6 +77,7 @@ impl Generated {
             url: URL.to_owned(),
             ..Options::default()
         };
+        let kinds = options.kinds.clone();
         let mut generator = Generator::new(random.next(), options);
         let mut bursts = self.bursts.into_iter().peekable();
         backend.ready().await;
@@ -94,9 +100,15 @@ impl Generated {
             let (now_ms, in_burst) = (backend.store.now_ms(), generator.in_burst());
             let mut commands = Vec::new();
             for _ in 0..random.within(1, if in_burst { IN_FLIGHT } else { 4 }) {
-                if generator.in_burst() == in_burst {
+                if !in_burst && random.percent(UNWEIGHTED_PERCENT) {
+                    commands.push(generator.draw_kind(*random.pick(&kinds), now_ms));
+                } else if generator.in_burst() == in_burst {
                     commands.push(generator.draw(now_ms));
                 }
+            }
+            // Otherwise the leader's own job nearly always comes first.
+            if let Some(Command::DeleteUser { user, .. }) = commands.last() {
+                commands.push(Command::Erase { user: user.clone() });
             }
             let outcomes = backend.submit_all(commands.clone()).await;
             for (command, outcome) in commands.iter().zip(outcomes) {
