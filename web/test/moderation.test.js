@@ -247,13 +247,13 @@ test('a moderator sets a quota, and removes files of a user and of a conversatio
   await page.getByRole('spinbutton').fill('2')
   await press('Set quota')
   await page.getByText(/of .?2.*M.*used/).waitFor()
-  assert.deepEqual(await backend.fileUsage('max'), {
+  assert.deepEqual(await backend.fileUsage({ user: 'max' }), {
     files: 1,
     used_bytes: 4_105,
     quota_bytes: 2 ** 21,
     custom_quota: true,
   })
-  for await (const { file } of backend.listFiles({ conversation })) await backend.removeFile(file)
+  for (const { file } of (await backend.listFiles({ conversation })).files) await backend.removeFile(file)
   const { files: left, custom_quota } = await backend.setFileQuota('max', null)
   assert.deepEqual([left, custom_quota, faults()], [0, false, []])
 })

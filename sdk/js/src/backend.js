@@ -543,12 +543,12 @@ export class Backend {
   }
 
   /**
-   * All files, or those that a `user` uploaded, or those in a `conversation`.
-   * @param {{ user?: string, conversation?: string }} [filter]
-   * @returns {AsyncGenerator<import('./types.js').StoredFile, void, undefined>}
+   * A page of all files, of those that a `user` uploaded, or of those in a `conversation`.
+   * @param {{ user?: string, conversation?: string, after?: string, limit?: number }} [options] `after` is the previous page's `next`
+   * @returns {Promise<{ files: import('./types.js').StoredFile[], more: boolean, next: string | null }>}
    */
-  listFiles(filter) {
-    return this.#all('files', filter)
+  async listFiles(options) {
+    return this.#get(path('files'), options)
   }
 
   /** Deletes a file everywhere, including forwarded copies. @param {FileRef} file */
@@ -556,8 +556,8 @@ export class Backend {
     await this.request('DELETE', path('files', file.id))
   }
 
-  /** What a user's files take, or those of all. @param {string} [user] @returns {Promise<import('./types.js').FileUsage>} */
-  async fileUsage(user) {
+  /** What a user's files take, or those of all. @param {{ user?: string }} [options] @returns {Promise<import('./types.js').FileUsage>} */
+  async fileUsage({ user } = {}) {
     return this.#get(path('file-usage'), { user })
   }
 

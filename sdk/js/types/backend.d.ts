@@ -354,18 +354,26 @@ export declare class Backend {
      */
     upload(source: string | import('./types.js').FileData, options: UploadOptions): Promise<Attachment>;
     /**
-     * All files, or those that a `user` uploaded, or those in a `conversation`.
-     * @param {{ user?: string, conversation?: string }} [filter]
-     * @returns {AsyncGenerator<import('./types.js').StoredFile, void, undefined>}
+     * A page of all files, of those that a `user` uploaded, or of those in a `conversation`.
+     * @param {{ user?: string, conversation?: string, after?: string, limit?: number }} [options] `after` is the previous page's `next`
+     * @returns {Promise<{ files: import('./types.js').StoredFile[], more: boolean, next: string | null }>}
      */
-    listFiles(filter?: {
+    listFiles(options?: {
         user?: string;
         conversation?: string;
-    }): AsyncGenerator<import('./types.js').StoredFile, void, undefined>;
+        after?: string;
+        limit?: number;
+    }): Promise<{
+        files: import('./types.js').StoredFile[];
+        more: boolean;
+        next: string | null;
+    }>;
     /** Deletes a file everywhere, including forwarded copies. @param {FileRef} file */
     removeFile(file: FileRef): Promise<void>;
-    /** What a user's files take, or those of all. @param {string} [user] @returns {Promise<import('./types.js').FileUsage>} */
-    fileUsage(user?: string): Promise<import('./types.js').FileUsage>;
+    /** What a user's files take, or those of all. @param {{ user?: string }} [options] @returns {Promise<import('./types.js').FileUsage>} */
+    fileUsage({ user }?: {
+        user?: string;
+    }): Promise<import('./types.js').FileUsage>;
     /**
      * Sets one user's quota; `null` returns to the default.
      * @param {string} user @param {number | null} quota_bytes @returns {Promise<import('./types.js').FileUsage>}
