@@ -191,6 +191,7 @@ impl Parts {
     pub fn extend(&self, shorter: PartName, name: PartName, bytes: &[u8]) -> io::Result<()> {
         match self.append(shorter, name, bytes) {
             Ok(true) => self.disk.sync_dir(&folder(name.file.0[0])),
+            Err(why) if !prevents_only_appending(&why) => Err(why),
             Ok(false) | Err(_) => self.write(name, bytes),
         }
     }
@@ -281,6 +282,21 @@ impl Parts {
     }
 }
 
+/// Whether a name has changed meanwhile, or the file system has no hard links. Any other error is the disk's, and is reported.
+fn prevents_only_appending(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        ErrorKind::NotFound
+            | ErrorKind::AlreadyExists
+            | ErrorKind::UnexpectedEof
+            | ErrorKind::Unsupported
+            | ErrorKind::PermissionDenied
+            | ErrorKind::InvalidInput
+            | ErrorKind::CrossesDevices
+            | ErrorKind::TooManyLinks
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -308,6 +324,20 @@ mod tests {
             assert!(matches!(restarted.read(name, &part), Found::Intact(_)), "{name}");
             parts.remove(name).unwrap();
             assert_eq!(parts.bytes(), blocks * BLOCK_BYTES);
+        }
+    }
+
+    #[test]
+    fn an_append_reports_every_error_of_the_disk() {
+        // The write, its sync, the link and the folder's sync.
+        for operation in 1..=4 {
+            let disk = Arc::new(SimDisk::new());
+            let parts = Parts::open(disk.clone()).unwrap();
+            let (short, long) = (version(b"ab", 1).0, version(b"abcd", 1).0);
+            parts.write(short, b"ab").unwrap();
+            disk.fail_at(disk.operations() + operation);
+            assert!(parts.extend(short, long, b"abcd").is_err(), "operation {operation}");
+            parts.extend(short, long, b"abcd").unwrap();
         }
     }
 
