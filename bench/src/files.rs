@@ -56,7 +56,8 @@ impl Files {
             let mut round =
                 block_on(transfers.speeds(&cluster, folder.path(), roost.port + PORTS - 1))?;
             let p99 = |uploads| transfers.send_p99_ms(&cluster, uploads);
-            let (paced, saturating, usual) = (p99(Some(1))?, p99(Some(SIZE))?, p99(None)?);
+            // A disk may stay slow after saturating uploads.
+            let (usual, paced, saturating) = (p99(None)?, p99(Some(1))?, p99(Some(SIZE))?);
             round.push((
                 "Send p99 at 1,000/s in ms: with 10 MiB/s of uploads, and without",
                 [paced, usual],

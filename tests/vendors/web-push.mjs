@@ -9,8 +9,9 @@ import { createRequire } from 'node:module'
  *   atOnce: number }}
  */
 const job = JSON.parse(readFileSync(0, 'utf8'))
+const library = await import(createRequire(`${job.installed}/`).resolve('web-push'))
 /** @type {{ sendNotification(subscription: object, payload: string, options: object): Promise<unknown> }} */
-const webPush = createRequire(`${job.installed}/`)('web-push')
+const webPush = library.default ?? library
 const agent = new Agent({ keepAlive: true, ca: readFileSync(job.ca) })
 const options = { agent, vapidDetails: job.vapid, urgency: 'high', topic: 'conversation' }
 const waiting = Array.from({ length: job.each }, () => job.subscriptions).flat()
