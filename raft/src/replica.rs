@@ -9,6 +9,7 @@ mod options;
 mod roles;
 mod backup;
 mod shortening;
+mod transfer;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -418,14 +419,6 @@ impl Replica {
                 .map(|(id, matched)| (*id, matched.as_ref().map(position)))
                 .collect(),
         }
-    }
-
-    /// Hands leadership to the given member, if this node leads.
-    pub fn transfer_leader(&self, to: NodeId) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            // Not leading, or stopped: then there is nothing to hand over.
-            let _ = self.raft.trigger().transfer_leader(to).await;
-        })
     }
 
     /// Stops the replica and writes a last checkpoint.

@@ -51,8 +51,11 @@ impl Handover {
         status: &ReplicaStatus,
         among: impl IntoIterator<Item = NodeId>,
     ) -> Option<NodeId> {
-        let others =
-            among.into_iter().filter(|id| *id != self.group.node_id && status.voters.contains(id));
+        // A voter that is being demoted has the mark already.
+        let stays = |id: &NodeId| {
+            status.voters.contains(id) && status.members.get(id).is_some_and(|it| !it.replica)
+        };
+        let others = among.into_iter().filter(|id| *id != self.group.node_id && stays(id));
         others.max_by_key(|&id| {
             let is_ready = self.latencies.answers(id) && is_close_behind(status, id);
             (is_ready && !self.avoids_leading(id), status.matched.get(&id).copied().flatten())
@@ -79,7 +82,8 @@ impl Handover {
         };
         let successor = self.successor(status, status.voters.iter().copied().filter(said_so))?;
         let deadline = Instant::now() + self.group.timing().scale(ANSWER_TIMEOUT);
-        latency::ask(&self.group, successor, deadline).await?.can_lead.then_some(successor)
+        let can_lead = latency::ask(&self.group, successor, deadline).await?.can_lead;
+        self.successor(&self.group.replica.status(), can_lead.then_some(successor))
     }
 
     /// Has the node lead that has most of what this one has, and returns its number.

@@ -48,12 +48,14 @@ impl Replica {
                 }
                 reply.map_or_else(failed, Reply::Append)
             }
-            Request::Vote(rpc) => self.raft.vote(rpc).await.map_or_else(failed, Reply::Vote),
+            Request::Vote(rpc) => {
+                self.raft.vote(self.as_learner(rpc).await).await.map_or_else(failed, Reply::Vote)
+            }
             Request::PreVote(rpc) => {
                 self.asked_for_vote();
                 let rival = rpc.vote.leader_id;
                 self.precedence.lock().note_leaderless(rival.voted_for, Instant::now());
-                let reply = self.raft.pre_vote(rpc).await;
+                let reply = self.raft.pre_vote(self.as_learner(rpc).await).await;
                 if reply.as_ref().is_ok_and(|reply| reply.vote_granted) {
                     self.precedence.lock().granted_to(rival.voted_for, rival.term, Instant::now());
                 }

@@ -9,17 +9,40 @@ use std::sync::atomic::Ordering;
 use futures_util::future::BoxFuture;
 use openraft::ChangeMembers;
 use openraft::async_runtime::WatchReceiver;
+use openraft::raft::VoteRequest;
 use tokio::time::Instant;
 
 use super::nodes::written;
 use super::{MembershipError, Replica};
-use crate::types::{MemberNode, NodeId, is_replica};
+use crate::types::{MemberNode, NodeId, TypeConfig, is_replica};
 
 impl Replica {
     /// Whether a node is a permanent non-voting member, in the newest membership known here.
     pub fn is_replica(&self, id: NodeId) -> bool {
         let metrics = self.raft.server_metrics();
         is_replica(metrics.borrow_watched().membership_config.membership(), id)
+    }
+
+    /// A vote request as openraft is to judge it: a learner does not hold its uncommitted entries against the candidate.
+    ///
+    /// A candidate whose log has this learner's promotion may need its vote. If a later leader reached the learner alone and was lost,
+    /// the learner would refuse for ever, and cannot stand itself.
+    ///
+    /// This is safe because no commit depends on what a node holds after the membership in which it has no vote: up to its
+    /// promotion, which is a joint configuration, each entry also needs a majority of the other voters. If a leader's entry
+    /// arrives before openraft sees the request, the log is ahead of the request again.
+    pub(super) async fn as_learner(&self, rpc: VoteRequest<TypeConfig>) -> VoteRequest<TypeConfig> {
+        let (own_id, theirs) = (self.node_id(), rpc.last_log_id);
+        if self.has_vote(own_id) {
+            return rpc;
+        }
+        let waived = self.raft.with_raft_state(move |state| {
+            let membership = state.membership_state.effective();
+            let required = state.local_committed().copied().max(*membership.log_id());
+            let is_learner = membership.voter_ids().all(|id| id != own_id);
+            state.log_ids.last().copied().filter(|_| is_learner && theirs >= required)
+        });
+        VoteRequest { last_log_id: theirs.max(waived.await.ok().flatten()), ..rpc }
     }
 
     /// Says whether this node's disk is nearly full. It then keeps no extra log for non-voting members.

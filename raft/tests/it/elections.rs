@@ -1,0 +1,118 @@
+//! Elections that a membership change must not prevent.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use openraft::EntryPayload;
+use openraft::entry::RaftEntry as _;
+use openraft::raft::{AppendEntriesRequest, VoteRequest};
+use parking_lot::Mutex;
+use roost_raft::types::{Entry, LogId, Membership, NodeId, Vote, log_id};
+use roost_raft::wire::{MAX_MESSAGE_BYTES, Reply, Request, encode_request};
+use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, TransportError};
+use roost_storage::codec;
+use roost_storage::fs::sim::SimDisk;
+use roost_storage::model::LogPosition;
+use tokio::time::{Instant, sleep};
+
+const SOON: Duration = Duration::from_secs(60);
+
+/// The replicas that can be reached.
+#[derive(Default)]
+struct Net(Mutex<BTreeMap<NodeId, Replica>>);
+
+#[async_trait]
+impl PeerTransport for Net {
+    async fn call(
+        &self,
+        target: NodeId,
+        _node: &MemberNode,
+        request: Vec<Bytes>,
+        _deadline: Instant,
+    ) -> Result<Bytes, TransportError> {
+        let replica = self.0.lock().get(&target).cloned();
+        let replica = replica.ok_or_else(|| TransportError::Unreachable("down".to_owned()))?;
+        Ok(replica.handle(&request.concat().into()).await.into())
+    }
+}
+
+fn at(term: u64, index: u64) -> LogId {
+    log_id(LogPosition { term, index })
+}
+
+fn blank(id: LogId) -> Entry {
+    Entry::new(id, EntryPayload::Blank)
+}
+
+/// Four members, with these sets of voters.
+fn voters(id: LogId, sets: &[&[NodeId]]) -> Entry {
+    let sets = sets.iter().map(|set| set.iter().copied().collect::<BTreeSet<_>>()).collect();
+    let nodes: BTreeMap<_, _> = (1..=4).map(|id| (id, MemberNode::default())).collect();
+    Entry::new(id, EntryPayload::Membership(Membership::new(sets, nodes).unwrap()))
+}
+
+async fn ask(replica: &Replica, request: Request) -> Reply {
+    let reply = replica.handle(&encode_request(&request).concat().into()).await;
+    codec::decode("a reply", &reply, MAX_MESSAGE_BYTES).unwrap()
+}
+
+/// A replica that got this log from node 2 in term 3. Only the first entry is known to be committed.
+async fn with_log(id: NodeId, net: &Arc<Net>, entries: Vec<Entry>) -> Replica {
+    let replica =
+        crate::common::replica(&SimDisk::new(), ReplicaOptions::new(id), net.clone()).await;
+    let (vote, leader_commit) = (Vote::new_committed(3, 2), Some(entries[0].log_id));
+    let append = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit };
+    assert!(
+        matches!(ask(&replica, Request::Append(append)).await, Reply::Append(it) if it.is_success())
+    );
+    net.0.lock().insert(id, replica.clone());
+    replica
+}
+
+async fn commits_after_term(replica: &Replica, term: u64) {
+    let deadline = Instant::now() + SOON;
+    while replica.status().term <= term || replica.propose(Vec::new(), deadline).await.is_err() {
+        assert!(Instant::now() < deadline, "{:?}", replica.status());
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
+#[tokio::test]
+async fn a_learner_that_alone_has_a_lost_leaders_entry_does_not_prevent_an_election() {
+    let (net, first) = (Arc::default(), || voters(at(1, 0), &[&[1, 2, 3]]));
+    with_log(1, &net, vec![first()]).await;
+    with_log(4, &net, vec![first(), blank(at(3, 1))]).await;
+    let promotion = voters(at(2, 1), &[&[1, 2, 3], &[1, 2, 3, 4]]);
+    commits_after_term(&with_log(3, &net, vec![first(), promotion]).await, 3).await;
+}
+
+#[tokio::test]
+async fn a_candidate_needs_every_entry_that_a_node_took_as_a_voter() {
+    let log = vec![
+        voters(at(1, 0), &[&[1, 2, 3, 4]]),
+        voters(at(1, 1), &[&[1, 2, 3, 4], &[1, 2, 3]]),
+        blank(at(1, 2)),
+        voters(at(1, 3), &[&[1, 2, 3]]),
+        blank(at(3, 4)),
+    ];
+    for (entries, candidate, is_granted) in [(3, 1, false), (5, 2, false), (5, 3, true)] {
+        let replica = with_log(4, &Arc::default(), log[..entries].to_vec()).await;
+        let (vote, last_log_id) = (Vote::new(4, 3), Some(at(1, candidate)));
+        // A transfer does not wait for the last leader's lease.
+        let request = VoteRequest { vote, last_log_id, leadership_transfer: true };
+        let reply = ask(&replica, Request::Vote(request)).await;
+        assert!(matches!(reply, Reply::Vote(it) if it.vote_granted == is_granted), "{candidate}");
+    }
+}
+
+#[tokio::test]
+async fn the_only_voter_leads_again_after_a_transfer_that_nobody_took() {
+    let replica = with_log(1, &Arc::default(), vec![voters(at(1, 0), &[&[1]])]).await;
+    commits_after_term(&replica, 3).await;
+    let term = replica.status().term;
+    replica.transfer_leader(4).await;
+    commits_after_term(&replica, term).await;
+}
