@@ -75,6 +75,29 @@ fn deleted_files_that_pile_up_bring_the_log_backup_forward() {
 }
 
 #[test]
+fn a_failing_schedule_does_not_fill_the_disk_with_deleted_files() {
+    let cluster = start(1, &[]);
+    let [saved, away] = ["saved", "away"].map(|name| cluster.folder().join(name));
+    succeeds(
+        at(&cluster, 0, "backup schedule every=1d log=10s").arg(format!("to={}", saved.display())),
+    );
+    let newest = || get(&cluster, 0, "/v1/backups")["last"]["name"].as_str().map(str::to_owned);
+    let first = eventually("the first backup", newest);
+    fs::rename(&saved, &away).unwrap();
+    fs::write(&saved, "not a directory").unwrap();
+    let message = send_file(&cluster, 0, &vec![7; 65 * MIB]);
+    succeeds(at(&cluster, 0, "file remove").arg(id_in(&message)));
+    // The schedule has this long to recover.
+    std::thread::sleep(Duration::from_secs(30));
+    eventually("the parts leave the node", || parts(&cluster, 0).is_empty().then_some(()));
+
+    fs::remove_file(&saved).unwrap();
+    fs::rename(&away, &saved).unwrap();
+    eventually("a full backup replaces the log part", || newest().filter(|it| *it != first));
+    succeeds(&mut offline(&cluster, "backup verify --all", &saved));
+}
+
+#[test]
 fn a_backup_is_whole_or_fails() {
     let cluster = start(1, &[]);
     let saved = cluster.folder().join("saved");

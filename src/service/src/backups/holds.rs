@@ -1,5 +1,7 @@
 //! What backups need of uploaded files: the holds that keep deleted ones, and their parts.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use roost_api::Deleted;
 use roost_api::backups::{BackupHold, HOLD_MS};
@@ -16,7 +18,9 @@ use crate::errors::{bad_request, error, submit_error};
 use crate::settings::read;
 use crate::{Admin, Service};
 
-/// How long deleted files wait for a log backup that is overdue.
+/// How long deleted files wait for a schedule that is paused or fails: if they take too much disk space, and at most.
+const STALLED: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(10 * 60));
+/// How long they wait for a log backup that is overdue for another reason, such as a slow full backup.
 const OVERDUE_MS: u64 = 24 * 60 * 60 * 1_000;
 /// The bytes on a node that may be in nobody's quota before the log is saved early.
 const MAX_UNCHARGED_BYTES: u64 = 64 * 1024 * 1024;
@@ -119,24 +123,28 @@ pub(super) async fn keeps_too_much(service: &Service) -> bool {
     is_too_much.await.unwrap_or(false)
 }
 
-/// Moves the log's hold up to what is saved, or ends it with the schedule.
-pub(super) async fn follow_log(service: &Service) -> Result<(), ErrorBody> {
-    if due_for_log(service).await?.is_some() {
+/// Moves the log's hold up to what is saved. Ends it with the schedule, or if that has been `stalled` for too long.
+pub(super) async fn follow_log(service: &Service, stalled: Duration) -> Result<(), ErrorBody> {
+    if due_for_log(service, stalled).await?.is_some() {
         // A new leader may not have applied the newest schedule.
         service.refreshed(false).await?;
-        if let Some(hold) = due_for_log(service).await? {
+        if let Some(hold) = due_for_log(service, stalled).await? {
             commit(service, hold).await?;
         }
     }
     Ok(())
 }
 
-async fn due_for_log(service: &Service) -> Result<Option<FileCommand>, ErrorBody> {
+async fn due_for_log(
+    service: &Service,
+    stalled: Duration,
+) -> Result<Option<FileCommand>, ErrorBody> {
     let Some(schedule) = read::<Schedule>(service, about_schedule()).await? else {
         return Ok(None);
     };
     let held = service.reads.view(|view| view.backup_holds()).await?.remove(&LOG_HOLD);
-    let Some(log_ms) = schedule.to.and(schedule.log_ms) else {
+    let gives_up = stalled >= STALLED.1 || stalled >= STALLED.0 && keeps_too_much(service).await;
+    let Some(log_ms) = schedule.to.and(schedule.log_ms).filter(|_| !gives_up) else {
         return Ok(held.map(|hold| FileCommand::Hold {
             id: LOG_HOLD,
             entries: hold.entries,

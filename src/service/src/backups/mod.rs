@@ -38,13 +38,20 @@ pub(crate) async fn follow(service: Arc<Service>) {
 async fn run(service: &Arc<Service>) {
     let mut noted = service.hub.settings_changed();
     let mut scheduler: Option<Scheduler> = None;
+    let mut stalled_since: Option<Instant> = None;
     loop {
         noted.mark_unchanged();
         let leads = service.cluster.status().leader == Some(service.cluster.node_id());
         let schedule = read::<Schedule>(service, about_schedule()).await.ok().flatten();
+        let is_stalled = schedule.as_ref().is_some_and(|schedule| {
+            let fails = |it: &Scheduler| it.is_failing && it.schedule == *schedule;
+            schedule.paused.is_some() || scheduler.as_ref().is_some_and(fails)
+        });
+        stalled_since = is_stalled.then(|| stalled_since.unwrap_or_else(Instant::now));
         if leads && schedule.is_some() {
+            let stalled = stalled_since.map_or(Duration::ZERO, |since| since.elapsed());
             // The next look tries again.
-            let _ = Box::pin(holds::follow_log(service)).await;
+            let _ = Box::pin(holds::follow_log(service, stalled)).await;
         }
         let schedule = schedule.filter(|schedule| leads && schedule.paused.is_none());
         // A changed schedule is tried at once: the change may be the fix.
@@ -75,12 +82,22 @@ struct Scheduler {
     retry_at: Instant,
     /// No round is brought forward before this.
     early_at: Instant,
+    /// Whether the last round saved nothing.
+    is_failing: bool,
 }
 
 impl Scheduler {
     fn new(schedule: Schedule) -> Option<Self> {
         let (to, now) = (schedule.to.clone()?, Instant::now());
-        Some(Self { schedule, to, place: None, next_round: now, retry_at: now, early_at: now })
+        Some(Self {
+            schedule,
+            to,
+            place: None,
+            next_round: now,
+            retry_at: now,
+            early_at: now,
+            is_failing: false,
+        })
     }
 
     /// Saves what is due; returns how long to wait.
@@ -117,6 +134,7 @@ impl Scheduler {
             return;
         }
         let (is_due, began_ms) = (self.is_due(service).await, service.cluster.unix_ms());
+        self.is_failing = true;
         let begun = async {
             let place = self.place.clone().map_or_else(|| Place::parse(&self.to), Ok)?;
             self.place = Some(place.clone());
@@ -125,6 +143,7 @@ impl Scheduler {
         let full = match begun.await {
             Ok(mut round) => {
                 if let Some(part) = round.save_part().await.transpose() {
+                    self.is_failing = part.is_err();
                     self.report(service, true, service.cluster.unix_ms(), part).await;
                 }
                 if !(may_retry && (is_due || round.needs_full())) {
@@ -139,6 +158,7 @@ impl Scheduler {
             Err(why) => Err(why),
         };
         let is_saved = full.is_ok();
+        self.is_failing &= !is_saved;
         if !(self.report(service, false, began_ms, full).await && is_saved) {
             let pause = AGAIN_AFTER.min(Duration::from_millis(self.schedule.every_ms));
             self.retry_at = Instant::now() + pause;
