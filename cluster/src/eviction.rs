@@ -283,6 +283,11 @@ impl Evictor {
             wanted = wanted.saturating_sub(bytes);
         }
         for some in files.chunks(FILES_PER_STEP) {
+            // Reading all files takes time, in which space may have returned.
+            let gauge = self.disks.measure(self.group.store()).await.map(Gauge::with_held_log);
+            if !gauge.is_some_and(|it| matches!(it.need(), Need::Evict { .. })) {
+                break;
+            }
             let command = Command::File(FileCommand::EvictUnsent { files: some.to_vec() });
             if self.submitter.submit(command, self.group.deadline(TIMEOUT)).await.is_err() {
                 return false;
