@@ -1,7 +1,7 @@
 //! Which addresses a caller may connect to.
 
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use ipnet::IpNet;
 use rand::seq::SliceRandom as _;
@@ -30,6 +30,8 @@ const NOT_PUBLIC: [&str; 16] = [
 
 /// Whether an address is one of the internet.
 pub(crate) fn is_public(ip: IpAddr) -> bool {
+    static NETWORKS: LazyLock<Vec<IpNet>> =
+        LazyLock::new(|| NOT_PUBLIC.iter().filter_map(|net| net.parse().ok()).collect());
     let ip = match ip.to_canonical() {
         // NAT64.
         IpAddr::V6(ip) if ip.segments()[..6] == [0x64, 0xff9b, 0, 0, 0, 0] => {
@@ -38,7 +40,7 @@ pub(crate) fn is_public(ip: IpAddr) -> bool {
         IpAddr::V6(ip) if ip.segments()[0] >> 13 != 1 => return false,
         ip => ip,
     };
-    !NOT_PUBLIC.iter().filter_map(|net| net.parse::<IpNet>().ok()).any(|net| net.contains(&ip))
+    !NETWORKS.iter().any(|net| net.contains(&ip))
 }
 
 /// The addresses that requests may go to.

@@ -222,9 +222,7 @@ impl<L: Link> Driver<L> {
         let mut next = Some(event);
         let mut flow = ControlFlow::Continue(());
         while let Some(event) = next.take().or_else(|| following.pop_front()) {
-            if self.context.traces.is_some() {
-                self.spans.end(&self.context, &event);
-            }
+            self.spans.end(&self.context, &event);
             self.session.set_room(self.unsent.room());
             self.session.step(&|| self.context.unix_ms(), event, &mut actions);
             self.unsent.set(self.session.unsent_bytes());
@@ -338,9 +336,7 @@ impl<L: Link> Driver<L> {
 
     /// Carries out an action; the event that follows from it at once, if there is one.
     fn carry_out(&mut self, action: Action) -> ControlFlow<Farewell, Option<Event>> {
-        if self.context.traces.is_some() {
-            self.spans.begin(&self.context, &action, self.now);
-        }
+        self.spans.begin(&self.context, &action, self.now);
         match action {
             Action::Send(frame) => {
                 self.outbox.push(frame);
