@@ -90,7 +90,9 @@ fn fan_out(replica: &Replica, command: &Command) -> usize {
 /// waits for its entries instead of being refused.
 pub(crate) fn references(replica: &Replica, command: &Command) -> usize {
     match command.unguarded() {
-        Command::Send { .. } | Command::Post { wanted: Wanted::Message { .. }, .. } => 0,
+        Command::Send { .. }
+        | Command::Post { wanted: Wanted::Message { .. }, .. }
+        | Command::PostKeepingUnread { wanted: Wanted::Message { .. }, .. } => 0,
         command => fan_out(replica, command),
     }
 }

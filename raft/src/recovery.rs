@@ -114,7 +114,12 @@ pub fn survey(id: NodeId, log: &Log, store: &Store) -> io::Result<Survey> {
                     let batch = codec::decode_batch(&batch)?;
                     stamp_ms = stamp_ms.or(Some(batch.at_ms));
                     let is_message = |command: &Command| {
-                        matches!(command.unguarded(), Command::Send { .. } | Command::Post { .. })
+                        matches!(
+                            command.unguarded(),
+                            Command::Send { .. }
+                                | Command::Post { .. }
+                                | Command::PostKeepingUnread { .. }
+                        )
                     };
                     message_ms = batch.commands.iter().any(is_message).then_some(batch.at_ms);
                 }

@@ -103,7 +103,8 @@ fn send_all(
             refused.push(why);
             continue;
         }
-        let content = Content { body, content_type, ttl_ms, extras, asked: None };
+        let content =
+            Content { body, content_type, ttl_ms, extras, asked: None, keeps_unread: false };
         match send(tx, user, target, &client_id, Attempt(0), content) {
             Ok(_) => tx.expire_dedup()?,
             Err(Refusal::Rejected(why)) => refused.push(why),

@@ -92,8 +92,15 @@ pub mod version {
     /// Uploads name their attempts, files can be removed and are indexed by due time, and backups hold deleted ones.
     pub const FILE_LIFECYCLE: u32 = 13;
 
+    /// A streaming message can be stopped, and an end that does not continue the shown text is an edit.
+    pub const STOPS: u32 = 14;
+    /// A report has the text that was shown, and outlasts a removal and the reported user.
+    pub const LASTING_REPORTS: u32 = STOPS;
+    /// A send can leave earlier messages unread, and whoever sees a reply in a thread can answer there.
+    pub const THREAD_REPLIES: u32 = STOPS;
+
     /// The newest version that this build supports.
-    pub const NEWEST: u32 = FILE_LIFECYCLE;
+    pub const NEWEST: u32 = STOPS;
 }
 
 /// The kinds of metadata records. The number is the second byte of the key, and is never changed or reused.
@@ -184,6 +191,8 @@ pub(crate) enum Kind {
     KeptByHold = 110,
     ErasedFiles = 111,
     FileMigration = 112,
+    StoppedMessage = 120,
+    OwnUnread = 121,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.
@@ -192,7 +201,7 @@ type Cleanup = fn(&mut Tx<'_>, &UserId, &Deletion) -> Result<usize, Fault>;
 /// A user's deletion repeats each of these until it returns 0. The order decides what a log entry does, so a new one goes last.
 pub(crate) const USER_CLEANUPS: &[Cleanup] = &[
     |tx, user, deletion| files::holders::forget_user(tx, user, deletion.keeps_messages),
-    |tx, user, _| reports::forget_user(tx, user),
+    reports::forget_user,
 ];
 
 /// The counters of assigned IDs, each with the version that introduced it. A restore moves them ahead.

@@ -1,8 +1,11 @@
-//! Reports to moderators: kept until they are closed, they expire, or a user whom they name is deleted.
+//! Reports to moderators: kept until they are closed, they expire, or their reporter is deleted.
+
+mod evidence;
 
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
+pub use self::evidence::MessageReport;
 use crate::command::{Command, Fingerprint, Rejection, Reply};
 use crate::members::rights::check_visible;
 use crate::messages::revise::shown;
@@ -15,6 +18,7 @@ use crate::store::lookup::Lookup as _;
 use crate::store::metadata::Metadata as _;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, metadata, records};
+use crate::users::Deletion;
 use crate::users::delete::check_not_deleted;
 use crate::{Fault, codec, store, version};
 
@@ -48,6 +52,7 @@ pub struct Report {
     pub user: UserId,
     pub reason: CompactString,
     /// A copy of the reported message, without mentions, reactions and lifetime. It names files, and does not hold them.
+    /// If the content is not available, it is like a recalled message, whose sender is [`UserId::feed`] if unknown.
     pub message: Option<(ConversationId, Message)>,
 }
 
@@ -67,7 +72,7 @@ pub(crate) fn report(
 ) -> Result<Reply, Refusal> {
     check_size("bytes of `reason`", reason.len(), MAX_REASON_BYTES)?;
     check_not_deleted(tx, [&reporter])?;
-    let fingerprint: Fingerprint = fields_fingerprint(b"report", &(&subject, &reason));
+    let fingerprint = fingerprint(&subject, &reason);
     let open = tx.metadata_after(keys::reports_by(&reporter), &[], MAX_OPEN_REPORTS)?;
     let known = codec::encode(&fingerprint);
     if open.iter().any(|(_, value)| *value == known) {
@@ -88,20 +93,62 @@ pub(crate) fn report(
             (message.sender.clone(), Some((conversation, message)))
         }
     };
-    if user == reporter {
+    insert(tx, Report { id: 0, at_ms: tx.now_ms(), reporter, user, reason, message }, open.len())
+}
+
+/// Opens a report of a message, unless the reporter's newest one of it with this reason says as much.
+pub(crate) fn report_message(tx: &mut Tx<'_>, wanted: MessageReport) -> Result<Reply, Refusal> {
+    wanted.check()?;
+    check_not_deleted(tx, [&wanted.reporter])?;
+    let found = evidence::find(tx, &wanted);
+    let MessageReport { reporter, conversation, seq, reason, .. } = wanted;
+    let open = tx.metadata_after(keys::reports_by(&reporter), &[], MAX_OPEN_REPORTS)?;
+    let known = codec::encode(&fingerprint(&Reported::Message(conversation.clone(), seq), &reason));
+    let earlier = open.iter().rfind(|(_, value)| *value == known);
+    let earlier = earlier.map(|(key, _)| listed(tx, key)).transpose()?.and_then(|it| it.message);
+    let message = match (found, earlier) {
+        (Err(Refusal::Rejected(_)), Some(_)) => return Ok(Reply::Done),
+        (Ok(new), Some((_, old))) if !evidence::is_new(&new, &old) => return Ok(Reply::Done),
+        (found, _) => found?,
+    };
+    let (user, message) = (message.sender.clone(), Some((conversation, message)));
+    insert(tx, Report { id: 0, at_ms: tx.now_ms(), reporter, user, reason, message }, open.len())
+}
+
+fn fingerprint(subject: &Reported, reason: &CompactString) -> Fingerprint {
+    fields_fingerprint(b"report", &(subject, reason))
+}
+
+/// Numbers and stores a report whose reporter has so many open ones.
+fn insert(tx: &mut Tx<'_>, report: Report, open: usize) -> Result<Reply, Refusal> {
+    if report.user == report.reporter {
         return Err(Rejection::BadRequest("users cannot report themselves".to_owned()).into());
     }
-    check_size("open reports of one user", open.len() + 1, MAX_OPEN_REPORTS)?;
+    check_size("open reports of one user", open + 1, MAX_OPEN_REPORTS)?;
     // A deletion finds only users who exist.
-    tx.user_slot(&reporter)?;
+    tx.user_slot(&report.reporter)?;
     let id = tx.decoded_or_default::<u64>("the newest report", &keys::last_report())? + 1;
     metadata::put_value(tx, keys::last_report(), Some(&id))?;
-    metadata::put_value(tx, keys::report_by(&reporter, id), Some(&fingerprint))?;
-    metadata::put_value(tx, keys::report_about(&user, id), Some(&()))?;
-    let report = Report { id, at_ms: tx.now_ms(), reporter, user, reason, message };
-    metadata::put_value(tx, keys::report(id), Some(&report))?;
+    put(tx, &Report { id, ..report })?;
     tx.write(|to| to.report(HotContent::Report { id }));
     Ok(Reply::Done)
+}
+
+fn put(tx: &mut Tx<'_>, report: &Report) -> Result<(), Fault> {
+    let Report { id, reporter, user, reason, message, .. } = report;
+    let subject = match message {
+        Some((conversation, message)) => Reported::Message(conversation.clone(), message.seq),
+        None => Reported::User(user.clone()),
+    };
+    metadata::put_value(tx, keys::report_by(reporter, *id), Some(&fingerprint(&subject, reason)))?;
+    metadata::put_value(tx, keys::report_about(user, *id), Some(&()))?;
+    metadata::put_value(tx, keys::report(*id), Some(report))
+}
+
+/// The report that an index entry names.
+fn listed(tx: &Tx<'_>, key: &[u8]) -> Result<Report, Fault> {
+    let report = tx.decoded("a report", &keys::report(store::keys::last_number(key)?))?;
+    report.ok_or_else(|| Fault::invariant("a report is listed, but missing"))
 }
 
 /// A message without what others did with it, and without the names of others, whose deletions would not find them.
@@ -132,21 +179,32 @@ pub(crate) fn expire(tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
     Ok(Reply::Deleted)
 }
 
-/// Removes some reports by or about a deleted user; returns how many.
-pub(crate) fn forget_user(tx: &mut Tx<'_>, user: &UserId) -> Result<usize, Fault> {
+/// Removes some reports by a deleted user, or moves some about it to its successor; returns how many.
+pub(crate) fn forget_user(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    deletion: &Deletion,
+) -> Result<usize, Fault> {
     if !tx.ledger.state.since(version::REPORTS) {
         return Ok(0);
     }
-    let mut listed = tx.metadata_after(keys::reports_by(user), &[], REPORTS_PER_STEP)?;
-    if listed.is_empty() {
-        listed = tx.metadata_after(keys::reports_about(user), &[], REPORTS_PER_STEP)?;
+    let (successor, lasts) = (&deletion.successor, tx.ledger.state.since(version::LASTING_REPORTS));
+    let mut entries = tx.metadata_after(keys::reports_by(user), &[], REPORTS_PER_STEP)?;
+    if entries.is_empty() && !(lasts && successor == user) {
+        entries = tx.metadata_after(keys::reports_about(user), &[], REPORTS_PER_STEP)?;
     }
-    for (key, _) in &listed {
-        let report: Option<Report> =
-            tx.decoded("a report", &keys::report(store::keys::last_number(key)?))?;
-        remove(tx, &report.ok_or_else(|| Fault::invariant("a report is listed, but missing"))?)?;
+    for (key, _) in &entries {
+        let report = listed(tx, key)?;
+        remove(tx, &report)?;
+        if lasts && report.reporter != *user {
+            let message = report.message.map(|(id, old)| {
+                let kept = if deletion.keeps_messages { old } else { old.recalled() };
+                (id, Message { sender: successor.clone(), ..kept })
+            });
+            put(tx, &Report { user: successor.clone(), message, ..report })?;
+        }
     }
-    Ok(listed.len())
+    Ok(entries.len())
 }
 
 fn remove(tx: &mut Tx<'_>, Report { id, reporter, user, .. }: &Report) -> Result<(), Fault> {

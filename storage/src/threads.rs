@@ -1,20 +1,26 @@
 //! Threads: the index entries that lead to a reply or a streaming message, which last as long as its content.
 
+pub(crate) mod summary;
+
+use std::ops::Range;
+
 use crate::command::Rejection;
 use crate::limits::MAX_PAGE;
 use crate::members::rights::Rights as _;
 use crate::messages::revise::shown;
-use crate::messages::{Extras, HistoryPage, HistoryRange, Message, Progress, Replies};
+use crate::messages::{
+    Extras, HistoryPage, HistoryRange, Message, Progress, REPLY_LOOKBACK, Replies,
+};
 use crate::model::{ConversationId, UserId};
 use crate::queues::query::page;
-use crate::retention::Retention;
 use crate::retention::retained::Retained as _;
-use crate::store::lookup::Lookup as _;
+use crate::retention::{EXPIRED_KEPT_MS, Retention};
+use crate::store::lookup::Lookup;
 use crate::store::tx::{Head, Refusal, Tx};
 use crate::store::{View, metadata, records};
-use crate::{Fault, signals, store};
+use crate::{Fault, messages, signals, store, version};
 
-/// Expired replies that are read at a time.
+/// Replies that are read at a time.
 const STEP: usize = 64;
 
 /// What the records about one message are made of.
@@ -61,11 +67,26 @@ impl IndexEntries {
             let key = keys::reply_end(conversation, root, ends_ms, seq);
             metadata::put_value(tx, key, is_there.then_some(&ends_ms))?;
         }
+        // No summary still counts a reply that is erased because it has expired.
+        let settled_ms = tx.ledger.state.settled_ms();
+        if !is_there && ends_ms.is_none_or(|ms| settled_ms < ms.saturating_add(EXPIRED_KEPT_MS)) {
+            tx.write(|to| {
+                to.journals.removed_replies.push((conversation.clone(), seq), to.thresholds);
+            });
+        }
         if tx.head(conversation)?.is_none_or(|head| root <= head.gone_to) {
             return Ok(());
         }
         let Some(old) = tx.messages(conversation, root, root)?.pop() else { return Ok(()) };
         let replies = match (is_there, old.replies()) {
+            // It has replies and no count, so it has lost its content.
+            (true, Replies { last: 0, .. })
+                if old.expires_at_ms.is_some()
+                    && tx.ledger.state.since(version::THREAD_REPLIES)
+                    && !newest_replies(tx, (conversation, root), 0..seq)?.is_empty() =>
+            {
+                return Ok(());
+            }
             (true, Replies { count, .. }) => Replies { count: count + 1, last: seq },
             // It has lost its content, and the count with it.
             (false, Replies { count: 0, .. }) => return Ok(()),
@@ -93,26 +114,56 @@ pub(crate) fn no_root() -> Rejection {
     Rejection::NotFound("the message that starts this thread".to_owned())
 }
 
-/// A thread starts at a message that the sender sees, and that is in no thread itself.
+/// The newest few of a thread's stored replies among these messages, the newest first.
+pub(crate) fn newest_replies(
+    state: &impl Lookup,
+    (id, root): (&ConversationId, u64),
+    seqs: Range<u64>,
+) -> Result<Vec<u64>, Fault> {
+    let key = |seq| keys::reply(id, root, seq);
+    let replies = state.metadata_before(&key(seqs.start), key(seqs.end), REPLY_LOOKBACK)?;
+    replies.iter().map(|(key, _)| store::keys::last_number(key)).collect()
+}
+
+/// The sender of a reply sees another reply, or the thread's first message, which is in no thread itself.
 pub(crate) fn check_root(
     tx: &Tx<'_>,
     sender: &UserId,
     (conversation, head): (&ConversationId, &Head),
     root: u64,
 ) -> Result<(), Refusal> {
-    if root <= tx.hidden_to(conversation, head.terms, sender)?.max(head.renewed_after) {
-        return Err(no_root().into());
-    }
+    let hidden_to = tx.hidden_to(conversation, head.terms, sender)?.max(head.renewed_after);
+    let visible = |seq| match shown(tx, conversation, head, seq) {
+        Ok(message) => Ok((seq > hidden_to).then_some(message)),
+        Err(Refusal::Rejected(_)) => Ok(None),
+        Err(fault) => Err(fault),
+    };
     // Devices keep what was removed here because all of them have it.
-    if root <= head.gone_to && matches!(head.retention, Retention::UntilDelivered { .. }) {
+    let is_on_devices = (head.renewed_after + 1..=head.gone_to).contains(&root)
+        && matches!(head.retention, Retention::UntilDelivered { .. });
+    match visible(root)? {
+        Some(message) if message.thread().is_none() => return Ok(()),
+        Some(_) => {
+            return Err(
+                Rejection::BadRequest("`thread` names a reply in a thread".to_owned()).into()
+            );
+        }
+        None if is_on_devices && root > hidden_to => return Ok(()),
+        None if !tx.ledger.state.since(version::THREAD_REPLIES) => return Err(no_root().into()),
+        None => {}
+    }
+    let replies =
+        newest_replies(tx, (conversation, root), hidden_to.max(head.gone_to) + 1..head.tail + 1)?;
+    // A visible reply may be among the older ones, or only on the sender's devices.
+    if replies.len() == REPLY_LOOKBACK || is_on_devices && hidden_to < head.gone_to {
         return Ok(());
     }
-    match shown(tx, conversation, head, root) {
-        Ok(message) if message.thread().is_none() => Ok(()),
-        Ok(_) => Err(Rejection::BadRequest("`thread` names a reply in a thread".to_owned()).into()),
-        Err(Refusal::Rejected(_)) => Err(no_root().into()),
-        Err(fault) => Err(fault),
+    for seq in replies {
+        if visible(seq)?.is_some() {
+            return Ok(());
+        }
     }
+    Err(no_root().into())
 }
 
 /// Follows the removal of a message's content. It changes the thread's first message, so no earlier read of that
@@ -122,6 +173,9 @@ pub(crate) fn forget(
     conversation: &ConversationId,
     old: &Message,
 ) -> Result<(), Fault> {
+    if old.has_stopped_streaming() {
+        metadata::put(tx, messages::keys::stopped(conversation, old.seq), None)?;
+    }
     IndexEntries::of(old).map_or(Ok(()), |noted| noted.set(tx, conversation, false))
 }
 
@@ -149,20 +203,25 @@ impl View<'_> {
         };
         // One more than asked for tells whether there are more.
         let wanted = usize::try_from(page(limit)).unwrap_or(MAX_PAGE) + 1;
-        let (key, mut messages) = (|seq| keys::reply(id, root, seq), Vec::new());
+        let mut messages = Vec::new();
+        let has_summary = self.few_expired((id, root), now_ms)?.is_none();
         while !seqs.is_empty() && messages.len() < wanted {
             let count = (wanted - messages.len()).max(STEP);
-            let replies = match is_forward {
-                true => {
-                    self.metadata_after(keys::replies_to(id, root), &key(seqs.start - 1), count)?
-                }
-                false => self.metadata_before(&key(seqs.start), key(seqs.end), count)?,
+            let replies = if has_summary {
+                self.with_lasting((id, root), now_ms, |lasting| {
+                    let replies = lasting.range(seqs.clone()).map(|seq| (*seq, None));
+                    if is_forward {
+                        replies.take(count).collect()
+                    } else {
+                        replies.rev().take(count).collect()
+                    }
+                })?
+            } else {
+                self.stored_replies((id, root), &seqs, is_forward, count)?
             };
             let is_last = replies.len() < count;
-            for (key, value) in replies {
-                let seq = store::keys::last_number(&key)?;
-                let ends_ms: Option<u64> = records::record("a reply", &value)?;
-                if seq < end && messages.len() < wanted && ends_ms.is_none_or(|ms| now_ms < ms) {
+            for (seq, ends_ms) in replies {
+                if messages.len() < wanted && ends_ms.is_none_or(|ms| now_ms < ms) {
                     let reply = self.seen(id, &record, seq, seq)?.pop();
                     messages.extend(reply.filter(|reply| reply.is_shown(now_ms)));
                 }
@@ -180,6 +239,28 @@ impl View<'_> {
         Ok(HistoryPage { messages, more })
     }
 
+    /// The next replies among these messages, each with the end of its own lifetime.
+    fn stored_replies(
+        &self,
+        (id, root): (&ConversationId, u64),
+        seqs: &Range<u64>,
+        is_forward: bool,
+        count: usize,
+    ) -> Result<Vec<(u64, Option<u64>)>, Fault> {
+        let key = |seq| keys::reply(id, root, seq);
+        let entries = match is_forward {
+            true => self.metadata_after(keys::replies_to(id, root), &key(seqs.start - 1), count)?,
+            false => self.metadata_before(&key(seqs.start), key(seqs.end), count)?,
+        };
+        let end = key(seqs.end);
+        let entries = entries.iter().take_while(|(key, _)| *key < end);
+        entries
+            .map(|(key, value)| {
+                Ok((store::keys::last_number(key)?, records::record("a reply", value)?))
+            })
+            .collect()
+    }
+
     /// Takes the replies off a message's count that have expired, and whose content has not been removed yet.
     ///
     /// # Errors
@@ -190,23 +271,16 @@ impl View<'_> {
         message: &mut Message,
         now_ms: u64,
     ) -> Result<(), Fault> {
-        let Some(more) = &mut message.more else { return Ok(()) };
-        let (count, mut after) = (&mut more.extras.replies.count, Vec::new());
-        let mut step = 1;
-        while *count > 0 {
-            let ends = self.metadata_after(keys::reply_ends(id, message.seq), &after, step)?;
-            let is_last = ends.len() < step;
-            for (key, value) in ends {
-                if now_ms < records::record("the end of a reply", &value)? {
-                    return Ok(());
-                }
-                (*count, after) = (count.saturating_sub(1), key);
-            }
-            if is_last {
-                break;
-            }
-            step = STEP;
-        }
+        let Some(more) = message.more.as_mut().filter(|it| it.extras.replies.count > 0) else {
+            return Ok(());
+        };
+        let (Replies { count, last }, thread) = (more.extras.replies, (id, message.seq));
+        more.extras.replies.count = match self.few_expired(thread, now_ms)? {
+            Some(expired) => count.saturating_sub(expired),
+            None => self.with_lasting(thread, now_ms, |lasting| {
+                (lasting.len() - lasting.range(last + 1..).count()) as u64
+            })?,
+        };
         Ok(())
     }
 }

@@ -103,7 +103,14 @@ pub(crate) fn link(tx: &mut Tx<'_>, linking: Linking) -> Result<Reply, Refusal> 
 fn relay(tx: &mut Tx<'_>, message: Relayed) -> Result<Reply, Refusal> {
     let Relayed { sender, recipient, client_id, attempt, body, content_type, extras } = message;
     // Each attempt uploads the message's file under another ID, so the content cannot tell a repetition.
-    let content = Content { body, content_type, ttl_ms: None, extras, asked: Some([0; 16]) };
+    let content = Content {
+        body,
+        content_type,
+        ttl_ms: None,
+        extras,
+        asked: Some([0; 16]),
+        keeps_unread: false,
+    };
     send(tx, &sender, Target::User(recipient), &client_id, attempt, content)
 }
 

@@ -20,12 +20,12 @@ use crate::files::{FileCommand, FileId, Part, Upload, holders, uploads};
 use crate::limits::GARBAGE_PER_ENTRY;
 use crate::members::{self, MuteOrBan, Role, moderation};
 use crate::messages::revise::{self, MessageRef};
-use crate::messages::{Amendment, PostRequest, Revision, Target, edit, send};
+use crate::messages::{Amendment, PostRequest, Revision, StreamingEnd, Target, edit, send};
 use crate::model::{ClientId, ConversationId, DeviceId, UserId, WebhookId};
 use crate::notifications::{PreferencesUpdate, preferences, tokens};
 use crate::receipts::{self, read};
 use crate::relations::{self, RelationUpdate};
-use crate::reports::{self, Reported};
+use crate::reports::{self, MessageReport, Reported};
 use crate::retention::{EvictStep, Retention, eviction, expiry, release, trim};
 use crate::store::apply::{self, restored};
 use crate::store::dedup::{revision_fingerprint, send_fingerprint};
@@ -165,7 +165,7 @@ commands! { |tx|
     Post { user: UserId, client_id: ClientId, attempt: Attempt, asked: Option<Fingerprint>, wanted: PostRequest } => {
         version: METADATA, values: wanted.version(), precheck: check_extended(tx, wanted.version()),
         reach: wanted.reach(), adds: true, retry: Fingerprinted(asked.unwrap_or_else(|| wanted.fingerprint(user))),
-        apply: send::post(tx, &user, &client_id, attempt, asked, wanted),
+        apply: send::post(tx, &user, &client_id, attempt, asked, wanted, false),
     }
     /// Adds or removes a reaction.
     React { user: UserId, conversation: ConversationId, seq: u64, reaction: CompactString, on: bool } => {
@@ -358,7 +358,7 @@ commands! { |tx|
         version: THREADS, reach: Members(&amendment.conversation),
         adds: !(amendment.interrupts && amendment.actor == Actor::Admin),
         retry: Fingerprinted(amendment.fingerprint()),
-        apply: edit::amend(tx, *amendment),
+        apply: edit::amend(tx, StreamingEnd::new(*amendment)),
     }
     /// Makes a user a member of an [open](crate::conversations::Terms::is_open) conversation, never its owner.
     Join { user: UserId, conversation: ConversationId } => {
@@ -430,5 +430,22 @@ commands! { |tx|
         version: FILE_LIFECYCLE, reach: Users(command.work()), adds: matches!(command, FileCommand::Begin { .. }),
         retry: Repeats,
         apply: command.apply(tx),
+    }
+    /// [`Command::Amend`] of a message that is or was streaming, with what the nodes know of its shown text.
+    EndStreaming(end: Box<StreamingEnd>) => {
+        version: STOPS, reach: Members(&end.edit.conversation), adds: !end.only_interrupts(),
+        retry: Fingerprinted(end.edit.fingerprint()),
+        apply: edit::amend(tx, *end),
+    }
+    /// Reports a message, unless the reporter has an open report of the same content with the same reason.
+    ReportMessage(report: Box<MessageReport>) => {
+        version: LASTING_REPORTS, reach: Users(0), adds: true, retry: Repeats,
+        apply: reports::report_message(tx, *report),
+    }
+    /// [`Command::Post`] that does not mark earlier messages as read.
+    PostKeepingUnread { user: UserId, client_id: ClientId, attempt: Attempt, asked: Option<Fingerprint>, wanted: PostRequest } => {
+        version: THREAD_REPLIES, reach: wanted.reach(), adds: true,
+        retry: Fingerprinted(asked.unwrap_or_else(|| wanted.fingerprint(user))),
+        apply: send::post(tx, &user, &client_id, attempt, asked, wanted, true),
     }
 }

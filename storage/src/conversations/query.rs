@@ -126,7 +126,7 @@ impl View<'_> {
     ) -> Result<Option<ConversationSummary>, Fault> {
         let Some(record) = self.conversation(id)? else { return Ok(None) };
         let last = self.last_shown(id, &record, now_ms)?;
-        let unread = self.unread(id, &record, read, now_ms)?.count;
+        let unread = self.unread(id, &record, (user, read), now_ms)?.count;
         let member_set = self.member_set(id)?;
         let with = match &member_set {
             MemberSet::Few(members) if record.kind == ConversationKind::Direct => {

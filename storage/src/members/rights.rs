@@ -26,6 +26,8 @@ pub(crate) enum Act {
     Write,
     Edit,
     Recall,
+    /// Ends a streaming message with its text so far.
+    Stop,
     React,
     Pin,
     /// Changes the name, picture or data.
@@ -69,7 +71,7 @@ impl Act {
         let (needs, in_direct, unmuted, only) = match self {
             Self::Write => (Term(terms.write), true, true, "its owner and admins write here"),
             Self::Edit | Self::React => (Member, true, true, ""),
-            Self::Recall => (Member, true, false, ""),
+            Self::Recall | Self::Stop => (Member, true, false, ""),
             Self::Leave => (Member, false, false, ""),
             Self::Pin => {
                 (Term(terms.change), true, false, "its owner and admins pin messages here")

@@ -81,5 +81,8 @@ pub(crate) fn forget_member(
     if tx.ledger.state.since(version::NOTIFICATIONS) {
         metadata::put(tx, notifications::keys::mentions_only(conversation, user), None)?;
     }
+    if tx.ledger.state.since(version::THREAD_REPLIES) {
+        metadata::put(tx, messages::keys::own_unread(user, conversation), None)?;
+    }
     metadata::put(tx, messages::keys::mentions(user, conversation), None)
 }

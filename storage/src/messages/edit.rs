@@ -6,9 +6,11 @@ use bytes::Bytes;
 use compact_str::CompactString;
 
 use super::extras::Progress;
+use super::keys;
 use super::limits::MAX_BODY_BYTES;
 use super::model::{Amendment, Message};
 use super::revise::shown;
+use super::stops::{StreamingEnd, is_stopped, may_stop, was_stopped};
 use crate::command::{Rejection, Reply};
 use crate::conversations::update::check_data;
 use crate::members::rights::{Act, check_visible, permit, permit_revision};
@@ -17,16 +19,22 @@ use crate::store::apply::check_size;
 use crate::store::dedup::{DedupKeyRef, DedupOutcome};
 use crate::store::metadata;
 use crate::store::tx::{Admission, Refusal, Ticket, Tx};
-use crate::{Fault, signals, version};
+use crate::{signals, version};
 
-/// What becomes of a message; see [`Amendment`].
+/// What becomes of a message; see [`Amendment`] and [`StreamingEnd`].
+#[derive(Default)]
 pub(crate) struct Edit {
     pub(crate) body: Option<Bytes>,
     pub(crate) data: Option<BTreeMap<CompactString, CompactString>>,
     pub(crate) interrupts: bool,
+    pub(crate) replaces_shown: bool,
+    pub(crate) is_final: bool,
 }
 
-pub(crate) fn amend(tx: &mut Tx<'_>, wanted: Amendment) -> Result<Reply, Refusal> {
+pub(crate) fn amend(tx: &mut Tx<'_>, end: StreamingEnd) -> Result<Reply, Refusal> {
+    let only_stops = end.is_final && end.only_interrupts();
+    let StreamingEnd { edit: wanted, so_far, replaces_shown, is_final } = end;
+    check_size("bytes of the body", so_far.as_ref().map_or(0, Bytes::len), MAX_BODY_BYTES)?;
     let (requester, fingerprint) = (wanted.requester(), wanted.fingerprint());
     let Amendment { actor, conversation, seq, client_id, attempt, body, data, interrupts, .. } =
         wanted;
@@ -41,36 +49,60 @@ pub(crate) fn amend(tx: &mut Tx<'_>, wanted: Amendment) -> Result<Reply, Refusal
         Admission::New(ticket) => ticket,
     };
     let user = actor.user();
-    let (head, role) = permit(tx, user, &conversation, Act::Edit)?;
+    let act = if only_stops { Act::Stop } else { Act::Edit };
+    let (head, role) = permit(tx, user, &conversation, act)?;
     let old = shown(tx, &conversation, &head, seq)?;
     check_visible(tx, user, (&conversation, &head), seq)?;
-    user.map_or(Ok(()), |user| permit_revision((user, role), &old.sender, Act::Edit))?;
-    if interrupts && old.progress() != Progress::Streaming {
+    if let Some(user) = user
+        && !(only_stops && may_stop(tx, user, &conversation, &old)?)
+    {
+        permit_revision((user, role), &old.sender, Act::Edit)?;
+    }
+    let is_streaming = old.progress() == Progress::Streaming;
+    // The sender of an interrupted message may still be writing.
+    let stops_late = is_final && matches!(old.progress(), Progress::Interrupted { .. });
+    if interrupts && !is_streaming && !stops_late {
         return Err(Rejection::BadRequest("this message is not streaming".to_owned()).into());
     }
-    Ok(edit(tx, (user, ticket), (&conversation, &old), Edit { body, data, interrupts })?)
+    let body = body.or(so_far.filter(|_| interrupts && is_streaming));
+    edit(
+        tx,
+        (user, ticket),
+        (&conversation, &old),
+        Edit { body, data, interrupts, replaces_shown, is_final },
+    )
 }
 
-/// Carries out an edit that is allowed. The reply names the item in the queue of the user who edits, if one does.
+/// Carries out an edit that is allowed, unless a stop rules it out. The reply names the item in the queue of the user who edits, if one does.
 pub(super) fn edit(
     tx: &mut Tx<'_>,
     (user, ticket): (Option<&UserId>, Ticket),
     (conversation, old): (&ConversationId, &Message),
-    Edit { body, data, interrupts }: Edit,
-) -> Result<Reply, Fault> {
+    Edit { body, data, interrupts, replaces_shown, is_final }: Edit,
+) -> Result<Reply, Refusal> {
     let at_ms = tx.now_ms();
+    let is_stopped = is_stopped(tx, conversation, old)?;
+    let continues = body.as_ref().is_none_or(|body| body.starts_with(&old.body));
+    // A backend may be the writer, too. It can still replace the text.
+    if is_stopped && body.is_some() && (user.is_some() || continues && !is_final) {
+        return Err(was_stopped().into());
+    }
+    let is_repeated_stop = is_stopped && body.is_none() && data.is_none();
+    let is_replaced = (replaces_shown || !continues) && tx.ledger.state.since(version::STOPS);
     let progress = match old.progress() {
         Progress::Streaming if interrupts => Progress::Interrupted { at_ms },
         Progress::Streaming if body.is_some() => Progress::Finished { at_ms },
-        Progress::Interrupted { at_ms } if body.is_some() => Progress::Finished { at_ms },
+        Progress::Interrupted { at_ms } if body.is_some() && !interrupts && !is_stopped => {
+            Progress::Finished { at_ms }
+        }
         same => same,
     };
     let ends = old.progress() == Progress::Streaming && progress != Progress::Streaming;
     let mut new = Message { changed: tx.change(), ..old.clone() };
     if tx.ledger.state.since(version::METADATA) {
         let more = new.more.get_or_insert_default();
-        // The body that finishes a message is its first one.
-        if body.is_some() && progress == more.extras.progress {
+        // The body that finishes a message is its first one, if it continues what was shown.
+        if body.is_some() && (is_replaced || progress == more.extras.progress) {
             more.edited_at_ms = Some(at_ms);
         }
         more.extras.progress = progress;
@@ -87,10 +119,13 @@ pub(super) fn edit(
     if ends {
         metadata::put(tx, signals::keys::streaming(conversation, old.seq), None)?;
     }
+    if is_final && new.has_stopped_streaming() {
+        metadata::put_value(tx, keys::stopped(conversation, old.seq), Some(&()))?;
+    }
     Ok(tx.write(|to| {
         if ends {
             to.finish(place, old, new);
-        } else {
+        } else if !is_repeated_stop {
             to.revise(place, old, new);
         }
         let seq = own.map_or(0, |own| to.tail(own));

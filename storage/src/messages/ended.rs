@@ -5,16 +5,17 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::endings;
 use super::endings::{BlockSummary, EndingBlock, block_of, hidden_from_ms, uncounted_from_ms};
 use super::limits::{ENDINGS_BLOCK, LAST_MESSAGE_LOOKBACK};
 use super::model::Message;
+use super::{endings, keys};
 use crate::Fault;
 use crate::conversations::ConversationRecord;
 use crate::limits::MAX_PAGE;
-use crate::model::ConversationId;
+use crate::model::{ConversationId, UserId};
 use crate::retention::retained::Retained as _;
 use crate::store::View;
+use crate::store::metadata::Metadata as _;
 
 /// Blocks that a reader takes one by one before it asks for the summaries of all.
 const FEW_BLOCKS: u64 = 2;
@@ -49,13 +50,17 @@ impl<'a> Ended<'a> {
 
     /// Whether a message is known not to be shown.
     pub(super) fn is_hidden(&mut self, seq: u64) -> Result<bool, Fault> {
+        Ok(self.entry(seq)?.is_some_and(|entry| hidden_from_ms(entry) <= self.trusted_ms(seq)))
+    }
+
+    /// A message's entry among the endings.
+    fn entry(&mut self, seq: u64) -> Result<Option<u64>, Fault> {
         let first = block_of(seq);
         let known = match self.block.take().filter(|(known, _)| *known == first) {
             Some(known) => known,
             None => (first, endings::block(self.view, self.id, first)?),
         };
-        let entry = self.block.insert(known).1.ends().get(&seq).copied();
-        Ok(entry.is_some_and(|entry| hidden_from_ms(entry) <= self.trusted_ms(seq)))
+        Ok(self.block.insert(known).1.ends().get(&seq).copied())
     }
 
     /// Up to which time the recorded ends from this message on have passed for certain.
@@ -123,12 +128,12 @@ impl Unread {
 }
 
 impl View<'_> {
-    /// How many messages above `read` a member is still shown.
+    /// How many messages above `read` a member is still shown, without its own.
     pub(crate) fn unread(
         &self,
         id: &ConversationId,
         record: &ConversationRecord,
-        read: u64,
+        (user, read): (&UserId, u64),
         now_ms: u64,
     ) -> Result<Unread, Fault> {
         let (first, tail) = (read.max(record.gone_to()) + 1, record.tail);
@@ -137,9 +142,11 @@ impl View<'_> {
         }
         let mut unread = Unread { count: tail + 1 - first, ..Unread::NONE };
         let mut from = first;
+        let own: Vec<u64> =
+            self.decoded_or_default("a member's own messages", &keys::own_unread(user, id))?;
         if let Some(ttl_ms) = record.retention.ttl_ms() {
             if self.is_out_of_order(ttl_ms, now_ms) {
-                let count = self.count_shown(id, record, first, now_ms)?;
+                let count = self.count_shown(id, record, first, &own, now_ms)?;
                 return Ok(Unread { count, holds_ms: now_ms..now_ms.saturating_add(1) });
             }
             from = self.first_after(id, first, tail, now_ms.checked_sub(ttl_ms))?;
@@ -152,6 +159,11 @@ impl View<'_> {
             for oldest in self.messages_left(id, from, from)? {
                 unread.end(0, oldest.at_ms.saturating_add(ttl_ms), now_ms);
             }
+        }
+        let mut ended = Ended::new(self, id, now_ms);
+        for seq in own.into_iter().filter(|seq| (from..=tail).contains(seq)) {
+            let counts = ended.entry(seq)?.is_none_or(|entry| now_ms < uncounted_from_ms(entry));
+            unread.count -= u64::from(counts);
         }
         let count_block = |unread: &mut Unread, block| {
             for (_, entry) in endings::block(self, id, block)?.ends().range(from..=tail) {
@@ -186,6 +198,7 @@ impl View<'_> {
         id: &ConversationId,
         record: &ConversationRecord,
         mut from: u64,
+        own: &[u64],
         now_ms: u64,
     ) -> Result<u64, Fault> {
         let mut shown = 0;
@@ -195,6 +208,7 @@ impl View<'_> {
             shown += messages
                 .iter()
                 .filter(|message| message.counts() && message.is_shown(now_ms))
+                .filter(|message| own.binary_search(&message.seq).is_err())
                 .count() as u64;
             from = last + 1;
         }

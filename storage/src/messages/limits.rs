@@ -17,3 +17,7 @@ pub const ENDINGS_BLOCK: u64 = 1_024;
 /// A conversation list passes over this many messages that ended without a record of it, from before there were any,
 /// to find the newest one that is still shown.
 pub const LAST_MESSAGE_LOOKBACK: u64 = 1_024;
+/// How many of a member's own messages above its read position are left out of its unread count.
+pub const MAX_OWN_UNREAD: usize = 1_000;
+/// Messages that a command looks through to find one that a reply answers.
+pub const REPLY_LOOKBACK: usize = 32;

@@ -8,6 +8,7 @@ pub(crate) mod keys;
 pub(crate) mod send;
 pub(crate) mod edit;
 pub(crate) mod revise;
+mod stops;
 mod mentions;
 mod history;
 pub(crate) mod segments;
@@ -19,6 +20,7 @@ pub use self::extras::{Extras, MessageDetails, Progress, Replies, Tone};
 pub use self::history::{HistoryPage, HistoryRange};
 pub use self::limits::{
     ENDINGS_BLOCK, LAST_MESSAGE_LOOKBACK, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES,
-    MAX_MENTIONS, MAX_MENTIONS_KEPT, MAX_TTL_MS,
+    MAX_MENTIONS, MAX_MENTIONS_KEPT, MAX_OWN_UNREAD, MAX_TTL_MS, REPLY_LOOKBACK,
 };
 pub use self::model::{Amendment, Change, Message, PostRequest, Revision, Target};
+pub use self::stops::StreamingEnd;

@@ -64,8 +64,8 @@ pub(crate) fn revise(
         permit_revision((user, role), &old.sender, act)?;
     }
     if let Revision::Edit { body } = revision {
-        let edit = Edit { body: Some(body), data: None, interrupts: false };
-        return Ok(edit::edit(tx, (Some(user), ticket), (&conversation, &old), edit)?);
+        let edit = Edit { body: Some(body), ..Edit::default() };
+        return edit::edit(tx, (Some(user), ticket), (&conversation, &old), edit);
     }
     let changed = tx.change();
     let slot = tx.conversation_slot(&conversation)?;

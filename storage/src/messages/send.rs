@@ -6,7 +6,8 @@ use compact_str::CompactString;
 use super::endings::never_counted;
 use super::extras::{Extras, MessageDetails};
 use super::limits::{
-    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_MENTIONS_KEPT, MAX_TTL_MS,
+    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_MENTIONS_KEPT, MAX_OWN_UNREAD,
+    MAX_TTL_MS,
 };
 use super::mentions::MentionLookup as _;
 use super::model::{Change, Message, Target};
@@ -25,6 +26,7 @@ use crate::retention::Retention;
 use crate::store::apply::check_size;
 use crate::store::dedup::{DedupKeyRef, DedupOutcome};
 use crate::store::lookup::Lookup as _;
+use crate::store::metadata::Metadata as _;
 use crate::store::tx::{Admission, Head, Refusal, SenderSlot, Tx};
 use crate::store::{dedup, metadata};
 use crate::{Fault, codec, threads, users, version};
@@ -37,6 +39,8 @@ pub(crate) struct Content {
     pub(crate) extras: Extras,
     /// What the sender asked for, where that was something else.
     pub(crate) asked: Option<Fingerprint>,
+    /// Whether earlier messages stay unread for the sender.
+    pub(crate) keeps_unread: bool,
 }
 
 /// The earlier messages that a message names.
@@ -52,7 +56,14 @@ impl Content {
         content_type: Option<CompactString>,
         ttl_ms: Option<u64>,
     ) -> Self {
-        Self { body, content_type, ttl_ms, extras: Extras::default(), asked: None }
+        Self {
+            body,
+            content_type,
+            ttl_ms,
+            extras: Extras::default(),
+            asked: None,
+            keeps_unread: false,
+        }
     }
 
     fn check(&self) -> Result<(), Rejection> {
@@ -189,6 +200,7 @@ pub(crate) fn send(
         tx.load_endings(&conversation, seq)?;
     }
     mention(tx, &conversation, &message)?;
+    let stays_behind = content.keeps_unread && keep_unread(tx, sender, &conversation, seq)?;
     if let Some(noted) = threads::IndexEntries::of(&message) {
         noted.set(tx, &conversation, true)?;
     }
@@ -202,12 +214,31 @@ pub(crate) fn send(
             });
         }
         to.send(place, message);
-        if let Some(member) = member {
+        if let Some(member) = member.filter(|_| !stays_behind) {
             to.read(member, seq);
         }
         to.remember(ticket, DedupOutcome::Sent { conversation: conversation.clone(), seq });
         Reply::Sent { conversation, seq, at_ms, duplicate: false }
     }))
+}
+
+/// Records a message as its sender's own if the sender has not read all before it; returns whether that is so.
+fn keep_unread(
+    tx: &mut Tx<'_>,
+    sender: &UserId,
+    conversation: &ConversationId,
+    seq: u64,
+) -> Result<bool, Fault> {
+    let Some(member) = tx.membership(sender, conversation)?.filter(|it| it.read + 1 < seq) else {
+        return Ok(false);
+    };
+    let key = keys::own_unread(sender, conversation);
+    let mut own: Vec<u64> = tx.decoded_or_default("a member's own messages", &key)?;
+    own.retain(|seq| *seq > member.read);
+    own.push(seq);
+    own.drain(..own.len().saturating_sub(MAX_OWN_UNREAD));
+    metadata::put_value(tx, key, Some(&own))?;
+    Ok(true)
 }
 
 /// Records a message with each member whom it mentions.
@@ -339,10 +370,11 @@ pub(crate) fn post(
     attempt: Attempt,
     asked: Option<Fingerprint>,
     request: PostRequest,
+    keeps_unread: bool,
 ) -> Result<Reply, Refusal> {
     match request {
         PostRequest::Message { target, body, content_type, ttl_ms, extras } => {
-            let content = Content { body, content_type, ttl_ms, extras, asked };
+            let content = Content { body, content_type, ttl_ms, extras, asked, keeps_unread };
             send(tx, user, target, client_id, attempt, content)
         }
         PostRequest::Edit { conversation, seq, body } => {

@@ -83,7 +83,7 @@ impl View<'_> {
         now_ms: u64,
     ) -> Result<Unread, Fault> {
         match self.read_up_to(user, id)?.zip(self.conversation(id)?) {
-            Some((read, record)) => self.unread(id, &record, read, now_ms),
+            Some((read, record)) => self.unread(id, &record, (user, read), now_ms),
             None => Ok(Unread::NONE),
         }
     }
@@ -99,7 +99,7 @@ impl View<'_> {
             summary.conversations += page.len();
             for (id, membership) in page {
                 if let Some(record) = self.conversation(&id)? {
-                    let unread = self.unread(&id, &record, membership.read, now_ms)?;
+                    let unread = self.unread(&id, &record, (user, membership.read), now_ms)?;
                     summary.set(id, unread);
                 }
             }

@@ -28,7 +28,7 @@ pub struct Thresholds {
     /// Most records that one entry removes because what they belonged to is gone.
     pub garbage_per_entry: usize,
     /// Metadata records that a scan reads from each tier at a time, at least.
-    pub(super) scan_step: usize,
+    pub(crate) scan_step: usize,
     /// Entries that a journal of the summaries keeps.
     pub(super) journal_entries: usize,
     /// With fewer conversations, a user's summary is not worth its memory.

@@ -270,6 +270,9 @@ fn commands(vectors: &mut Vectors) {
             AttachMedia: application::attach_media(),
             ExpirePushToken: application::expire_push_token(),
             File: Command::File(roost_storage::files::FileCommand::Index),
+            EndStreaming: application::end_streaming(),
+            ReportMessage: application::report_message(),
+            PostKeepingUnread: application::post_keeping_unread(),
         }
     );
     variants!(

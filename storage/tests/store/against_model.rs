@@ -108,6 +108,31 @@ fn so_it_does_with_streams() {
 }
 
 #[test]
+fn so_it_does_with_stops_and_reports_of_former_members() {
+    use Kind::{
+        AddMembers, Describe, EndStreaming, Leave, PostKeepingUnread, ReportMessage, Revise,
+    };
+    let often = [PostKeepingUnread, EndStreaming, ReportMessage].repeat(3);
+    let kinds = [&often[..], &[AddMembers, Describe, Leave, Revise]].concat();
+    cases(
+        20,
+        |_| &[Medium::Memory],
+        |plan| {
+            plan.upgrade();
+            plan.writes_of(&[Kind::CreateConversation], 2);
+            for _ in 0..4 {
+                plan.writes_of(&kinds, 25);
+                plan.take(Step::Check);
+                plan.writes_of(&[Kind::Retain, Kind::Release, Kind::DeleteUser, Kind::Wish], 1);
+                plan.mix(3);
+                plan.job();
+            }
+            plan.delete_all();
+        },
+    );
+}
+
+#[test]
 fn so_it_does_with_threads_reports_and_names() {
     use Kind::{
         Amend, Create, CreateConversation, Describe, Join, Leave, Note, Post, Report, Revise, Seen,

@@ -30,6 +30,7 @@ mod releasing;
 mod reports;
 mod retries;
 mod rights;
+mod stops;
 mod threads;
 mod webhooks;
 
@@ -47,6 +48,7 @@ use self::rejections::{bad, forbidden, no_conversation, not_yet, too_large};
 use self::retries::Remembered;
 use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply, Revision, Wanted};
 use roost_storage::limits::TRIM_STEP;
+use roost_storage::messages::StreamingEnd;
 use roost_storage::model::{
     Card, ClientId, ConversationChange, ConversationId, ConversationKind, DeviceId, DeviceKind,
     Extras, MemberChange, Message, Relation, Retention, Role, Terms, UserId, Wishes,
@@ -113,6 +115,8 @@ struct Conversation {
     joined: BTreeMap<UserId, u64>,
     /// Who has left, until a deletion of the user has been here.
     former_members: BTreeSet<UserId>,
+    /// The newest message when users left last, where that is noted.
+    left_after: BTreeMap<UserId, u64>,
     /// What former members had cleared.
     cleared: BTreeMap<UserId, u64>,
     /// How many different reactions to a message each member was the first to use.
@@ -149,6 +153,7 @@ impl Conversation {
             wishes: BTreeMap::new(),
             joined: BTreeMap::new(),
             former_members: BTreeSet::new(),
+            left_after: BTreeMap::new(),
             cleared: BTreeMap::new(),
             introduced: BTreeMap::new(),
             deleted_to: 0,
@@ -291,7 +296,12 @@ impl Model {
                 attempt,
             } => self.create(New { owner, kind, members, name, retention }, client_id, attempt),
             Command::Create(creation) => self.create_detailed(*creation),
-            Command::Amend(amendment) => self.amend(*amendment),
+            Command::Amend(amendment) => self.amend(StreamingEnd::new(*amendment)),
+            Command::EndStreaming(end) => self.amend(*end),
+            Command::ReportMessage(report) => self.report_message(&report),
+            Command::PostKeepingUnread { user, client_id, attempt, asked, wanted } => {
+                self.keeping_unread(Command::Post { user, client_id, attempt, asked, wanted })
+            }
             Command::Join { user, conversation } => self.join(user, &conversation),
             Command::Report { reporter, subject, reason } => {
                 self.open_report(reporter, subject, reason)
@@ -345,6 +355,7 @@ impl Model {
                 self.uploads.is_known |= version >= version::FILES;
                 self.lifecycle.is_known |= version >= version::FILE_LIFECYCLE;
                 self.threads.is_known |= version >= version::THREADS;
+                self.threads.knows_stops |= version >= version::STOPS;
                 self.links.is_known |= version >= version::LINKS;
                 self.links.knows_media |= version >= version::LATE_MEDIA;
                 self.batches.is_known |= version >= version::FORWARDED_BATCHES;

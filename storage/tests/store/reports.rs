@@ -152,8 +152,8 @@ fn no_note_of_the_tenth_rules_names_a_deleted_user() {
 
         delete_user(&mut node, "alice", keeps_messages);
         node.run(Command::Seen(users(&["alice"]))).unwrap();
-        assert_eq!(texts.map(|text| naming(&node, text)), [0; 3]);
-        assert_eq!(open(&node), [1], "the report about bob's reply stays");
+        assert_eq!(texts.map(|text| naming(&node, text)), [0, 0, usize::from(keeps_messages)]);
+        assert_eq!(open(&node).len(), 2 * REPORTS_PER_STEP + 3, "only her own reports go");
         assert_whole(&node);
     }
 }

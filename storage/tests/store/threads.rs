@@ -2,7 +2,8 @@
 
 use roost_storage::command::{Actor, Amendment, Attempt, Command, Outcome, Target, Wanted};
 use roost_storage::limits::EXPIRED_KEPT_MS;
-use roost_storage::model::{Extras, Progress, Replies, Retention};
+use roost_storage::model::{Extras, Progress, Replies, Retention, UserId};
+use roost_storage::reports::MessageReport;
 use roost_storage::store::{HistoryRange, NEWEST_RULES};
 
 use crate::due::{DAY, node_under};
@@ -141,5 +142,54 @@ fn pages_and_counts_pass_over_many_expired_replies_in_every_tier() {
     node.store.checkpoint().unwrap();
     node.reopen();
     assert_eq!(look(&node), 3);
+    assert_whole(&node);
+}
+
+#[test]
+fn reading_a_thread_costs_the_same_however_many_replies_have_expired() {
+    let costs = [200, 2_000].map(|expired| {
+        let mut node = node_under(NEWEST_RULES);
+        let id = node.group("alice", &["bob"]);
+        post(&mut node, &id, None, Extras::default()).unwrap();
+        (0..expired + 3).for_each(|n| reply(&mut node, &id, 1, (n >= 3).then_some(1_000)));
+        let at = conversation(&id);
+        let look = |node: &Node, now_ms| {
+            let read = node.store.view(|view| {
+                let mut root = view.message(&at, None, 1, now_ms)?.unwrap();
+                view.count_replies(&at, &mut root, now_ms)?;
+                let page = view.thread((&at, 1), None, HistoryRange::Newest, 9, now_ms)?;
+                Ok((root.replies().count, page.messages.len()))
+            });
+            read.unwrap()
+        };
+        assert_eq!(look(&node, 2_000), (3, 3));
+        reply(&mut node, &id, 1, Some(3_000));
+        node.run(recall("alice", &id, 2, "lasting")).unwrap();
+        node.run(recall("alice", &id, 9, "fleeting")).unwrap();
+        let before = node.store.records_read();
+        assert_eq!([look(&node, 2_999), look(&node, 3_000)], [(3, 3), (2, 2)]);
+        let cost = node.store.records_read() - before;
+        assert_eq!(look(&node, 999), (expired + 2, 9), "for a reader whose time is behind");
+        cost
+    });
+    assert_eq!(costs[0], costs[1]);
+}
+
+#[test]
+fn a_delivered_message_is_reported_without_a_copy() {
+    let (mut node, id) = until_delivered();
+    for _ in 0..3 {
+        post(&mut node, &id, None, Extras::default()).unwrap();
+    }
+    assert_eq!(deliver(&mut node, &id), 3);
+    for (seq, sender) in [(1, None), (2, Some("alice")), (3, Some("bob"))] {
+        let mut report = MessageReport::new(user("bob"), conversation(&id), seq, "rude".into());
+        report.sender = sender.map(user);
+        node.run(Command::ReportMessage(Box::new(report))).unwrap();
+    }
+    let reports = node.store.view(|view| view.reports(0, 9)).unwrap();
+    assert!(reports.iter().all(|it| it.message.as_ref().unwrap().1.is_recalled()));
+    let users: Vec<_> = reports.into_iter().map(|it| it.user).collect();
+    assert_eq!(users, [UserId::feed(), user("alice"), user("alice")]);
     assert_whole(&node);
 }

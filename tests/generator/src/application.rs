@@ -7,7 +7,9 @@ use roost_storage::command::{Actor, Amendment, Command, Creation, Details, Targe
 use roost_storage::limits::{
     MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_NOTE_BYTES, MAX_PICTURE_BYTES, MAX_REASON_BYTES,
 };
+use roost_storage::messages::StreamingEnd;
 use roost_storage::model::{ConversationId, Progress, Replies, Reported, Terms, Tone, UserId, Who};
+use roost_storage::reports::MessageReport;
 
 use crate::Generator;
 use crate::known::Chat;
@@ -141,13 +143,13 @@ impl Generator {
     }
 
     /// Often of a message that was sent as streaming.
-    pub(crate) fn amendment(&mut self) -> Command {
+    pub(crate) fn amendment(&mut self) -> Amendment {
         let (conversation, seq, user) = self.message();
         let streamed = self.known_message(&conversation, |chat| &chat.streamed);
         let streamed = streamed.filter(|_| self.rng.chance(70));
         let sender = streamed.and_then(|seq| self.known.chats[&conversation].senders.get(&seq));
         let user = sender.cloned().unwrap_or(user);
-        Command::Amend(Box::new(Amendment {
+        Amendment {
             actor: if self.rng.chance(30) { Actor::Admin } else { Actor::User(user) },
             conversation,
             seq: streamed.unwrap_or(seq),
@@ -157,7 +159,38 @@ impl Generator {
             body: self.maybe(65, Self::body),
             data: self.maybe(50, Self::data),
             interrupts: self.rng.chance(if streamed.is_some() { 40 } else { 5 }),
-        }))
+        }
+    }
+
+    /// Often a stop by any member.
+    pub(crate) fn streaming_end(&mut self) -> Command {
+        let mut end = StreamingEnd::new(self.amendment());
+        if self.rng.chance(40) {
+            end.edit.actor = Actor::User(self.member(&end.edit.conversation));
+            (end.edit.body, end.edit.data, end.edit.interrupts) = (None, None, true);
+        }
+        end.so_far = self.maybe(60, Self::body);
+        (end.replaces_shown, end.is_final) = (self.rng.chance(30), self.rng.chance(65));
+        Command::EndStreaming(Box::new(end))
+    }
+
+    /// Often by a user who is no member, and may have been one.
+    pub(crate) fn message_report(&mut self) -> Command {
+        let (conversation, seq, _) = self.message();
+        let reporter = if self.rng.chance(60) { self.member(&conversation) } else { self.user() };
+        let reason =
+            if self.rng.chance(40) { "spam".to_owned() } else { self.text(MAX_REASON_BYTES) };
+        let mut report = MessageReport::new(reporter, conversation, seq, reason.into());
+        (report.so_far, report.sender) =
+            (self.maybe(40, Self::body), self.maybe(50, Self::any_user));
+        Command::ReportMessage(Box::new(report))
+    }
+
+    pub(crate) fn post_keeping_unread(&mut self) -> Command {
+        let Command::Post { user, client_id, attempt, asked, wanted } = self.post() else {
+            unreachable!("a post was drawn");
+        };
+        Command::PostKeepingUnread { user, client_id, attempt, asked, wanted }
     }
 
     /// Mostly to a conversation that was opened.

@@ -31,10 +31,12 @@ impl Generator {
         let attempt = match &mut command {
             Command::Send { attempt, .. }
             | Command::Post { attempt, .. }
+            | Command::PostKeepingUnread { attempt, .. }
             | Command::Revise { attempt, .. }
             | Command::CreateConversation { attempt, .. } => Some(attempt),
             Command::Create(creation) => Some(&mut creation.attempt),
             Command::Amend(amendment) => Some(&mut amendment.attempt),
+            Command::EndStreaming(end) => Some(&mut end.edit.attempt),
             _ => None,
         };
         if let Some(attempt) = attempt.filter(|_| self.rng.chance(60)) {
@@ -102,7 +104,10 @@ impl Generator {
             }
             Kind::CreateConversation => self.creation(),
             Kind::Create => self.detailed_creation(),
-            Kind::Amend => self.amendment(),
+            Kind::Amend => Command::Amend(Box::new(self.amendment())),
+            Kind::EndStreaming => self.streaming_end(),
+            Kind::ReportMessage => self.message_report(),
+            Kind::PostKeepingUnread => self.post_keeping_unread(),
             Kind::Join => self.joining(),
             Kind::Report => self.report(),
             Kind::CloseReport => Command::CloseReport(self.place(self.known.reports)),
@@ -308,7 +313,7 @@ impl Generator {
         (self.user(), trace)
     }
 
-    fn post(&mut self) -> Command {
+    pub(crate) fn post(&mut self) -> Command {
         let (user, wanted) = if self.rng.chance(15) {
             let (conversation, seq, user) = self.message();
             (user, Wanted::Edit { conversation, seq, body: self.body() })

@@ -121,6 +121,9 @@ kinds! {
     AttachMedia: Node, 10;
     ExpirePushToken: Node, 4;
     File: BackEnd, 40;
+    EndStreaming: User, 20;
+    ReportMessage: User, 12;
+    PostKeepingUnread: User, 20;
 }
 
 impl Kind {

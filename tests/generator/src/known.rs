@@ -123,7 +123,12 @@ impl Known {
                 self.sent(sender, target, conversation, *seq);
             }
             (
-                Command::Post { user, wanted: Wanted::Message { target, extras, .. }, .. },
+                Command::Post { user, wanted: Wanted::Message { target, extras, .. }, .. }
+                | Command::PostKeepingUnread {
+                    user,
+                    wanted: Wanted::Message { target, extras, .. },
+                    ..
+                },
                 Reply::Sent { conversation, seq, .. },
             ) => {
                 self.sent(user, target, conversation, *seq);
@@ -168,7 +173,7 @@ impl Known {
                 }
             }
             (Command::Restored(skip), _) => self.reports += MAX_SKIPPED_IDS.min(*skip),
-            (Command::Report { .. }, _) => self.reports += 1,
+            (Command::Report { .. } | Command::ReportMessage(_), _) => self.reports += 1,
             (Command::AddMembers { conversation, members, .. }, _) => {
                 self.change(conversation, |chat| chat.members.extend(members.iter().cloned()));
             }

@@ -144,6 +144,9 @@ impl Generator {
                 | Kind::Create
                 | Kind::Amend
                 | Kind::Report
+                | Kind::EndStreaming
+                | Kind::ReportMessage
+                | Kind::PostKeepingUnread
         ) {
             self.requests.truncate(31);
             self.requests.push_front(command.clone());

@@ -68,6 +68,8 @@ fn the_notes_of_the_tenth_rules_keep_their_keys() {
             threads::keys::reply_end(&id, 7, 9, 258),
             "0d4705672d302d31000000000000000700000000000000090000000000000102",
         ),
+        (crate::messages::keys::stopped(&id, 258), "0d7805672d302d310000000000000102"),
+        (crate::messages::keys::own_unread(&"bob".parse().unwrap(), &id), "0d7903626f62672d302d31"),
         (signals::keys::streaming(&id, 258), "0d4805672d302d310000000000000102"),
         (reports::keys::report(258), "0d49000000000000000102"),
         (reports::keys::last_report(), "0d4a00"),

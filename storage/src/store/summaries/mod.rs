@@ -1,9 +1,9 @@
 //! What a node's queries remember, so that a request does not cost more than it returns: a user's unread total, the order
-//! of its conversations, and where a conversation has long runs of ended messages.
+//! of its conversations, where a conversation has long runs of ended messages, and which replies of a thread are left.
 //!
 //! A summary is derived, and is no part of the replicated state. The first query that needs one builds it; later ones
 //! bring it up to date by what has happened since. For a user, that is what its queue has got: nearly everything that
-//! changes a count or the order has an item there. The rest is in two [`Journals`]. So a send does nothing for any of
+//! changes a count or the order has an item there. The rest is in the [`Journals`]. So a send does nothing for any of
 //! this, however many members it has.
 //!
 //! A conversation's [read positions](crate::receipts::readers::summary) are a summary too, but `apply` updates that one.
@@ -28,6 +28,7 @@ use crate::model::{ConversationId, UserId};
 use crate::queues::runs::Span;
 use crate::receipts::readers::summary::{ReadSubscriptions, ReadSummary};
 use crate::receipts::unread_total::UnreadTotal;
+use crate::threads::summary::ThreadSummary;
 
 /// References that are read at a time.
 pub(crate) const READ_REFERENCES: u64 = 1_000;
@@ -73,6 +74,8 @@ pub(crate) struct Journals {
     pub(crate) fewer_unread: Journal<ConversationId>,
     /// The members of direct conversations that were created without a message.
     pub(crate) untold_joins: Journal<(UserId, ConversationId)>,
+    /// Replies in threads that lost their content before they were due.
+    pub(crate) removed_replies: Journal<(ConversationId, u64)>,
     pub(crate) read_positions: ReadSubscriptions,
 }
 
@@ -104,6 +107,10 @@ pub(crate) fn bounded<K: Eq + Hash, V: Clone>(bytes: usize) -> Bounded<K, V> {
 pub(crate) struct SummaryCache<K, T>(Bounded<K, Arc<Mutex<Option<T>>>>);
 
 impl<K: Eq + Hash + Clone, T> SummaryCache<K, T> {
+    pub(crate) fn contains(&self, key: &K) -> bool {
+        self.0.contains_key(key)
+    }
+
     /// Works on a summary, which is `None` at first; `size` says in how many bytes it is kept then, if at all.
     /// Other queries for the same key wait, instead of building it again.
     pub(crate) fn with<A>(
@@ -147,16 +154,18 @@ pub(crate) struct Summaries {
     pub(crate) activity: SummaryCache<UserId, ActivityOrder>,
     pub(crate) endings: EndingSummaries,
     pub(crate) readers: SummaryCache<ConversationId, ReadSummary>,
+    pub(crate) threads: SummaryCache<(ConversationId, u64), ThreadSummary>,
 }
 
 impl Summaries {
-    /// One that keeps up to about `bytes`, and half as much again of read positions.
+    /// One that keeps up to about `bytes`, half as much again of read positions, and a quarter of threads.
     pub(crate) fn with_room(bytes: usize) -> Self {
         Self {
             unread: SummaryCache(bounded(bytes / 8 * 3)),
             activity: SummaryCache(bounded(bytes / 2)),
             endings: EndingSummaries::with_room(bytes / 8),
             readers: SummaryCache(bounded(bytes / 2)),
+            threads: SummaryCache(bounded(bytes / 4)),
         }
     }
 
@@ -166,6 +175,7 @@ impl Summaries {
         self.activity.0.clear();
         self.endings.clear();
         self.readers.0.clear();
+        self.threads.0.clear();
     }
 }
 

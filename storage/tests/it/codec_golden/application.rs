@@ -4,10 +4,12 @@ use bytes::Bytes;
 use roost_storage::command::{
     Actor, Amendment, Attempt, Command, Creation, Details, Link, Linking, Relayed,
 };
+use roost_storage::messages::{PostRequest, StreamingEnd};
 use roost_storage::model::{
     ConversationKind, Extras, Files, Message, Progress, Replies, Report, Reported, Retention,
     Terms, Tone, UserChange,
 };
+use roost_storage::reports::MessageReport;
 
 use super::{Vectors, files};
 use crate::samples::{client_id, group, members, terms, user};
@@ -151,4 +153,23 @@ pub(super) fn attach_media() -> Command {
 
 pub(super) fn expire_push_token() -> Command {
     Command::ExpirePushToken { user: user("bob"), device: "d".parse().unwrap(), at_ms: 300 }
+}
+
+pub(super) fn end_streaming() -> Command {
+    let Command::Amend(edit) = amend() else { unreachable!("an edit") };
+    let mut end = StreamingEnd::new(*edit);
+    (end.so_far, end.is_final) = (Some("hi".into()), true);
+    Command::EndStreaming(Box::new(end))
+}
+
+pub(super) fn report_message() -> Command {
+    let mut report = MessageReport::new(user("bob"), group(), 300, "spam".into());
+    (report.so_far, report.sender) = (Some("hi".into()), Some(user("alice")));
+    Command::ReportMessage(Box::new(report))
+}
+
+pub(super) fn post_keeping_unread() -> Command {
+    let wanted = PostRequest::Edit { conversation: group(), seq: 7, body: "ho".into() };
+    let (client_id, attempt) = (client_id(), Attempt(300));
+    Command::PostKeepingUnread { user: user("bob"), client_id, attempt, asked: None, wanted }
 }

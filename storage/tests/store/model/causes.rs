@@ -48,7 +48,8 @@ impl Model {
         }
         let kept = self.reports().filter(|report| {
             self.settled_ms() < report.at_ms + REPORT_KEPT_MS
-                && self.check_there([&report.reporter, &report.user]).is_ok()
+                && self.check_there([&report.reporter]).is_ok()
+                && (self.threads.knows_stops || self.check_there([&report.user]).is_ok())
         });
         Causes { kept_reports: kept.map(|report| report.id).collect(), ..causes }
     }

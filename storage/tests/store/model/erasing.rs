@@ -236,7 +236,7 @@ impl Model {
                 Erasing::Conversations | Erasing::Leaving(_) => self.leave_next(user, &successor),
                 Erasing::Messages(id, seq) => self.disown(user, &successor, keeps, id, seq),
                 Erasing::Relations => self.part_ways(user),
-                Erasing::Queue => self.forget_user(user, keeps),
+                Erasing::Queue => self.forget_user(user, &successor, keeps),
             };
             let Some(next) = next else { break };
             self.deletions.under_way.insert(user.clone(), next);
@@ -248,11 +248,16 @@ impl Model {
         Ok(Reply::Deleted)
     }
 
-    fn forget_user(&mut self, user: &UserId, keeps: bool) -> (Option<Erasing>, usize) {
+    fn forget_user(
+        &mut self,
+        user: &UserId,
+        successor: &UserId,
+        keeps: bool,
+    ) -> (Option<Erasing>, usize) {
         if let changed @ 1.. = self.forget_files(user, keeps) {
             return (Some(Erasing::Queue), changed * ERASE_STEP_WORK);
         }
-        if let removed @ 1.. = self.forget_reports(user) {
+        if let removed @ 1.. = self.forget_reports(user, successor, keeps) {
             return (Some(Erasing::Queue), removed * ERASE_STEP_WORK);
         }
         let known = self.users.get_mut(user).unwrap();
@@ -346,6 +351,7 @@ impl Model {
         }
         let known = self.conversations.get_mut(&id).unwrap();
         known.joined.remove(user);
+        known.left_after.remove(user);
         known.former_members.remove(user);
         known.muted.remove(user);
         known.cleared.remove(user);

@@ -145,11 +145,13 @@ impl Model {
         change: MemberChange,
     ) -> Outcome {
         let (event, now_ms, is_seventh) = (self.event(), self.now_ms, self.checks_all_rights);
+        let tail = self.notes.known().is_ok().then(|| self.sent_to(id));
         let conversation = self.live(id)?;
         let mut owned = false;
         for user in gone {
             conversation.departures.extend(event.map(|event| (user.clone(), event)));
             conversation.former_members.insert(user.clone());
+            conversation.left_after.extend(tail.map(|tail| (user.clone(), tail)));
             conversation.forget_wishes(user, is_seventh);
             let (role, _) = conversation.members.remove(user).unwrap();
             owned |= role == Role::Owner;

@@ -179,6 +179,8 @@ impl Model {
             let reply = Reply::Revised { seq: self.tail(&user), at_ms };
             return self.remember(user, client_id, request, attempt, reply);
         }
+        let (is_stopped, compares) =
+            (self.threads.stopped.contains(&(id.clone(), seq)), self.threads.knows_stops);
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
         let (role, _) = &conversation.members[&user];
@@ -190,11 +192,16 @@ impl Model {
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
         let mut ends = false;
         match revision {
-            Revision::Edit { .. } if message.sender != user => return Err(forbidden()),
+            Revision::Edit { .. } if message.sender != user || is_stopped => {
+                return Err(forbidden());
+            }
             Revision::Recall if message.sender != user && !role.runs() && !by_back_end => {
                 return Err(forbidden());
             }
-            Revision::Edit { body } if is_noted => ends = edit(message, Some(body), false, at_ms),
+            Revision::Edit { body } if is_noted => {
+                let replaces = compares && !body.starts_with(&message.body);
+                ends = edit(message, Some(body), false, replaces, at_ms);
+            }
             Revision::Edit { body } => message.body = body,
             Revision::Recall | Revision::TakeDown => {
                 message.body = bytes::Bytes::new();

@@ -159,6 +159,7 @@ impl Model {
                 unread: there
                     .iter()
                     .filter(|message| message.seq > read && message.counts())
+                    .filter(|message| !self.is_own_unread(user, id, message.seq))
                     .count() as u64,
                 last: there.last().filter(|last| last.seq > self.past(user, id)).cloned(),
             })

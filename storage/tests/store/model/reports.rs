@@ -4,8 +4,13 @@ use std::collections::BTreeMap;
 
 use compact_str::CompactString;
 use roost_storage::command::{Outcome, Rejection, Reply};
-use roost_storage::limits::{MAX_OPEN_REPORTS, MAX_REASON_BYTES, REPORT_KEPT_MS, REPORTS_PER_STEP};
-use roost_storage::model::{Message, Replies, Report, Reported, UserId};
+use roost_storage::limits::{
+    MAX_BODY_BYTES, MAX_OPEN_REPORTS, MAX_REASON_BYTES, REPORT_KEPT_MS, REPORTS_PER_STEP,
+};
+use roost_storage::model::{
+    ConversationId, ConversationKind, Message, Replies, Report, Reported, Retention, UserId,
+};
+use roost_storage::reports::MessageReport;
 
 use super::feed::Event;
 use super::{Model, bad, too_large};
@@ -21,6 +26,15 @@ fn subject_of(report: &Report) -> Reported {
         Some((id, message)) => Reported::Message(id.clone(), message.seq),
         None => Reported::User(report.user.clone()),
     }
+}
+
+fn copy_of(message: &Message) -> Message {
+    let mut copy = Message { expires_at_ms: None, ..message.clone() };
+    if let Some(more) = &mut copy.more {
+        (more.reactions, more.extras.mentions) = Default::default();
+        more.extras.replies = Replies::default();
+    }
+    copy
 }
 
 impl Model {
@@ -42,7 +56,6 @@ impl Model {
         if own.iter().any(|it| it.reason == reason && subject_of(it) == subject) {
             return Ok(Reply::Done);
         }
-        let is_full = own.len() == MAX_OPEN_REPORTS;
         let (user, message) = match subject {
             Reported::User(user) if self.users.contains_key(&user) => {
                 self.check_there([&user])?;
@@ -52,19 +65,95 @@ impl Model {
             Reported::Message(id, seq) => {
                 self.live(&id)?;
                 self.role(&reporter, &id)?;
-                let message = self.visible(Some(&reporter), &id, seq)?.clone();
-                let mut copy = Message { expires_at_ms: None, ..message };
-                if let Some(more) = &mut copy.more {
-                    (more.reactions, more.extras.mentions) = Default::default();
-                    more.extras.replies = Replies::default();
-                }
+                let copy = copy_of(self.visible(Some(&reporter), &id, seq)?);
                 (copy.sender.clone(), Some((id, copy)))
             }
         };
+        self.add_report(reporter, user, reason, message)
+    }
+
+    pub(super) fn report_message(&mut self, wanted: &MessageReport) -> Outcome {
+        let MessageReport { reporter, conversation: id, seq, reason, so_far, .. } = wanted.clone();
+        if reason.len() > MAX_REASON_BYTES || so_far.is_some_and(|it| it.len() > MAX_BODY_BYTES) {
+            return Err(too_large());
+        }
+        self.check_there([&reporter])?;
+        let seen = self.live(&id).map(drop).and_then(|()| self.seen_by_reporter(wanted));
+        let own = self.reports().filter(|it| it.reporter == reporter && it.reason == reason);
+        let earlier = own
+            .filter_map(|it| it.message.as_ref())
+            .filter(|(of, it)| *of == id && it.seq == seq)
+            .last();
+        let content =
+            |it: &Message| (it.body.clone(), it.more.clone().unwrap_or_default().extras.data);
+        if earlier.is_some_and(|(_, old)| {
+            !seen.as_ref().is_ok_and(|new| !new.is_recalled() && content(new) != content(old))
+        }) {
+            return Ok(Reply::Done);
+        }
+        let seen = seen?;
+        self.add_report(reporter, seen.sender.clone(), reason, Some((id, seen)))
+    }
+
+    fn seen_by_reporter(&self, wanted: &MessageReport) -> Result<Message, Rejection> {
+        let MessageReport { reporter, conversation: id, seq, so_far, sender, .. } = wanted;
+        let (known, missing) = (&self.conversations[id], Rejection::NotFound("message".to_owned()));
+        let is_member = known.members.contains_key(reporter);
+        if !is_member && known.left_after.get(reporter).is_none_or(|last| last < seq) {
+            return Err(Rejection::NotAMember);
+        }
+        let (left, joined) = (known.departures.get(reporter), self.joined_after(reporter, id));
+        let hidden_to = [
+            if is_member && left.is_some() { 0 } else { joined },
+            self.wishes(reporter, id).cleared_to,
+            known.cleared.get(reporter).copied().unwrap_or(0),
+            known.deleted_to as u64,
+        ];
+        if hidden_to.iter().any(|to| seq <= to) || *seq > self.sent_to(id) {
+            return Err(missing);
+        }
+        let place = *seq as usize - 1;
+        let message = &known.messages[place];
+        if place < known.gone {
+            let mut bare = message.recalled();
+            if place < known.released {
+                let peer = known.members.keys().find(|it| *it != reporter);
+                let named =
+                    if known.kind == ConversationKind::Direct { peer } else { sender.as_ref() };
+                let named = named
+                    .filter(|it| self.users.contains_key(*it) && self.check_there([*it]).is_ok());
+                bare.sender = named.cloned().unwrap_or_else(UserId::feed);
+                (bare.at_ms, bare.client_id) = (0, "unknown".parse().unwrap());
+            }
+            return matches!(known.retention, Retention::UntilDelivered { .. })
+                .then_some(bare)
+                .ok_or(missing);
+        }
+        let missed_change = (!is_member || *seq <= joined)
+            && known.changes.get(&place).zip(left).is_some_and(|(changed, left)| changed >= left);
+        let with_text = so_far.clone().map(|body| Message { body, ..copy_of(message) });
+        if message.is_recalled() && (missed_change || with_text.is_some()) {
+            let with_text = with_text.filter(|_| self.check_there([&message.sender]).is_ok());
+            return Ok(with_text.unwrap_or_else(|| message.recalled()));
+        }
+        let is_edited =
+            self.visible(None, id, *seq)?.more.iter().any(|it| it.edited_at_ms.is_some());
+        Ok(with_text.unwrap_or_else(|| {
+            if missed_change && is_edited { message.recalled() } else { copy_of(message) }
+        }))
+    }
+
+    fn add_report(
+        &mut self,
+        reporter: UserId,
+        user: UserId,
+        reason: CompactString,
+        message: Option<(ConversationId, Message)>,
+    ) -> Outcome {
         if user == reporter {
             return Err(bad());
         }
-        if is_full {
+        if self.reports().filter(|it| it.reporter == reporter).count() == MAX_OPEN_REPORTS {
             return Err(too_large());
         }
         self.users.entry(reporter.clone()).or_default();
@@ -89,13 +178,34 @@ impl Model {
         Ok(Reply::Deleted)
     }
 
-    /// One step of a user's deletion: of its own reports, or else of those about it. Returns how many went.
-    pub(super) fn forget_reports(&mut self, user: &UserId) -> usize {
+    /// One step of a user's deletion: of its own reports, or else of those about it. Returns how many it changed.
+    pub(super) fn forget_reports(
+        &mut self,
+        user: &UserId,
+        successor: &UserId,
+        keeps: bool,
+    ) -> usize {
         let has_own = self.reports().any(|it| it.reporter == *user);
+        if !has_own && self.threads.knows_stops && user == successor {
+            return 0;
+        }
         let goes = |it: &&Report| if has_own { it.reporter == *user } else { it.user == *user };
         let going: Vec<u64> =
             self.reports().filter(goes).take(REPORTS_PER_STEP).map(|it| it.id).collect();
-        self.reports.open.retain(|id, _| !going.contains(id));
+        if has_own || !self.threads.knows_stops {
+            self.reports.open.retain(|id, _| !going.contains(id));
+            return going.len();
+        }
+        for id in &going {
+            let report = self.reports.open.get_mut(id).unwrap();
+            report.user = successor.clone();
+            if let Some((_, message)) = &mut report.message {
+                message.sender = successor.clone();
+                if !keeps {
+                    *message = message.recalled();
+                }
+            }
+        }
         going.len()
     }
 }

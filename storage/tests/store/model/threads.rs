@@ -7,6 +7,7 @@ use roost_storage::command::{
     Actor, Amendment, Command, Outcome, Rejection, Reply, Target, Wanted,
 };
 use roost_storage::limits::MAX_BODY_BYTES;
+use roost_storage::messages::{MAX_OWN_UNREAD, REPLY_LOOKBACK, StreamingEnd};
 use roost_storage::model::{
     ConversationId, DeviceId, Extras, Message, Progress, Replies, Retention, Tone, UserId,
 };
@@ -21,6 +22,11 @@ use super::{Model, Reference, bad, forbidden, not_yet, shown, too_large};
 pub(super) struct Threads {
     /// Whether the tenth rules are in force.
     pub(super) is_known: bool,
+    /// Whether version 14 is active.
+    pub(super) knows_stops: bool,
+    pub(super) stopped: BTreeSet<(ConversationId, u64)>,
+    /// What members sent without moving their read positions.
+    own_unread: BTreeMap<(UserId, ConversationId), Vec<u64>>,
     /// The replies and streamed messages whose content is still stored, by their places.
     pub(super) stored: BTreeSet<(ConversationId, usize)>,
     /// The newest reply to each message that has any, both by their sequences.
@@ -47,6 +53,13 @@ impl Threads {
                 answers.iter().any(|it| is_new(&it.answer.target, &it.extras))
             }
             Command::Describe { wanted, .. } => wanted.terms.is_open.is_some(),
+            Command::EndStreaming(_)
+            | Command::ReportMessage(_)
+            | Command::PostKeepingUnread { .. }
+                if !self.knows_stops =>
+            {
+                return Err(not_yet());
+            }
             Command::Create(_)
             | Command::Amend(_)
             | Command::Join { .. }
@@ -84,13 +97,17 @@ pub(super) fn edit(
     message: &mut Message,
     body: Option<Bytes>,
     interrupts: bool,
+    replaces: bool,
     now_ms: u64,
 ) -> bool {
     let more = message.more.get_or_insert_default();
     let (before, progress) = (more.extras.progress, &mut more.extras.progress);
-    if interrupts {
+    if body.is_some() && (replaces || interrupts && before != Progress::Streaming) {
+        more.edited_at_ms = Some(now_ms);
+    }
+    if interrupts && before == Progress::Streaming {
         *progress = Progress::Interrupted { at_ms: now_ms };
-    } else if body.is_some() {
+    } else if body.is_some() && !interrupts {
         match before {
             Progress::Streaming => *progress = Progress::Finished { at_ms: now_ms },
             Progress::Interrupted { at_ms } => *progress = Progress::Finished { at_ms },
@@ -131,11 +148,51 @@ impl Model {
         {
             return Ok(());
         }
-        let message = self.visible(Some(sender), id, root).map_err(|_| no_root())?;
-        if message.thread().is_some() { Err(bad()) } else { Ok(()) }
+        if let Ok(message) = self.visible(Some(sender), id, root) {
+            return if message.thread().is_some() { Err(bad()) } else { Ok(()) };
+        }
+        let mut replies = self.stored_replies(id, root);
+        replies.retain(|seq| *seq > self.past(sender, id).max(known.gone as u64));
+        let may_have_one = matches!(known.retention, Retention::UntilDelivered { .. })
+            && !on_devices.is_empty()
+            && (known.deleted_to as u64 + 1..=known.gone as u64).contains(&root);
+        let sees_one = replies.iter().any(|seq| self.visible(Some(sender), id, *seq).is_ok());
+        let is_allowed = sees_one || may_have_one || replies.len() >= REPLY_LOOKBACK;
+        if is_allowed && self.threads.knows_stops { Ok(()) } else { Err(no_root()) }
     }
 
-    pub(super) fn amend(&mut self, amendment: Amendment) -> Outcome {
+    pub(super) fn stored_replies(&self, id: &ConversationId, root: u64) -> Vec<u64> {
+        let stored = self.threads.stored.range((id.clone(), 0)..(id.clone(), usize::MAX));
+        let messages = stored.map(|(_, place)| &self.conversations[id].messages[*place]);
+        messages.filter(|it| it.thread() == Some(root)).map(|it| it.seq).collect()
+    }
+
+    /// Posts, and puts the sender's read position back if it has passed anything else.
+    pub(super) fn keeping_unread(&mut self, post: Command) -> Outcome {
+        let Command::Post { user, .. } = post.clone() else { unreachable!("a post") };
+        let read_in = |(id, known): (&ConversationId, &super::Conversation)| {
+            Some((id.clone(), (known.members.get(&user)?.1, known.messages.len() as u64)))
+        };
+        let before: BTreeMap<_, _> = self.conversations.iter().filter_map(read_in).collect();
+        let reply = self.command(post)?;
+        if let Reply::Sent { conversation: id, seq, .. } = &reply
+            && let Some(&(read, tail)) = before.get(id)
+            && read.max(self.conversations[id].deleted_to as u64) < tail
+            && tail < *seq
+        {
+            self.live(id)?.members.get_mut(&user).unwrap().1 = read;
+            self.threads.own_unread.entry((user, id.clone())).or_default().push(*seq);
+        }
+        Ok(reply)
+    }
+
+    pub(super) fn is_own_unread(&self, user: &UserId, id: &ConversationId, seq: u64) -> bool {
+        let own = self.threads.own_unread.get(&(user.clone(), id.clone()));
+        own.is_some_and(|own| own.iter().rev().take(MAX_OWN_UNREAD).any(|it| *it == seq))
+    }
+
+    pub(super) fn amend(&mut self, end: StreamingEnd) -> Outcome {
+        let StreamingEnd { edit: amendment, so_far, replaces_shown, is_final, .. } = end;
         let Amendment {
             actor,
             conversation: id,
@@ -147,7 +204,7 @@ impl Model {
             data,
             interrupts,
         } = amendment;
-        if body.as_ref().is_some_and(|body| body.len() > MAX_BODY_BYTES) {
+        if body.iter().chain(&so_far).any(|body| body.len() > MAX_BODY_BYTES) {
             return Err(too_large());
         }
         data.as_ref().map_or(Ok(()), check_data)?;
@@ -162,24 +219,46 @@ impl Model {
             return outcome;
         }
         self.live(&id)?;
+        let only_stops = is_final && body.is_none() && data.is_none();
         if let Some(user) = user {
             self.role(user, &id)?;
-            self.check_muted(user, &id)?;
+            if !only_stops {
+                self.check_muted(user, &id)?;
+            }
         }
         let message = self.visible(user, &id, seq)?;
-        if user.is_some_and(|user| *user != message.sender) {
+        if user.is_some_and(|user| {
+            *user != message.sender && !(only_stops && self.may_stop(user, &id, message))
+        }) {
             return Err(forbidden());
         }
-        if interrupts && message.progress() != Progress::Streaming {
-            return Err(bad());
+        let body = match message.progress() {
+            _ if !interrupts => body,
+            Progress::Streaming => body.or(so_far),
+            Progress::Interrupted { .. } if is_final => body,
+            _ => return Err(bad()),
+        };
+        let differs = body.as_ref().is_some_and(|body| !body.starts_with(&message.body));
+        let is_stopped = self.threads.stopped.contains(&(id.clone(), seq));
+        if is_stopped && only_stops {
+            let reply =
+                Reply::Revised { seq: user.map_or(0, |user| self.tail(user)), at_ms: self.now_ms };
+            return self.remember(requester, client_id, request, attempt, reply);
         }
+        if is_stopped && body.is_some() && !(user.is_none() && (differs || is_final)) {
+            return Err(forbidden());
+        }
+        let replaces = self.threads.knows_stops && (replaces_shown || differs);
         let (at_ms, event, place) = (self.now_ms, self.event(), seq as usize - 1);
         let known = self.live(&id)?;
         known.changes.extend(event.map(|event| (place, event)));
         let message = &mut known.messages[place];
-        let ends = edit(message, body, interrupts, at_ms);
+        let ends = edit(message, body, interrupts || is_stopped, replaces, at_ms);
         if let Some(data) = data {
             message.more.get_or_insert_default().extras.data = data;
+        }
+        if is_final && !matches!(message.progress(), Progress::Whole | Progress::Streaming) {
+            self.threads.stopped.insert((id.clone(), seq));
         }
         self.tell_of_revision(&id, place, ends);
         let reply = Reply::Revised { seq: user.map_or(0, |user| self.tail(user)), at_ms };

@@ -194,7 +194,8 @@ impl Seen {
                 self.request(client_id.as_str(), *attempt);
                 self.content(CONTENT, body, content_type.as_ref(), *ttl_ms);
             }
-            Command::Post { user, client_id, attempt, asked, wanted } => {
+            Command::Post { user, client_id, attempt, asked, wanted }
+            | Command::PostKeepingUnread { user, client_id, attempt, asked, wanted } => {
                 self.user("user", user);
                 self.request(client_id.as_str(), *attempt);
                 self.flag("asked", asked.is_some());
@@ -223,6 +224,8 @@ impl Seen {
             Command::Create(creation) => self.detailed_creation(creation),
             Command::Amend(amendment) => self.amendment(amendment),
             Command::Report { reporter, subject, reason } => self.report(reporter, subject, reason),
+            Command::EndStreaming(end) => self.streaming_end(end),
+            Command::ReportMessage(report) => self.message_report(report),
             Command::CloseReport(id) => self.number("id", *id),
             Command::Seen(users) => self.size("users", users.len(), MAX_MEMBERS_PER_COMMAND),
             Command::Link(linking) => self.linking(linking),

@@ -5,9 +5,11 @@ use roost_storage::limits::{
     MAX_BODY_BYTES, MAX_CONVERSATION_KEY_BYTES, MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES,
     MAX_PICTURE_BYTES, MAX_REASON_BYTES,
 };
+use roost_storage::messages::StreamingEnd;
 use roost_storage::model::{
     ClientId, ConversationKind, Progress, Replies, Reported, Retention, Tone, UserId,
 };
+use roost_storage::reports::MessageReport;
 
 use super::Seen;
 
@@ -73,6 +75,22 @@ impl Seen {
         self.text("body", body.as_ref(), MAX_BODY_BYTES);
         variant!(self, "has data", data, None, Some(data) => self.data(data));
         self.flag("interrupts", *interrupts);
+    }
+
+    pub(super) fn streaming_end(&mut self, end: &StreamingEnd) {
+        self.amendment(&end.edit);
+        self.text("so_far", end.so_far.as_ref(), MAX_BODY_BYTES);
+        self.flag("replaces_shown", end.replaces_shown);
+        self.flag("is_final", end.is_final);
+    }
+
+    pub(super) fn message_report(&mut self, report: &MessageReport) {
+        self.user("reporter", &report.reporter);
+        self.conversation(&report.conversation);
+        self.number("seq", report.seq);
+        self.size("reason", report.reason.len(), MAX_REASON_BYTES);
+        self.text("so_far", report.so_far.as_ref(), MAX_BODY_BYTES);
+        self.flag("sender", report.sender.is_some());
     }
 
     pub(super) fn report(&mut self, reporter: &UserId, subject: &Reported, reason: &str) {
