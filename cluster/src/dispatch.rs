@@ -120,6 +120,7 @@ impl Answers for Dispatcher {
             | Call::FetchPart { shard, .. }
             | Call::Filled { shard, .. }
             | Call::Live { shard, .. }
+            | Call::Text { shard, .. }
                 if shard != self.group.shard =>
             {
                 Answer::Refused(format!("shard {} is not on this node", shard.0))
@@ -168,6 +169,10 @@ impl Answers for Dispatcher {
             }
             Call::Live { applied, events, .. } => {
                 live::told(&self.group, Arc::clone(&self.observer), applied, events).await
+            }
+            Call::Text { applied, message, request, .. } => {
+                live::asked(&self.group, Arc::clone(&self.observer), applied, message, request)
+                    .await
             }
             Call::NodeHistory { .. } => Answer::NodeHistory(NodeHistory::of(&self.group)),
             Call::Traced { requests, .. } => {

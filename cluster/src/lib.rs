@@ -100,7 +100,7 @@ pub use traces::TracedStep;
 pub use transport::{Link, LinkConnection, PEER_FILES, PeerServer, PeerTls, TlsError};
 pub use wire::{
     CertificateRequest, ClaimTime, Gap, LiveContent, LiveEvent, MAX_NODES, NodeChange,
-    NodeChangeError, NodeChanged, OnlineDevice, OnlineUser, ReadPoint, Traced,
+    NodeChangeError, NodeChanged, OnlineDevice, OnlineUser, ReadPoint, TextRequest, Traced,
 };
 
 /// A node's number, unique for ever in its cluster.

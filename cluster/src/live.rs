@@ -6,11 +6,12 @@ use std::io;
 use std::sync::Arc;
 
 use roost_raft::host;
+use roost_storage::model::ConversationId;
 
 use crate::group::Group;
 use crate::observer::Observer;
 use crate::presence::TELL_TIMEOUT;
-use crate::wire::{Answer, LiveEvent};
+use crate::wire::{Answer, LiveEvent, TextRequest};
 
 /// Passes a peer's events on, once this node has applied what that one had. If it cannot do so soon, they are lost.
 pub(crate) async fn told(
@@ -30,13 +31,43 @@ pub(crate) async fn told(
     }
 }
 
+/// Answers a peer's request about a text, if this node leads.
+pub(crate) async fn asked(
+    group: &Group,
+    observer: Arc<dyn Observer>,
+    applied: u64,
+    message: (ConversationId, u64),
+    request: TextRequest,
+) -> Answer {
+    let store = group.store().clone();
+    let ask =
+        move || Ok::<_, io::Error>(store.try_view(|view| observer.text(view, &message, &request)));
+    if group.is_leader()
+        && group.replica.wait_applied(applied, group.deadline(TELL_TIMEOUT)).await
+        && let Ok(Some(Ok(text))) = host::blocking(ask).await
+    {
+        return Answer::Text(text);
+    }
+    Answer::Refused("this node cannot answer as the leader".to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use roost_storage::codec;
-    use roost_storage::model::{ConversationId, ShardId, UserId};
+    use roost_storage::model::{ShardId, UserId};
 
     use super::*;
     use crate::wire::{Call, Gap, LiveContent};
+
+    #[test]
+    fn requests_about_a_text_keep_their_bytes() {
+        let (message, request) =
+            (("g".parse().unwrap(), 7), TextRequest::Extend { offset: 2, piece: "hi".to_owned() });
+        let call = Call::Text { shard: ShardId(0), applied: 9, message, request };
+        assert_eq!(codec::encode(&call), b"\x01\x1b\0\x09\x01g\x07\x02\x02\x02hi");
+        assert_eq!(codec::encode(&(TextRequest::Read, TextRequest::Hold)), b"\x01\0\x01");
+        assert_eq!(codec::encode(&Answer::Text(Some("hi".to_owned()))), b"\x01\x16\x01\x02hi");
+    }
 
     #[test]
     fn the_call_and_its_answer_keep_their_bytes() {

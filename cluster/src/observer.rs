@@ -8,7 +8,7 @@ use roost_storage::command::Effect;
 use roost_storage::model::{ConversationId, DeviceId, Members, UserId};
 use roost_storage::store::View;
 
-use crate::wire::{ClaimTime, Gap, LiveEvent, OnlineUser};
+use crate::wire::{ClaimTime, Gap, LiveEvent, OnlineUser, TextRequest};
 
 /// What the edge is told about, on every node.
 pub trait Observer: Send + Sync + 'static {
@@ -44,6 +44,18 @@ pub trait Observer: Send + Sync + 'static {
     /// A [`Fault`] of the store.
     fn live(&self, _view: &View<'_>, _events: Vec<LiveEvent>) -> Result<Vec<Gap>, Fault> {
         Ok(Vec::new())
+    }
+    /// A peer asks the leader about a message's text; `None` if it is not streaming, or the piece does not fit.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the store.
+    fn text(
+        &self,
+        _view: &View<'_>,
+        _message: &(ConversationId, u64),
+        _request: &TextRequest,
+    ) -> Result<Option<String>, Fault> {
+        Ok(None)
     }
     /// This node is [unfit](crate::Cluster::unfit) to serve: its clients are to go to other nodes.
     fn turn_away(&self) {}

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::group::Group;
 use crate::health::reachability::Reachability;
-use crate::wire::{Answer, Call, Gap, LiveEvent, MAX_FRAME_BYTES, OnlineUser};
+use crate::wire::{Answer, Call, Gap, LiveEvent, MAX_FRAME_BYTES, OnlineUser, TextRequest};
 
 /// Most users that one call between nodes may name.
 pub const MAX_USERS_PER_CALL: usize = 1_000;
@@ -84,6 +84,22 @@ impl Relay {
         let call = Call::Live { shard: self.group.shard, applied: self.group.applied(), events };
         match self.tell(peer, &call, self.group.deadline(TELL_TIMEOUT)).await? {
             Answer::Gaps(gaps) => Ok(gaps),
+            _ => Err(Silent),
+        }
+    }
+
+    /// Asks the leader about a streaming message's text, unless this node leads.
+    pub(crate) async fn ask_text(
+        &self,
+        message: (ConversationId, u64),
+        request: TextRequest,
+    ) -> Result<Option<String>, Silent> {
+        let leader =
+            self.group.replica.leader().filter(|it| *it != self.group.node_id).ok_or(Silent)?;
+        let call =
+            Call::Text { shard: self.group.shard, applied: self.group.applied(), message, request };
+        match self.tell(leader, &call, self.group.deadline(2 * TELL_TIMEOUT)).await? {
+            Answer::Text(text) => Ok(text),
             _ => Err(Silent),
         }
     }

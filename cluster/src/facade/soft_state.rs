@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::Cluster;
 use crate::presence::Silent;
 use crate::traces::StepReporter;
-use crate::wire::{Claim, ClaimTime, Gap, LiveEvent, OnlineUser, Traced};
+use crate::wire::{Claim, ClaimTime, Gap, LiveEvent, OnlineUser, TextRequest, Traced};
 
 impl Cluster {
     /// Tells the other nodes that this device is connected here now. Best effort.
@@ -61,6 +61,18 @@ impl Cluster {
         events: Vec<LiveEvent>,
     ) -> Result<Vec<Gap>, Silent> {
         self.inner.relay.tell_live(peer, events).await
+    }
+
+    /// Asks the leader about a streaming message's text. Only from [`STOPS`](roost_storage::version::STOPS) on.
+    ///
+    /// # Errors
+    /// [`Silent`] if no other node answers as the leader.
+    pub async fn ask_text(
+        &self,
+        message: (ConversationId, u64),
+        request: TextRequest,
+    ) -> Result<Option<String>, Silent> {
+        self.inner.relay.ask_text(message, request).await
     }
 
     /// Reports from now on what this node does for traced requests, whichever node took them. `report` must not block.

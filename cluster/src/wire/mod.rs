@@ -29,7 +29,9 @@ pub use self::membership::{
 pub(crate) use self::membership::{Granted, NodeHistory, RejoinRequest};
 pub use self::read_point::{ClaimTime, ReadPoint};
 pub(crate) use self::soft_state::Claim;
-pub use self::soft_state::{Gap, LiveContent, LiveEvent, OnlineDevice, OnlineUser, Traced};
+pub use self::soft_state::{
+    Gap, LiveContent, LiveEvent, OnlineDevice, OnlineUser, TextRequest, Traced,
+};
 
 /// Largest call or answer, in bytes: a Raft message with its envelope.
 pub(crate) const MAX_FRAME_BYTES: usize = roost_raft::wire::MAX_MESSAGE_BYTES + 64 * 1024;
@@ -111,6 +113,8 @@ pub(crate) enum Call {
     /// [`Call::StorePart`] with only the bytes that follow a shorter version. It needs
     /// [`FILE_LIFECYCLE`](roost_storage::version::FILE_LIFECYCLE).
     ExtendPart { shard: ShardId, name: PartName, part: Part, shorter: Part, rest: Bytes },
+    /// To the leader, once it has applied this index. It needs [`STOPS`](roost_storage::version::STOPS).
+    Text { shard: ShardId, applied: u64, message: (ConversationId, u64), request: TextRequest },
 }
 
 /// Why a leader's work was not done.
@@ -173,6 +177,8 @@ pub(crate) enum Answer {
     Filled(bool),
     /// To [`Call::Live`].
     Gaps(Vec<Gap>),
+    /// To [`Call::Text`].
+    Text(Option<String>),
 }
 
 /// Which kind of call [`Call::Raft`] is, as `serde` counts them.

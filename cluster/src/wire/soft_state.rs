@@ -63,6 +63,18 @@ pub enum LiveContent {
     },
 }
 
+/// A request about a streaming message's text to the leader, which orders its pieces.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum TextRequest {
+    /// Returns the text.
+    Read,
+    /// Returns the text, and takes no pieces for a while: the message is about to end.
+    Hold,
+    /// Adds a piece if it continues the text, and returns the text from this offset on.
+    Extend { offset: u64, piece: String },
+}
+
 /// A node lacks what comes before a piece.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {

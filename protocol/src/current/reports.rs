@@ -26,6 +26,10 @@ pub struct Report {
     pub seq: Option<u64>,
     #[cfg_attr(feature = "schema", schema(value_type = schema::Reason, required = false))]
     pub reason: CompactString,
+    /// The message's sender. It is used only if `until_delivered` retention has removed the message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
+    pub sender: Option<CompactString>,
 }
 
 impl FromFields for Report {
@@ -33,6 +37,7 @@ impl FromFields for Report {
         Ok(Self {
             user: f.optional_id("user")?,
             conversation: f.optional_id("conversation")?,
+            sender: f.optional_id("sender")?,
             seq: f.optional_u64("seq")?,
             reason: f.text("reason", MAX_REASON_BYTES)?.unwrap_or_default().into(),
         })

@@ -76,3 +76,21 @@ fn every_response_and_push_has_a_vector_and_keeps_its_bytes() {
     }
     roost_protocol::operations!(assert_answered);
 }
+
+#[test]
+fn fields_that_released_types_lack_keep_their_bytes() {
+    for json in [
+        r#"{"id":1,"edit":{"conversation":"g","seq":7,"client_id":"c","interrupted":true,"final":true}}"#,
+        r#"{"id":1,"send":{"conversation":"g","client_id":"c","body":"","thread":7,"keep_unread":true}}"#,
+        r#"{"id":1,"report":{"conversation":"g","seq":7,"reason":"","sender":"eve"}}"#,
+    ] {
+        let (id, request) = Encoding::Json.read_request(json.as_bytes()).unwrap();
+        let [written, packed] = ENCODINGS.map(|encoding| {
+            let mut out = BytesMut::new();
+            encoding.write_request(id, &request, false, &mut out);
+            out
+        });
+        assert_eq!(written, json);
+        assert_eq!(Encoding::MessagePack.read_request(&packed), Ok((id, request)));
+    }
+}

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::PathTemplate;
+pub use crate::released::{MessageChange, NewMessage};
 
 pub const CONVERSATIONS_PATH: &str = "/v1/conversations";
 pub const CONVERSATION_PATH: PathTemplate<1> = PathTemplate::new("/v1/conversations/{id}");
@@ -205,7 +206,9 @@ pub struct NotificationsChange {
 
 /// A message to send. It has either `body` or `body_base64`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-pub struct NewMessage {
+#[schema(as = NewMessage)]
+#[non_exhaustive]
+pub struct SendRequest {
     /// The member on whose behalf it is sent. That of a `system` message need not be a member, and is `system` by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Id)]
@@ -257,6 +260,9 @@ pub struct NewMessage {
     /// Whether its text follows by `append`, until an edit brings all of it. The body may then be left out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub streaming: bool,
+    /// With `thread`: earlier messages stay unread for the sender.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_unread: bool,
     /// Its files, which the sender uploaded or can see. With any, the body may be left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(max_items = 10)]
@@ -265,7 +271,9 @@ pub struct NewMessage {
 
 /// A change to a message: its body, its data, or both. Omitted fields stay.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-pub struct MessageChange {
+#[schema(as = MessageChange)]
+#[non_exhaustive]
+pub struct EditRequest {
     /// The new body. It finishes a message that is streaming.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Text)]
@@ -281,6 +289,9 @@ pub struct MessageChange {
     /// Ends a streaming message as incomplete.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub interrupted: bool,
+    /// Stops a streaming message, so that its sender cannot complete it. It goes with `interrupted` or a body.
+    #[serde(rename = "final", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_final: bool,
     /// An idempotency key: a retry with the same one changes nothing. All backends share these keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = ClientId)]

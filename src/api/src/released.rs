@@ -1,11 +1,79 @@
 //! Released types that the server no longer uses.
 
+use std::collections::BTreeMap;
+
 use roost_protocol::current::ConversationsPage;
-use roost_protocol::{WholeAnswer, impl_schema};
-use serde::Serialize;
+use roost_protocol::schema::{Base64, ClientId, ContentType, Data, Id, Mentions, Seq, Text};
+use roost_protocol::{CompactString, WholeAnswer, impl_schema};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The released form of a [`ConversationsPage`].
 #[derive(Debug, Clone, Serialize)]
 pub struct ConversationList(pub WholeAnswer);
 
 impl_schema!(ConversationList as ConversationsPage);
+
+/// The released form of a [`SendRequest`](crate::conversations::SendRequest).
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct NewMessage {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Id)]
+    pub sender: Option<CompactString>,
+    #[schema(value_type = ClientId)]
+    pub client_id: CompactString,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Text)]
+    pub body: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Base64)]
+    pub body_base64: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = ContentType)]
+    pub content_type: Option<CompactString>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1, nullable = false)]
+    pub ttl_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Seq)]
+    pub reply_to: Option<u64>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Mentions)]
+    pub mentions: Vec<CompactString>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = Data)]
+    pub data: BTreeMap<CompactString, CompactString>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub silent: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub system: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub notify: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Seq)]
+    pub thread: Option<u64>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub streaming: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(max_items = 10)]
+    pub files: Vec<roost_protocol::current::FileRef>,
+}
+
+/// The released form of an [`EditRequest`](crate::conversations::EditRequest).
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct MessageChange {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Text)]
+    pub body: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Base64)]
+    pub body_base64: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Data)]
+    pub data: Option<BTreeMap<CompactString, CompactString>>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub interrupted: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = ClientId)]
+    pub client_id: Option<CompactString>,
+}

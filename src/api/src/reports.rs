@@ -23,7 +23,7 @@ pub struct Report {
     /// Who made it.
     #[schema(value_type = Id)]
     pub reporter: CompactString,
-    /// The reported user, or the reported message's sender.
+    /// The reported user, or the reported message's sender; `(unknown)` if neither the cluster nor the reporter names one.
     #[schema(value_type = Id)]
     pub user: CompactString,
     /// The reporter's reason; it may be empty.
@@ -34,7 +34,7 @@ pub struct Report {
     #[schema(value_type = Id)]
     pub conversation: Option<CompactString>,
     /// The message as it was then, without mentions and reactions. This copy outlasts an edit, a recall and expiry. Its
-    /// files do not.
+    /// files do not. With `expires_at_ms` 0, its content is not available.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub message: Option<Message>,

@@ -258,7 +258,7 @@ impl Service {
                 () = streams::run(&waking) => {}
                 () = profiles::watch::run(&waking) => {}
                 () = host::job(presence::last_seen::run(&waking)) => {}
-                () = host::job(signals::streaming::run(&waking)) => {}
+                () = host::job(signals::silence::run(&waking)) => {}
             }
         });
         service

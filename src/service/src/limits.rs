@@ -40,6 +40,10 @@ pub const MAX_RUNNING_SEARCHES: usize = 2;
 pub const MAX_WAITING_SEARCHES: usize = 32;
 /// Most members of a conversation in which a signal goes to all of them.
 pub const MAX_SIGNAL_MEMBERS: usize = 256;
+/// Calls of the filter that one user's streaming messages cause at a node in a second. As many may come at once.
+pub const FILTERED_PIECES_PER_SECOND: u32 = 10;
+/// Calls of the filter for one user that a node makes at a time.
+pub const FILTER_CALLS_PER_USER: usize = 64;
 /// Memory for the texts of streaming messages at each node, in bytes.
 pub const STREAMING_BYTES: usize = 64 * 1024 * 1024;
 /// Most of it that one sender's take.

@@ -5,10 +5,11 @@ use roost_api::{Deleted, Freshness};
 use roost_protocol::size::MAX_PAGE_BYTES;
 use roost_protocol::{ErrorBody, ErrorCode, current as protocol};
 use roost_storage::command::Command;
-use roost_storage::{codec, model};
+use roost_storage::reports::MessageReport;
+use roost_storage::{codec, model, version};
 
 use crate::convert::{conversation_id, user_id};
-use crate::errors::{bad_request, error};
+use crate::errors::{bad_request, error, field};
 use crate::messages::message_out;
 use crate::reads::page_limit;
 use crate::requests::write::{Encoder, Write};
@@ -19,11 +20,23 @@ const _: () =
 
 /// Reports that are read at a time: each may have a whole message.
 const PIECE: usize = 16;
+/// Stands for the sender of a message that only devices still have.
+const UNKNOWN_SENDER: &str = "(unknown)";
 
 impl Write for protocol::Report {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
         let subject = match (&self.user, &self.conversation, self.seq) {
             (Some(user), None, None) => model::Reported::User(user_id(user)?),
+            (None, Some(id), Some(seq)) if by.version >= version::LASTING_REPORTS => {
+                let mut report = MessageReport::new(
+                    by.user.clone(),
+                    conversation_id(id)?,
+                    seq,
+                    self.reason.clone(),
+                );
+                report.sender = field("sender", self.sender.as_deref().map(user_id).transpose())?;
+                return Ok(Command::ReportMessage(Box::new(report)));
+            }
             (None, Some(conversation), Some(seq)) => {
                 model::Reported::Message(conversation_id(conversation)?, seq)
             }
@@ -40,9 +53,13 @@ impl Write for protocol::Report {
 /// A report, for moderators.
 pub(crate) fn report_out(report: model::Report) -> Report {
     let model::Report { id, at_ms, reporter, user, reason, message } = report;
-    let (conversation, message) =
+    let (conversation, mut message) =
         message.map(|(id, message)| (id.into(), message_out(message))).unzip();
-    let (reporter, user) = (reporter.into(), user.into());
+    let (reporter, user) =
+        (reporter.into(), if user.is_feed() { UNKNOWN_SENDER.into() } else { user.into() });
+    if let Some(message) = &mut message {
+        message.sender.clone_from(&user);
+    }
     Report { id, at_ms, reporter, user, reason, conversation, message }
 }
 

@@ -64,7 +64,11 @@ fn row(report: reports::Report) -> [String; 6] {
     let message = conversation.zip(message).map_or_else(
         || "-".to_owned(),
         |(conversation, message)| {
-            format!("{} {} {}", name(&conversation), message.seq, said(&message.clone().into()))
+            let text = match message.expires_at_ms {
+                Some(0) => "[no copy]".to_owned(),
+                _ => said(&message.clone().into()),
+            };
+            format!("{} {} {text}", name(&conversation), message.seq)
         },
     );
     let [reporter, user, reason] = [reporter, user, reason].map(|text| cell(Some(&text)));

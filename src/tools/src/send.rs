@@ -8,7 +8,8 @@ use clap::{ArgGroup, Args};
 use data_encoding::{BASE64, HEXLOWER};
 use reqwest::Method;
 use roost_api::conversations::{MESSAGES_PATH, NewMessage};
-use roost_client::Calls as _;
+use roost_client::Requests as _;
+use roost_client::protocol::current;
 use roost_client::protocol::reply::Sent;
 use roost_client::protocol::request::SendMessage;
 use roost_client::protocol::{Body, CompactString, FileRef, Target as Recipient};
@@ -68,6 +69,9 @@ pub struct Send {
     /// Reply in the thread that starts at this message
     #[arg(long, value_name = "SEQUENCE")]
     thread: Option<u64>,
+    /// Leave earlier messages unread for the sender
+    #[arg(long, requires = "thread", conflicts_with = "system")]
+    keep_unread: bool,
     /// Send a system message, as a backend does; the sender need not be a member
     #[arg(long, conflicts_with_all = ["to", "file", "stream"])]
     system: bool,
@@ -107,8 +111,11 @@ impl Send {
         let sent = match &self.conversation {
             Some(conversation) if self.system => self.announce(conversation, message).await?,
             _ => {
-                as_user(&self.actor.caller()?, async |client| client.send(message.clone()).await)
+                let mut message = current::SendMessage::from(message);
+                message.keep_unread = self.keep_unread;
+                as_user(&self.actor.caller()?, async |client| client.request(message.clone()).await)
                     .await?
+                    .into()
             }
         };
         if self.stream {

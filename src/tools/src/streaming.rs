@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use roost_client::protocol::reply::Sent;
 use roost_client::protocol::request::Edit;
-use roost_client::protocol::{Additions, AnyOperation, Operation, format_compact};
+use roost_client::protocol::{Additions, AnyOperation, ErrorCode, Operation, format_compact};
 use roost_client::{AddedCalls as _, Client, ClientError, ClientOptions};
 use roost_storage::limits::MAX_BODY_BYTES;
 use tokio::sync::mpsc;
@@ -85,6 +85,10 @@ impl Input {
             match client.append(sent.conversation.clone(), sent.seq, offset as u64, piece).await {
                 Ok(has) => offset = usize::try_from(has).unwrap_or(offset),
                 Err(why @ (ClientError::Closed(_) | ClientError::Lost(_))) => return Err(why),
+                // It was stopped, or the filter refuses it.
+                Err(why) if why.code() == Some(ErrorCode::Forbidden) => {
+                    self.failure = Some(why.into())
+                }
                 // The last edit brings the whole text, or says why it cannot.
                 Err(_) => {}
             }

@@ -45,11 +45,15 @@ async fn a_thread_pages_both_ways_and_counts_the_replies_that_are_left() {
     assert_eq!((replies(json!({})).await, counts().await), (json!([2, 4]), json!([2, fleeting])));
 
     recall(node, "ann", &id, root).await;
+    assert_eq!(replies(json!({ "after": 0, "limit": 2 })).await, json!([2, 4]));
+    let last = say(node, "bob", &id, json!({ "thread": root })).await;
+    for seq in [2, 4, last] {
+        recall(node, "ann", &id, seq).await;
+    }
     assert_eq!(
         refused(node, "bob", "send", message(&id, json!({ "thread": root }))).await,
         "not_found"
     );
-    assert_eq!(replies(json!({ "after": 0, "limit": 2 })).await, json!([2, 4]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -74,6 +78,10 @@ async fn anyone_but_the_banned_joins_an_open_channel_and_sees_no_hidden_thread()
     let later = say(&node, "ann", &id, json!({ "thread": root })).await;
     let seen = json!(history(&node, "bob", &id, json!({ "thread": root })).await);
     assert_eq!(each(&seen, "seq"), json!([later]));
+    let write = json!({ "terms": { "write": "members" } });
+    node.administer("PATCH", &format!("/v1/conversations/{id}"), Some(write)).await;
+    say(&node, "bob", &id, json!({ "thread": root })).await;
+    assert!(history(&node, "bob", &id, json!({ "before": later })).await.is_empty());
 
     node.administer("PUT", &format!("/v1/conversations/{id}/banned/bob"), None).await;
     assert_eq!(code(&bob.ask(4, "join", join(&id)).await), "forbidden");
@@ -122,4 +130,27 @@ async fn a_watched_profile_is_pushed_from_any_node_until_the_watch_ends() {
     rename("ann", "Anna").await;
     rename("zoe", "Zoë").await;
     assert_eq!(bob.push_of("profile").await["user"], "zoe");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_reply_in_a_thread_can_leave_the_rest_unread() {
+    let node = node().await;
+    let id = group(&node, &["ann", "bob"], json!({})).await;
+    for _ in 0..3 {
+        say(&node, "ann", &id, json!({ "mentions": ["bob"] })).await;
+    }
+    let counts = async || {
+        let shown = ask(&node, "bob", "conversation", json!({ "conversation": id })).await;
+        let total = ask(&node, "bob", "unread", json!({})).await;
+        json!([shown["conversation"]["unread"], shown["conversation"]["mentions"], total["unread"]])
+    };
+    let reply = json!({ "sender": "bob", "client_id": "c", "body": "yes", "thread": 1, "keep_unread": true });
+    node.administer("POST", &format!("/v1/conversations/{id}/messages"), Some(reply)).await;
+    let own = say(&node, "bob", &id, json!({ "thread": 1, "keep_unread": true })).await;
+    assert_eq!(counts().await, json!([3, 3, 3]));
+    recall(&node, "bob", &id, own).await;
+    assert_eq!(counts().await, json!([3, 3, 3]));
+    say(&node, "bob", &id, json!({ "thread": 1 })).await;
+    assert_eq!(counts().await, json!([0, null, 0]));
+    node.node.shutdown().await;
 }

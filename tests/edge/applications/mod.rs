@@ -2,8 +2,10 @@
 
 mod back_ends;
 mod conversations;
+mod filtered_streams;
 mod reports;
 mod signals;
+mod stops;
 mod streaming;
 
 use serde_json::{Value, json};

@@ -3,17 +3,20 @@
 use roost_storage::limits::{MAX_OPEN_REPORTS, MAX_REASON_BYTES};
 use serde_json::{Value, json};
 
-use super::{about, delete_user, each, group, node, recall, refusal, refused, say};
+use super::streaming::{begin, piece};
+use super::{
+    about, delete_user, each, group, history, node, recall, refusal, refused, say, unique,
+};
 use crate::bots::{Hook, ask};
 use crate::events::until_taken;
-use crate::support::TestNode;
+use crate::support::{TestNode, eventually};
 
 async fn open(node: &TestNode) -> Value {
     node.administer("GET", "/v1/reports", None).await["reports"].take()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_report_keeps_its_evidence_until_it_is_closed_or_a_party_is_deleted() {
+async fn a_report_keeps_its_evidence_until_it_is_closed_or_its_reporter_is_deleted() {
     let node = node().await;
     let hook =
         Hook::set(&node, "desk", json!({ "kinds": ["report"] }), |_| (200, String::new())).await;
@@ -47,8 +50,10 @@ async fn a_report_keeps_its_evidence_until_it_is_closed_or_a_party_is_deleted() 
     node.administer("DELETE", &first, None).await;
     assert_eq!(refusal(&node, "GET", &first, None).await, "not_found");
     delete_user(&node, "bob").await;
-    assert_eq!(open(&node).await, json!([reports[3]]));
+    assert_eq!(each(&open(&node).await, "id"), json!([reports[2]["id"], reports[3]["id"]]));
     delete_user(&node, "eve").await;
+    assert_eq!(each(&open(&node).await, "reason"), json!(["rude"]));
+    delete_user(&node, "ann").await;
     assert_eq!(open(&node).await, json!([]));
     let feed = format!("/v1/events?after={}&limit=500", start.as_str().unwrap());
     let feed = node.administer("GET", &feed, None).await.to_string();
@@ -77,5 +82,42 @@ async fn reports_are_bounded_and_closing_one_makes_room() {
     assert_eq!(refused(&node, "ann", "report", report("u0", 0)).await, "too_large");
     node.administer("DELETE", &format!("/v1/reports/{}", open(&node).await[0]["id"]), None).await;
     ask(&node, "ann", "report", report("u0", 0)).await;
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_edit_ban_or_deletion_prevents_or_erases_a_report() {
+    let node = node().await;
+    let id = group(&node, &["ann", "bob", "bot"], json!({})).await;
+    let report = async |seq| ask(&node, "bob", "report", about(&id, seq, json!({}))).await;
+    let edit = async |seq, body| {
+        ask(&node, "bot", "edit", about(&id, seq, json!({ "client_id": unique(), "body": body })))
+            .await
+    };
+    let streamed = begin(&node, &id, "").await;
+    ask(&node, "bot", "append", piece(&id, streamed, 0, "shown")).await;
+    report(streamed).await;
+    edit(streamed, "edited").await;
+    report(streamed).await;
+    report(streamed).await;
+    let received = say(&node, "bot", &id, json!({ "body": "received" })).await;
+    let replaced = say(&node, "bot", &id, json!({})).await;
+    node.administer("PUT", &format!("/v1/conversations/{id}/banned/bob"), None).await;
+    edit(replaced, "never shown to bob").await;
+    report(received).await;
+    report(replaced).await;
+    let later = say(&node, "bot", &id, json!({})).await;
+    assert_eq!(refused(&node, "bob", "report", about(&id, later, json!({}))).await, "not_a_member");
+
+    node.administer("DELETE", "/v1/users/bot?messages=keep", None).await;
+    let is_done =
+        async || node.administer("GET", "/v1/users/bot/deletion", None).await["done"] == true;
+    eventually("the deletion", is_done).await;
+    let (reports, stored) = (open(&node).await, history(&node, "ann", &id, json!({})).await);
+    assert_eq!(
+        each(&each(&reports, "message"), "body"),
+        json!(["shown", "edited", "received", ""])
+    );
+    assert_eq!(each(&reports, "user"), each(&json!(stored), "sender"));
     node.node.shutdown().await;
 }

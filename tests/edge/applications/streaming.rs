@@ -11,11 +11,11 @@ use crate::bots::{Hook, ask};
 use crate::events::until_taken;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
-fn piece(id: &str, seq: u64, offset: usize, body: &str) -> Value {
+pub(super) fn piece(id: &str, seq: u64, offset: usize, body: &str) -> Value {
     about(id, seq, json!({ "offset": offset, "body": body }))
 }
 
-async fn begin(node: &TestNode, id: &str, body: &str) -> u64 {
+pub(super) async fn begin(node: &TestNode, id: &str, body: &str) -> u64 {
     say(node, "bot", id, json!({ "streaming": true, "body": body })).await
 }
 

@@ -25,6 +25,8 @@ pub struct Edit {
     pub body: Option<Body>,
     /// Ends a streaming message as incomplete.
     pub interrupted: bool,
+    /// `final`: stops a streaming message, so that its sender cannot complete it.
+    pub is_final: bool,
     /// The application's own data, which is replaced as a whole.
     pub data: Option<BTreeMap<CompactString, CompactString>>,
 }
@@ -32,7 +34,10 @@ pub struct Edit {
 impl Serialize for Edit {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let body = self.body.as_ref().map(|body| body.field(serializer.is_human_readable()));
-        serialize_fields!(self, serializer; conversation, seq, client_id, body(as body), interrupted(if set), data(if set),)
+        let is_final = self.is_final.then_some(("final", true));
+        serialize_fields!(self, serializer;
+            conversation, seq, client_id, body(as body), interrupted(if set), is_final(as is_final), data(if set),
+        )
     }
 }
 
@@ -47,6 +52,7 @@ impl FromFields for Edit {
             client_id: f.id("client_id")?,
             body: if keeps_body { None } else { Some(Body::read(f)?) },
             interrupted,
+            is_final: f.flag("final")?,
             data,
         })
     }
@@ -72,6 +78,9 @@ struct WireEdit {
     /// Ends a streaming message as incomplete. With it, the body may be left out.
     #[schema(nullable = false)]
     interrupted: Option<bool>,
+    /// Stops a streaming message, so that its sender cannot complete it. It goes with `interrupted` or a body.
+    #[schema(nullable = false)]
+    r#final: Option<bool>,
 }
 
 #[cfg(feature = "schema")]

@@ -65,6 +65,8 @@ pub struct SendMessage {
     pub thread: Option<u64>,
     /// Whether its text follows by `append`, until an `edit` brings all of it.
     pub streaming: bool,
+    /// With `thread`: earlier messages stay unread for the sender.
+    pub keep_unread: bool,
     /// Like `silent`, and it is from the application. Only the HTTP API and bots can set it: frames do not carry it.
     pub system: bool,
     /// With `system`: it counts as unread and causes a notification all the same.
@@ -81,7 +83,7 @@ impl Serialize for SendMessage {
         serialize_fields!(self, serializer;
             target(as target), client_id, body(as body), content_type(if set), ttl_ms(if set), reply_to(if set),
             mentions(if set), data(if set), silent(if set), files(if set), thread(if set), streaming(if set),
-            system(never), notify(never),
+            keep_unread(if set), system(never), notify(never),
         )
     }
 }
@@ -105,6 +107,7 @@ impl FromFields for SendMessage {
             mentions: f.optional_ids("mentions", MAX_MENTIONS)?,
             data: f.optional_texts("data", MAX_DATA_BYTES)?.unwrap_or_default(),
             silent: f.flag("silent")?,
+            keep_unread: f.flag("keep_unread")?,
             system: false,
             notify: false,
         })
@@ -152,6 +155,9 @@ struct WireSend {
     /// Whether its text follows by `append`, until an `edit` brings all of it. The body may then be left out.
     #[schema(nullable = false)]
     streaming: Option<bool>,
+    /// With `thread`: earlier messages stay unread for the sender.
+    #[schema(nullable = false)]
+    keep_unread: Option<bool>,
 }
 
 #[cfg(feature = "schema")]

@@ -7,8 +7,8 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use roost_api::conversations::{
     BAN_PATH, CONVERSATION_PATH, CONVERSATIONS_PATH, MEMBER_PATH, MEMBERS_PATH, MESSAGE_PATH,
-    MESSAGES_PATH, MUTE_PATH, NOTIFICATIONS_PATH, NewConversation, NewMessage, NewMute,
-    READERS_PATH, RETENTION_PATH, ROLE_PATH,
+    MESSAGES_PATH, MUTE_PATH, NOTIFICATIONS_PATH, NewConversation, NewMute, READERS_PATH,
+    RETENTION_PATH, ROLE_PATH, SendRequest,
 };
 use roost_protocol::current::{Created, Done, Sent};
 use roost_service::Backend;
@@ -158,7 +158,7 @@ async fn send(
     State(context): State<Arc<Context>>,
     By(by): By<Backend>,
     Path(id): Path<String>,
-    JsonBody(wanted): JsonBody<NewMessage>,
+    JsonBody(wanted): JsonBody<SendRequest>,
 ) -> Result<(StatusCode, Json<Sent>), ApiError> {
     let sent = context.send_message(&by, &id, wanted).await?;
     Ok((created(sent.duplicate), Json(sent)))

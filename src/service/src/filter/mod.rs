@@ -3,12 +3,14 @@
 //!
 //! It is asked by the node that took the request, before anything is proposed: the log knows only what came of it. A
 //! repetition is not asked about, since it changes nothing. Who gives no answer holds nobody up for long: after some
-//! failures in a row the rule for that case holds at once, with a call now and then to see whether it is back.
+//! failures in a row the rule for that case holds at once, with a call now and then to see whether it is back. Failures of
+//! one user's calls open that circuit breaker for this user alone.
 
 pub(crate) mod question;
 mod admin;
+mod shares;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -26,17 +28,20 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use self::question::{Content, files_of, question};
+use self::shares::Shares;
 use crate::Service;
 use crate::errors::error;
 use crate::limits::{MAX_FILTER_REASON_BYTES, check_bytes, check_text};
 use crate::messages::message_body;
-use crate::settings::active::{self, Active};
+use crate::settings::active::Active;
 use crate::webhooks::call::{Call, Caller};
 
-/// Failures in a row after which nobody waits for the filter any more.
-const FAILURES: u32 = 5;
+/// Failures in a row after which a user no longer waits for the filter, and users with failures after which nobody does.
+const FAILURES: usize = 5;
 /// How long until it is asked again then.
 const REST: Duration = Duration::from_secs(5);
+/// How the failure begins if the filter throttles a call.
+const THROTTLED: &str = "the endpoint returned 429";
 /// Calls of one node at a time. Who comes beyond finds the filter silent.
 const MAX_CALLS: usize = 1_024;
 /// Fields of an answer by which a filter may try to change what is no message.
@@ -73,32 +78,48 @@ impl Settings {
 pub(crate) struct CallStatus {
     /// Why the last one had no answer, if it had none.
     pub error: Option<String>,
-    failures: u32,
+    /// The failures since the last answer, by user.
+    failures: BTreeMap<UserId, usize>,
     /// When the filter is asked again, while it rests.
     resumes: Option<Instant>,
 }
 
 impl CallStatus {
-    /// Whether the circuit breaker is open.
+    /// Whether the circuit breaker is open for anybody.
     pub(crate) fn is_resting(&self) -> bool {
         self.resumes.is_some_and(|at| at > Instant::now())
     }
 
+    fn gives_up_on(&self, user: &UserId) -> bool {
+        self.failures.len() >= FAILURES
+            || self.failures.get(user).is_some_and(|count| *count >= FAILURES)
+    }
+
     /// Whether somebody may ask now. Of those who come after a rest, the first one does.
-    fn admit(&mut self) -> Result<(), String> {
+    fn admit(&mut self, user: &UserId) -> Result<(), String> {
+        if !self.gives_up_on(user) {
+            return Ok(());
+        }
         if self.is_resting() {
             return Err(self.error.clone().unwrap_or_default());
         }
-        if self.resumes.is_some() {
-            self.resumes = Some(Instant::now() + REST);
-        }
+        self.resumes = Some(Instant::now() + REST);
         Ok(())
     }
 
-    fn heard(&mut self, failure: Option<&String>) {
-        self.error = failure.cloned();
-        self.failures = if failure.is_some() { self.failures + 1 } else { 0 };
-        self.resumes = (self.failures >= FAILURES).then(|| Instant::now() + REST);
+    fn heard(&mut self, user: &UserId, failure: Option<&String>) {
+        let Some(why) = failure else { return *self = Self::default() };
+        self.error = Some(why.clone());
+        // A filter that throttles is up and delays nobody, and another user's traffic may be the cause.
+        if why.starts_with(THROTTLED) {
+            return;
+        }
+        if self.failures.len() < FAILURES {
+            *self.failures.entry(user.clone()).or_default() += 1;
+        }
+        if self.gives_up_on(user) {
+            self.resumes = Some(Instant::now() + REST);
+        }
     }
 }
 
@@ -107,6 +128,7 @@ pub(crate) struct Filter {
     caller: OnceLock<Caller>,
     standing: Mutex<CallStatus>,
     calls: Semaphore,
+    pub(crate) shares: Shares,
     monitor: Arc<Monitor>,
 }
 
@@ -134,8 +156,8 @@ pub(crate) struct Rewrite {
 
 impl Filter {
     pub(crate) fn new(monitor: Arc<Monitor>) -> Self {
-        let (caller, standing) = Default::default();
-        Self { caller, standing, calls: Semaphore::new(MAX_CALLS), monitor }
+        let (caller, standing, shares) = Default::default();
+        Self { caller, standing, calls: Semaphore::new(MAX_CALLS), shares, monitor }
     }
 
     /// Says once how the filter is called.
@@ -157,6 +179,7 @@ impl Filter {
     async fn hear(
         &self,
         settings: &Settings,
+        sender: &UserId,
         kind: Kind,
         question: &Value,
     ) -> Result<Verdict, String> {
@@ -164,7 +187,7 @@ impl Filter {
         let Ok(_place) = self.calls.try_acquire() else {
             return Err("too many requests are waiting for the filter".to_owned());
         };
-        self.standing.lock().admit()?;
+        self.standing.lock().admit(sender)?;
         let found = call(settings, caller, question).await;
         let invalid = |why| Problem::new(Scope::Request, why, "Correct the filter's response");
         let found = found.and_then(|answer| read(kind, question, &answer).map_err(invalid));
@@ -173,7 +196,7 @@ impl Filter {
             found.as_ref().err().map(|it| Problem::new(Scope::Device, &it.why, it.remedy));
         self.monitor.request("", problem);
         let found = found.map_err(|problem| problem.why);
-        self.standing.lock().heard(found.as_ref().err());
+        self.standing.lock().heard(sender, found.as_ref().err());
         found
     }
 }
@@ -201,41 +224,35 @@ pub(crate) async fn ask(
     (kind, content): (Kind, &dyn Content),
 ) -> Result<Option<Rewrite>, ErrorBody> {
     let files = files_of(service, content).await?;
-    consult(service, settings, kind, &question(kind, sender, content, &files)).await
+    consult(service, settings, sender, kind, &question(kind, sender, content, &files)).await
 }
 
-/// Whether the text that a streaming message would have with its next piece may be shown as it is.
+/// Asks about a streaming message's text so far, which goes on or is to be stored.
 ///
 /// # Errors
 /// What the sender is told of a refusal.
-pub(crate) async fn passes_so_far(
+pub(crate) async fn ask_about_stream(
     service: &Service,
-    by: By,
-    conversation: &ConversationId,
-    message: &Message,
-    text: impl FnOnce() -> Vec<u8>,
-) -> Result<bool, ErrorBody> {
-    let active = active::load(service)?;
-    let Some(settings) = active.filter.as_ref().filter(|set| by == By::User || set.back_ends)
-    else {
-        return Ok(true);
-    };
-    let text = text();
-    let change =
-        consult(service, settings, Kind::Edit, &question::so_far(conversation, message, &text))
-            .await?;
-    Ok(change.is_none_or(|change| change.body == text))
+    settings: &Settings,
+    (conversation, message): (&ConversationId, &Message),
+    text: &str,
+    goes_on: bool,
+) -> Result<Option<Rewrite>, ErrorBody> {
+    let question = question::so_far(conversation, message, text.as_bytes(), goes_on);
+    consult(service, settings, &message.sender, Kind::Edit, &question).await
 }
 
 /// Asks a question; returns the change that the filter wants, if it wants one.
 async fn consult(
     service: &Service,
     settings: &Settings,
+    sender: &UserId,
     kind: Kind,
     question: &Value,
 ) -> Result<Option<Rewrite>, ErrorBody> {
+    let _place = service.filter.shares.enter(sender, service.deadline()).await?;
     let began = Instant::now();
-    let verdict = service.filter.hear(settings, kind, question).await;
+    let verdict = service.filter.hear(settings, sender, kind, question).await;
     let (outcome, result) = match (verdict, settings.otherwise) {
         (Ok(Verdict::Pass), _) => ("passed", Ok(None)),
         (Ok(Verdict::Change(change)), _) => ("changed", Ok(Some(change))),
@@ -403,16 +420,19 @@ mod tests {
     async fn nobody_waits_for_a_filter_that_is_down_and_one_sees_when_it_is_back() {
         let mut standing = CallStatus::default();
         let why = "it is down".to_owned();
-        for _ in 0..FAILURES {
-            standing.admit().unwrap();
-            standing.heard(Some(&why));
+        let user = |n: usize| UserId::new(format!("u{n}")).unwrap();
+        for n in [0; FAILURES].into_iter().chain(1..FAILURES) {
+            assert_eq!(standing.admit(&user(0)).is_err(), n > 0, "it opens for one user first");
+            standing.admit(&user(n)).unwrap();
+            standing.heard(&user(n), Some(&why));
         }
-        assert_eq!(standing.admit(), Err(why.clone()));
+        let other = user(FAILURES);
+        assert_eq!(standing.admit(&other), Err(why.clone()));
         sleep(REST).await;
-        standing.admit().unwrap();
-        assert!(standing.admit().is_err(), "one asks, the others go on");
-        standing.heard(None);
-        standing.admit().unwrap();
-        standing.admit().unwrap();
+        standing.admit(&other).unwrap();
+        assert!(standing.admit(&other).is_err(), "one asks, the others go on");
+        standing.heard(&other, None);
+        standing.admit(&user(0)).unwrap();
+        standing.admit(&other).unwrap();
     }
 }

@@ -56,11 +56,20 @@ pub(super) fn question(
     told
 }
 
-/// The question about the text that a streaming message would have with its next piece.
-pub(super) fn so_far(conversation: &ConversationId, message: &Message, text: &[u8]) -> Value {
+/// The question about the text that a streaming message would have with its next piece, or would end with.
+pub(super) fn so_far(
+    conversation: &ConversationId,
+    message: &Message,
+    text: &[u8],
+    is_streaming: bool,
+) -> Value {
     let (field, body) = body_field(text);
-    json!({
+    let mut question = json!({
         "kind": Kind::Edit, "sender": message.sender, "client_id": message.client_id,
-        "conversation": conversation, "seq": message.seq, field: body, "streaming": true,
-    })
+        "conversation": conversation, "seq": message.seq, field: body,
+    });
+    if is_streaming {
+        question["streaming"] = true.into();
+    }
+    question
 }

@@ -12,7 +12,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_cluster::host::is_simulated;
-use roost_cluster::{ClaimTime, Gap, LiveEvent, NodeId, Observer, OnlineDevice, OnlineUser};
+use roost_cluster::{
+    ClaimTime, Gap, LiveEvent, NodeId, Observer, OnlineDevice, OnlineUser, TextRequest,
+};
 use roost_search::Index;
 use roost_storage::Fault;
 use roost_storage::command::Effect;
@@ -400,6 +402,15 @@ impl Observer for Hub {
 
     fn typing(&self, conversation: &ConversationId, user: &UserId, members: &Members) {
         typing::show(self, conversation, user, members);
+    }
+
+    fn text(
+        &self,
+        view: &View<'_>,
+        message: &(ConversationId, u64),
+        request: &TextRequest,
+    ) -> Result<Option<String>, Fault> {
+        signals::leader::answer(self, view, message, request)
     }
 
     fn live(&self, view: &View<'_>, events: Vec<LiveEvent>) -> Result<Vec<Gap>, Fault> {

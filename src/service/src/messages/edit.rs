@@ -1,12 +1,12 @@
 //! Editing and recalling a message.
 
 use roost_api::Deleted;
-use roost_api::conversations::MessageChange;
+use roost_api::conversations::EditRequest;
 use roost_protocol::current::{Body, Done, Edit, Recall};
 use roost_protocol::limits::MAX_BODY_BYTES;
 use roost_protocol::{ErrorBody, ErrorCode, build};
 use roost_storage::command::{Actor, Amendment, Command, Revision};
-use roost_storage::messages::PostRequest;
+use roost_storage::messages::{PostRequest, StreamingEnd};
 use roost_storage::store::HistoryRange;
 use roost_storage::version;
 use serde_json::{Value, json};
@@ -28,7 +28,7 @@ impl Write for Edit {
         self.data.as_ref().map_or(Ok(()), check_data)?;
         let (conversation, seq) = (conversation_id(&self.conversation)?, self.seq);
         let (client_id, attempt) = (client_id(&self.client_id)?, by.attempt);
-        let is_plain = self.data.is_none() && !self.interrupted;
+        let is_plain = self.data.is_none() && !self.interrupted && !self.is_final;
         // Each edit is the oldest command that can express it.
         let command = |asked, body| match (by.actor(), body, asked) {
             (Actor::User(user), Some(body), None) if is_plain => {
@@ -42,17 +42,25 @@ impl Write for Edit {
                 asked,
                 wanted: PostRequest::Edit { conversation, seq, body },
             },
-            (actor, body, asked) => Command::Amend(Box::new(Amendment {
-                actor,
-                conversation,
-                seq,
-                client_id,
-                attempt,
-                asked,
-                body,
-                data: self.data.clone(),
-                interrupts: self.interrupted,
-            })),
+            (actor, body, asked) => {
+                let mut end = StreamingEnd::new(Amendment {
+                    actor,
+                    conversation,
+                    seq,
+                    client_id,
+                    attempt,
+                    asked,
+                    body,
+                    data: self.data.clone(),
+                    interrupts: self.interrupted,
+                });
+                end.is_final = self.is_final;
+                if end.is_final {
+                    Command::EndStreaming(Box::new(end))
+                } else {
+                    Command::Amend(Box::new(end.edit))
+                }
+            }
         };
         // The filter cannot rewrite a body that it was not shown.
         let Some(rewrite) = by.rewrite.filter(|_| body.is_some()) else {
@@ -101,14 +109,21 @@ impl Service {
         _: &Backend,
         id: &str,
         seq: u64,
-        change: MessageChange,
+        change: EditRequest,
     ) -> Result<Done, ErrorBody> {
-        let MessageChange { body, body_base64, data, interrupted, client_id } = change;
+        let EditRequest { body, body_base64, data, interrupted, is_final, client_id, .. } = change;
         let keeps_body = body.is_none() && body_base64.is_none();
         let body = (!keeps_body).then(|| message_body(body, body_base64)).transpose()?;
         let client_id = client_id.unwrap_or_else(unique_key);
-        let edit =
-            build!(Edit { conversation: id.into(), seq, client_id, body, data, interrupted });
+        let edit = build!(Edit {
+            conversation: id.into(),
+            seq,
+            client_id,
+            body,
+            data,
+            interrupted,
+            is_final
+        });
         Ok(build!(Done { applied: self.as_backend(edit).await?.applied }))
     }
 

@@ -1,6 +1,6 @@
 //! Sending a message.
 
-use roost_api::conversations::NewMessage;
+use roost_api::conversations::SendRequest;
 use roost_protocol::current::{FileRef, SendMessage, Sent, Target};
 use roost_protocol::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS};
 use roost_protocol::{ErrorBody, build};
@@ -68,7 +68,10 @@ impl Write for SendMessage {
         let FullAnswer { answer, extras } = validate(self)?;
         let Answer { mut target, client_id, body, content_type, ttl_ms } = answer;
         let (user, attempt) = (by.user.clone(), by.attempt);
-        if by.rewrite.is_none() && extras == Extras::default() {
+        // Until all nodes are upgraded, it is ignored, as older nodes do.
+        let keeps_unread =
+            self.keep_unread && self.thread.is_some() && by.version >= version::THREAD_REPLIES;
+        if by.rewrite.is_none() && !keeps_unread && extras == Extras::default() {
             return Ok(Command::Send {
                 sender: user,
                 target,
@@ -83,12 +86,12 @@ impl Write for SendMessage {
         if self.system && by.version >= version::THREADS {
             target = command::Target::Announcement(target.conversation(&user));
         }
-        let post = |asked, body, content_type| Command::Post {
-            user,
-            client_id,
-            attempt,
-            asked,
-            wanted: PostRequest::Message { target, body, content_type, ttl_ms, extras },
+        let post = |asked, body, content_type| {
+            let wanted = PostRequest::Message { target, body, content_type, ttl_ms, extras };
+            match keeps_unread {
+                true => Command::PostKeepingUnread { user, client_id, attempt, asked, wanted },
+                false => Command::Post { user, client_id, attempt, asked, wanted },
+            }
         };
         let Some(rewrite) = by.rewrite else { return Ok(post(None, body, content_type)) };
         // A retry is recognized by what the user sent.
@@ -133,7 +136,7 @@ impl Service {
         &self,
         _: &Backend,
         id: &str,
-        request: NewMessage,
+        request: SendRequest,
     ) -> Result<Sent, ErrorBody> {
         let sender = request.sender.as_deref().or(request.system.then_some(SYSTEM_SENDER));
         let sender =
@@ -157,6 +160,7 @@ impl Service {
             files: request.files,
             thread: request.thread,
             streaming: request.streaming,
+            keep_unread: request.keep_unread,
             system: request.system,
             notify: request.notify,
         });

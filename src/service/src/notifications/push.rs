@@ -172,7 +172,12 @@ fn notifies(event: &ItemContent) -> bool {
         ItemContent::Message { message, .. } => {
             message.counts() && message.progress() == Progress::Whole
         }
-        ItemContent::Finished { message, .. } => message.counts(),
+        ItemContent::Finished { message, .. } => {
+            message.counts()
+                && !(matches!(message.progress(), Progress::Interrupted { .. })
+                    && message.body.is_empty()
+                    && message.files().is_empty())
+        }
         _ => false,
     }
 }

@@ -79,7 +79,10 @@ impl Policy<'_> {
             Self::Creation(request) if is_direct(request) => set.direct != Whom::Anyone,
             Self::Creation(_) => (set.groups, set.add) != (Whom::Anyone, Whom::Anyone),
             Self::Add(_) => set.add != Whom::Anyone,
-            Self::Edits(_) => set.edits == Edits::Writers,
+            // A stop adds no content.
+            Self::Edits(edit) => {
+                set.edits == Edits::Writers && (edit.body.is_some() || edit.data.is_some())
+            }
             Self::Profiles(_profile) => set.profiles != Whom::Anyone,
             Self::Blocks(_) => false,
             Self::PushToken(request) => names_sender(request),

@@ -34,6 +34,7 @@ use crate::policies::Policy;
 use crate::policies::rates::{self, Rates};
 use crate::requests::caller::Origin;
 use crate::settings::active::{self, Active};
+use crate::signals::shown;
 use crate::{Service, traces};
 
 /// Why a command was not carried out.
@@ -142,7 +143,9 @@ impl Service {
         let (row, checks, known) =
             (table::row(&request)?, origin.caller.checks(), self.settings.get());
         let command = self.encode(&origin, &row, &known, None)?;
+        let needs_text = shown::is_needed(self, &command);
         let is_governed = checks.device.is_some()
+            || needs_text
             || row.policy.is_some_and(Policy::governs_backends)
             || row.content.is_some_and(|(_, content)| content.is_visible());
         if !is_governed {
@@ -151,6 +154,7 @@ impl Service {
         let (rates, deadline) = (rates::of(&known.policies), now + self.options.request_timeout);
         let paced = checks.device.map_or(Ok(()), |it| self.pace(it, rates, &row, now));
         let passes = paced.is_ok()
+            && !needs_text
             && checks.device.is_none_or(|device| device.check(self, known.version).is_ok())
             && restricting(checks, &row, &known).is_none()
             && filter::concerned(&known, checks.filter, row.content).is_none();
@@ -252,7 +256,18 @@ impl Service {
         let passed = check.pass(&mut turn, rates, paced).await;
         turn.came().await;
         let (mut command, mut grounds) = passed?;
-        let is_rewritten = matches!(command, Command::Post { asked: Some(_), .. });
+        let is_rewritten = matches!(
+            command,
+            Command::Post { asked: Some(_), .. }
+                | Command::PostKeepingUnread { asked: Some(_), .. }
+        );
+        if shown::is_needed(self, &command) {
+            // An earlier write of this connection may be the message's start.
+            if let Some(device) = checks.device {
+                drop(device.submitted.write().await);
+            }
+            command = Box::pin(shown::complete(self, command, deadline)).await?;
+        }
         let guarded = checks.device.filter(|_| self.version() >= version::PERMISSIONS);
         if let Some(device) = guarded {
             if grounds.len() < MAX_MEMBERS_PER_COMMAND {

@@ -2,14 +2,19 @@
 //!
 //! The sender's node checks a request, and its [`relay`] hands it to every node, itself included. Each looks up the
 //! recipients in its own store. All nodes keep the [`texts`] of streaming messages in memory, so a reader catches up at
-//! any of them, and the leader can store what there is when a sender [falls silent](streaming::run).
+//! any of them, and the leader can store what there is when a sender [falls silent](silence::run). The [`leader`] orders the
+//! pieces, and a write that ends or reports a message gets its [`shown`] text from there.
 
 mod relay;
-pub(crate) mod streaming;
+mod streaming;
+pub(crate) mod leader;
+pub(crate) mod shown;
+pub(crate) mod silence;
 mod texts;
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use roost_cluster::{Gap, LiveContent, LiveEvent};
@@ -17,12 +22,12 @@ use roost_protocol::current::{self as protocol, Append, Empty, Push, SignalPush}
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::Fault;
 use roost_storage::command::Rejection;
-use roost_storage::model::{ConversationId, DeviceId, Progress, UserId};
+use roost_storage::model::{ConversationId, DeviceId, Message, Progress, UserId};
 use roost_storage::store::View;
 use tokio::time::Instant;
 
 use self::relay::Relay;
-use self::texts::Texts;
+use self::texts::{Key, Texts};
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{error, field, submit_error};
 use crate::hub::registry::Hub;
@@ -33,12 +38,16 @@ use crate::requests::query::{Query, Reader};
 
 /// Users whose pace is remembered before the idle ones are forgotten.
 const FEW_USERS: usize = 1_024;
+/// How far [`Live::clock_ms`] may be behind. The last moments of a mute are left to the sender's node.
+const CLOCK_LAG_MS: u64 = 2_000;
 
 /// This node's part in it.
 #[derive(Debug, Default)]
 pub(crate) struct Live {
     relay: Relay,
     texts: Mutex<Texts>,
+    /// The cluster's time at the last [look](silence::run). That of the log stands still while nobody writes.
+    clock_ms: AtomicU64,
     paces: Mutex<HashMap<UserId, Pace>>,
 }
 
@@ -59,16 +68,27 @@ fn refused(why: Rejection) -> ErrorBody {
     submit_error(&why.into())
 }
 
+/// A message, if it is shown and streaming.
+fn streaming_message(
+    view: &View<'_>,
+    (id, seq): &Key,
+    now_ms: u64,
+) -> Result<Option<Message>, Fault> {
+    Ok(view.message(id, None, *seq, now_ms)?.filter(|it| it.progress() == Progress::Streaming))
+}
+
 impl Query for protocol::Signal {
     /// # Errors
     /// What a `send` there would be refused with; `rate_limited`; `too_large` in a large conversation.
     async fn answer(self, by: Reader<'_>) -> Result<Empty, ErrorBody> {
         by.catch_up(None).await?;
-        let Reader { service, user, device, .. } = by;
+        let Reader { service, user, device, deadline, .. } = by;
         let conversation = conversation_id(&self.conversation)?;
         let to = field("to", self.to.as_deref().map(user_id).transpose())?;
 
         service.hub.live.pace(&user)?;
+        // A mute or block may have been acknowledged at another node.
+        service.cluster.read_barrier(deadline).await.map_err(|why| submit_error(&why))?;
         let content = LiveContent::Signal { to: to.clone(), kind: self.kind, data: self.data };
         let event = LiveEvent { conversation, user, device, content };
         let now_ms = service.cluster.unix_ms();
@@ -102,6 +122,17 @@ pub(crate) fn deliver(
 ) -> Result<Vec<Gap>, Fault> {
     let mut gaps = Vec::new();
     for LiveEvent { conversation, user, device, content } in events {
+        // The sender may have lost the right while the event was on its way.
+        if view
+            .why_not_write(
+                &user,
+                &conversation,
+                hub.live.clock_ms.load(Ordering::Relaxed) + CLOCK_LAG_MS,
+            )?
+            .is_some()
+        {
+            continue;
+        }
         let from = (&user, device.as_ref());
         match content {
             LiveContent::Signal { to, kind, data } => {
@@ -155,17 +186,19 @@ fn deliver_piece(
     from: (&UserId, Option<&DeviceId>),
     piece: (u64, &str),
 ) -> Result<Option<u64>, Fault> {
-    let message = view.message(conversation, None, seq, view.shown_ms())?;
-    let message = message.filter(|message| message.progress() == Progress::Streaming);
+    let key = (conversation.clone(), seq);
+    let message = streaming_message(view, &key, view.shown_ms())?;
     let (Some(message), Some(record)) = (message, view.conversation(conversation)?) else {
         return Ok(None);
     };
-    let (has, untold) = {
+    let (has, is_told) = {
         let mut texts = hub.live.texts.lock();
         let Ok(has) = texts.append(conversation, &message, piece) else { return Ok(None) };
-        (has, texts.take_untold(&(conversation.clone(), seq)))
+        (has, texts.is_told(&key))
     };
-    let Some((offset, body)) = untold else { return Ok(Some(has)) };
+    if is_told {
+        return Ok(Some(has));
+    }
     let mut members = view.company(conversation)?.keys().cloned().collect();
     hub.retain_connected(&mut members);
     let mut recipients = Vec::with_capacity(members.len());
@@ -174,6 +207,9 @@ fn deliver_piece(
             recipients.push(member);
         }
     }
+    // Under the lock, so that pieces from several nodes are pushed in order.
+    let mut texts = hub.live.texts.lock();
+    let Some((offset, body)) = texts.take_untold(&key) else { return Ok(Some(has)) };
     let mut push = Append::default();
     push.conversation = CompactString::from(conversation.clone());
     (push.seq, push.offset, push.body) = (seq, offset, body);

@@ -144,7 +144,8 @@ async fn send_all(cluster: Cluster, reads: Reads, hub: Arc<Hub>, node: NodeId) {
             for Gap { conversation, seq, offset } in gaps.into_iter().flatten() {
                 let key = (conversation, seq);
                 if let Some(grown) = writers.get(&key).filter(|grown| offset < grown.offset) {
-                    waiting.grew(&key, &Grown { offset, ..grown.clone() });
+                    // All of it, so that the node can tell whether it continues its own text.
+                    waiting.grew(&key, &Grown { offset: 0, ..grown.clone() });
                 }
             }
         }

@@ -1,7 +1,9 @@
 //! The texts that streaming messages have so far, in this node's memory and within its bounds.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use roost_protocol::limits::STREAMING_SILENCE_MS;
 use roost_storage::model::{ConversationId, Message, UserId};
 use tokio::time::Instant;
 
@@ -24,7 +26,9 @@ struct Text {
     /// How much of it this node's sessions were told.
     told: usize,
     /// When a piece came last, even an empty one.
-    heard: Instant,
+    heard: Option<Instant>,
+    /// When it was last read for a command that ends the message.
+    held: Option<Instant>,
 }
 
 /// All of them.
@@ -42,27 +46,54 @@ pub(super) fn beyond(length: usize, (offset, piece): (u64, &str)) -> &str {
 }
 
 impl Texts {
-    /// Adds what is new in a piece to a message's text, which begins with its body; returns the text's length.
+    /// Adds what is new in a piece to a message's text, which begins with its body; returns the text's length. A piece that
+    /// contradicts the text adds nothing: together they would form a text that the filter has not seen.
     pub(super) fn append(
         &mut self,
         conversation: &ConversationId,
         message: &Message,
         piece: (u64, &str),
     ) -> Result<u64, NoRoom> {
+        let known = self.open(conversation, message)?;
+        known.heard = Some(Instant::now());
+        let new = beyond(known.text.len(), piece);
+        let new =
+            if known.text.ends_with(&piece.1[..piece.1.len() - new.len()]) { new } else { "" };
+        let sender = known.sender.clone();
+        self.reserve(&sender, new.len())?;
+        let known = self.open(conversation, message)?;
+        known.text.push_str(new);
+        Ok(known.text.len() as u64)
+    }
+
+    fn open(
+        &mut self,
+        conversation: &ConversationId,
+        message: &Message,
+    ) -> Result<&mut Text, NoRoom> {
         let key = (conversation.clone(), message.seq);
         if !self.texts.contains_key(&key) {
             let text = String::from_utf8_lossy(&message.body).into_owned();
             self.reserve(&message.sender, OVERHEAD_BYTES + text.len())?;
-            let (sender, told, heard) = (message.sender.clone(), text.len(), Instant::now());
-            self.texts.insert(key.clone(), Text { sender, text, told, heard });
+            let (sender, told) = (message.sender.clone(), text.len());
+            self.texts.insert(key.clone(), Text { sender, text, told, heard: None, held: None });
         }
-        let known = self.texts.get_mut(&key).expect("inserted above");
-        known.heard = Instant::now();
-        let (sender, new) = (known.sender.clone(), beyond(known.text.len(), piece));
-        self.reserve(&sender, new.len())?;
-        let known = self.texts.get_mut(&key).expect("inserted above");
-        known.text.push_str(new);
-        Ok(known.text.len() as u64)
+        Ok(self.texts.get_mut(&key).expect("inserted above"))
+    }
+
+    /// Records that a message is about to end with its present text.
+    pub(super) fn hold(
+        &mut self,
+        conversation: &ConversationId,
+        message: &Message,
+    ) -> Result<(), NoRoom> {
+        self.open(conversation, message).map(|known| known.held = Some(Instant::now()))
+    }
+
+    /// Whether the command that ends it may still be under way.
+    pub(super) fn is_held(&self, key: &Key) -> bool {
+        let held = self.texts.get(key).and_then(|known| known.held);
+        held.is_some_and(|at| at.elapsed() < Duration::from_millis(STREAMING_SILENCE_MS))
     }
 
     fn reserve(&mut self, sender: &UserId, bytes: usize) -> Result<(), NoRoom> {
@@ -82,7 +113,12 @@ impl Texts {
 
     /// When one came last.
     pub(super) fn heard(&self, key: &Key) -> Option<Instant> {
-        self.texts.get(key).map(|known| known.heard)
+        self.texts.get(key)?.heard
+    }
+
+    /// Whether sessions have been told all of a text.
+    pub(super) fn is_told(&self, key: &Key) -> bool {
+        self.texts.get(key).is_none_or(|known| known.told == known.text.len())
     }
 
     /// What sessions have not been told of a text, with its offset. It counts as told from now on.
@@ -134,6 +170,16 @@ mod tests {
         assert_eq!(lengths, [5, 6, 6, 6, 6, 6].map(Ok));
         assert_eq!(texts.take_untold(&key), Some((2, "好!".to_owned())));
         assert_eq!((texts.take_untold(&key), texts.text(&key)), (None, Some("a 好!")));
+    }
+
+    #[test]
+    fn a_piece_that_contradicts_the_text_adds_nothing() {
+        let (mut texts, id) = (Texts::default(), "g".parse().unwrap());
+        let pieces = [(0, "bad"), (0, "xxxword"), (1, "adge")];
+        assert_eq!(
+            pieces.map(|piece| texts.append(&id, &message("bot", 1, ""), piece)),
+            [3, 3, 5].map(Ok)
+        );
     }
 
     #[test]

@@ -300,7 +300,9 @@ pub(crate) fn wrongly_ended(view: &View<'_>) -> Result<Option<String>, Fault> {
             }
             Progress::Whole | Progress::Streaming => false,
         });
-        if !is_right {
+        // Each end continues what was shown.
+        let is_edited = message.iter().flat_map(|it| &it.more).any(|it| it.edited_at_ms.is_some());
+        if !is_right || is_edited {
             return Ok(Some(format!("message {seq} ended as {message:?}, of {whole:?}")));
         }
     }

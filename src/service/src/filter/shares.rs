@@ -1,0 +1,111 @@
+//! Each user's share of the filter, so that nobody uses it up for the others.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::model::{ConversationId, UserId};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, timeout_at};
+
+use crate::errors::error;
+use crate::limits::{FILTER_CALLS_PER_USER, FILTERED_PIECES_PER_SECOND};
+
+const SECOND: Duration = Duration::from_secs(1);
+/// Users whose share is remembered before the idle ones are forgotten.
+const FEW_USERS: usize = 1_024;
+/// With more messages streaming at once, a user's pieces do not wait: a connection's requests would queue up behind them.
+const FEW_MESSAGES: usize = 8;
+
+#[derive(Debug, Default)]
+pub(crate) struct Shares(Mutex<HashMap<UserId, Share>>);
+
+#[derive(Debug)]
+struct Share {
+    calls: Arc<Semaphore>,
+    /// When its calls about streaming messages would be over at their steady rate.
+    busy_until: Instant,
+    /// The last few messages that had a piece in the past two seconds, and when.
+    messages: Vec<((ConversationId, u64), Instant)>,
+}
+
+fn exceeded() -> ErrorBody {
+    error(ErrorCode::RateLimited, "this user's share of the message filter is used up")
+        .after_ms(500)
+}
+
+impl Shares {
+    fn of(&self, user: &UserId) -> MappedMutexGuard<'_, Share> {
+        let (mut all, now) = (self.0.lock(), Instant::now());
+        if all.len() >= FEW_USERS && all.len() == all.capacity() {
+            all.retain(|_, share| share.busy_until > now || Arc::strong_count(&share.calls) > 1);
+        }
+        let new = || Share {
+            calls: Arc::new(Semaphore::new(FILTER_CALLS_PER_USER)),
+            busy_until: now,
+            messages: Vec::new(),
+        };
+        MutexGuard::map(all, |all| all.entry(user.clone()).or_insert_with(new))
+    }
+
+    /// Waits for a place among a user's concurrent calls.
+    pub(super) async fn enter(
+        &self,
+        user: &UserId,
+        deadline: Instant,
+    ) -> Result<OwnedSemaphorePermit, ErrorBody> {
+        let calls = Arc::clone(&self.of(user).calls);
+        timeout_at(deadline, calls.acquire_owned())
+            .await
+            .ok()
+            .and_then(Result::ok)
+            .ok_or_else(exceeded)
+    }
+
+    /// Reserves a call about a streaming message, and returns its time. That is now, unless it is for a piece of `waiting`.
+    pub(crate) fn pace(
+        &self,
+        user: &UserId,
+        waiting: Option<&(ConversationId, u64)>,
+    ) -> Result<Instant, ErrorBody> {
+        let (mut share, now) = (self.of(user), Instant::now());
+        if let Some(key) = waiting {
+            share.messages.retain(|(other, at)| other != key && now < *at + 2 * SECOND);
+            share.messages.truncate(FEW_MESSAGES);
+            share.messages.insert(0, (key.clone(), now));
+        }
+        let busy_until = share.busy_until.max(now) + SECOND / FILTERED_PIECES_PER_SECOND;
+        let wait = busy_until.saturating_duration_since(now + SECOND);
+        let may_wait = waiting.is_some() && share.messages.len() <= FEW_MESSAGES;
+        if wait > if may_wait { SECOND } else { Duration::ZERO } {
+            return Err(exceeded());
+        }
+        share.busy_until = busy_until;
+        Ok(now + wait)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_user_who_exceeds_its_share_takes_nothing_from_another() {
+        let (shares, now) = (Shares::default(), Instant::now());
+        let [eve, bot, ann] = ["eve", "bot", "ann"].map(|name| UserId::new(name).unwrap());
+        let piece = |user, seq| shares.pace(user, Some(&("g".parse().unwrap(), seq))).ok();
+        let times: Vec<_> = (0..1_000).filter_map(|_| piece(&eve, 1)).collect();
+        assert_eq!((times.len(), times[9], times[19]), (20, now, now + SECOND));
+        assert_eq!((0..1_000).filter_map(|seq| piece(&bot, seq)).collect::<Vec<_>>(), [now; 10]);
+        assert_eq!(piece(&ann, 2), Some(now));
+
+        let mut places = Vec::new();
+        while let Ok(place) = shares.enter(&eve, now + SECOND).await {
+            places.push(place);
+        }
+        assert_eq!(places.len(), FILTER_CALLS_PER_USER);
+        assert!(shares.enter(&ann, now + 2 * SECOND).await.is_ok());
+    }
+}

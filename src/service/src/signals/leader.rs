@@ -1,0 +1,61 @@
+//! The leader's copy of a streaming message's text. A piece is added there first, so all nodes show the same text.
+
+use std::time::Duration;
+
+use roost_cluster::TextRequest;
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::store::View;
+use roost_storage::{Fault, version};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::streaming_message;
+use super::texts::Key;
+use crate::Service;
+use crate::errors::error;
+use crate::hub::registry::Hub;
+
+/// Between two attempts to reach the leader.
+const RETRY: Duration = Duration::from_millis(50);
+
+/// Has the leader [`answer`]. Until all nodes are upgraded, this node does.
+pub(super) async fn ask(
+    service: &Service,
+    key: &Key,
+    request: TextRequest,
+    deadline: Instant,
+) -> Result<Option<String>, ErrorBody> {
+    let silent = || error(ErrorCode::DeadlineExceeded, "the leader does not respond");
+    let asking = async {
+        while service.version() >= version::STOPS && !service.leads() {
+            match service.cluster.ask_text(key.clone(), request.clone()).await {
+                Ok(text) => return Ok(text),
+                // The piece may have been added, so no later refusal would be true.
+                Err(_) if matches!(request, TextRequest::Extend { .. }) => return Err(silent()),
+                Err(_) => sleep(RETRY).await,
+            }
+        }
+        let (hub, key) = (service.hub.clone(), key.clone());
+        service.reads.view(move |view| answer(&hub, view, &key, &request)).await
+    };
+    timeout_at(deadline, Box::pin(asking)).await.map_err(|_| silent())?
+}
+
+/// `None` if the message is not streaming, a piece follows a gap, or there is no room for it.
+pub(crate) fn answer(
+    hub: &Hub,
+    view: &View<'_>,
+    key: &Key,
+    request: &TextRequest,
+) -> Result<Option<String>, Fault> {
+    let Some(message) = streaming_message(view, key, view.shown_ms())? else { return Ok(None) };
+    let mut texts = hub.live.texts.lock();
+    let from = match request {
+        TextRequest::Extend { offset, piece } => {
+            let piece = if texts.is_held(key) { "" } else { piece };
+            texts.append(&key.0, &message, (*offset, piece)).ok().and(usize::try_from(*offset).ok())
+        }
+        TextRequest::Hold => texts.hold(&key.0, &message).ok().map(|()| 0),
+        _ => Some(0),
+    };
+    Ok(from.and_then(|from| texts.text(key)?.get(from..)).map(str::to_owned))
+}

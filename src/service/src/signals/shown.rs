@@ -1,0 +1,164 @@
+//! Adds the text that members were shown to the commands that end or report a streaming message.
+
+use bytes::Bytes;
+use roost_cluster::TextRequest;
+use roost_protocol::ErrorBody;
+use roost_protocol::limits::MAX_STREAMING_MS;
+use roost_storage::command::{Actor, Amendment, Command, Revision};
+use roost_storage::messages::{PostRequest, StreamingEnd};
+use roost_storage::model::{Message, Progress};
+use roost_storage::version;
+use tokio::time::Instant;
+
+use super::texts::Key;
+use super::{leader, streaming_message};
+use crate::settings::active;
+use crate::{Service, filter};
+
+/// An edit that would end a streaming message, with the same fingerprint: its retry may find the message ended.
+fn as_end(command: &Command) -> Option<StreamingEnd> {
+    let end = match command {
+        Command::Revise {
+            user,
+            conversation,
+            seq,
+            client_id,
+            attempt,
+            revision: Revision::Edit { body },
+        }
+        | Command::Post {
+            user,
+            client_id,
+            attempt,
+            wanted: PostRequest::Edit { conversation, seq, body },
+            ..
+        } => StreamingEnd::new(Amendment {
+            actor: Actor::User(user.clone()),
+            conversation: conversation.clone(),
+            seq: *seq,
+            client_id: client_id.clone(),
+            attempt: *attempt,
+            asked: command.fingerprint(),
+            body: Some(body.clone()),
+            data: None,
+            interrupts: false,
+        }),
+        Command::Amend(edit) => StreamingEnd::new((**edit).clone()),
+        Command::EndStreaming(end) => (**end).clone(),
+        _ => return None,
+    };
+    (end.edit.interrupts || end.edit.body.is_some()).then_some(end)
+}
+
+/// Whether a command has to be [completed](complete).
+pub(crate) fn is_needed(service: &Service, command: &Command) -> bool {
+    let key = match command {
+        Command::ReportMessage(report) => Some((report.conversation.clone(), report.seq)),
+        _ => as_end(command).map(|end| (end.edit.conversation, end.edit.seq)),
+    };
+    key.filter(|_| service.version() >= version::STOPS).is_some_and(|(id, seq)| {
+        !matches!(
+            service.cluster.store().try_view(|view| view.may_be_streaming(&id, seq)),
+            Some(Ok(false))
+        )
+    })
+}
+
+/// The command with what it needs of the shown text. One that `apply` will refuse stays as it is.
+pub(crate) async fn complete(
+    service: &Service,
+    mut command: Command,
+    deadline: Instant,
+) -> Result<Command, ErrorBody> {
+    if let Command::ReportMessage(report) = &mut command {
+        let key = (report.conversation.clone(), report.seq);
+        let texts = texts(service, &key, TextRequest::Read, deadline).await?;
+        report.so_far = newest(&texts).map(|text| text.to_owned().into());
+    }
+    let Some(mut end) = as_end(&command) else { return Ok(command) };
+    active::fresh(service, deadline).await?;
+    let found = service.reads.view(move |view| {
+        let Amendment { actor, conversation: id, seq, body, data, .. } = &end.edit;
+        let Actor::User(user) = actor else {
+            return Ok(
+                streaming_message(view, &(id.clone(), *seq), view.shown_ms())?.map(|it| (end, it))
+            );
+        };
+        let message = view.message(id, Some(user), *seq, view.shown_ms())?;
+        let Some(message) = message.filter(|it| it.progress() == Progress::Streaming) else {
+            return Ok(None);
+        };
+        let is_own = message.sender == *user;
+        let is_allowed =
+            (is_own || body.is_none() && data.is_none()) && view.may_stop(user, id, &message)?;
+        end.is_final |= !is_own;
+        Ok(is_allowed.then_some((end, message)))
+    });
+    let Some((mut end, message)) = found.await? else { return Ok(command) };
+    compare(service, &mut end, &message, deadline).await?;
+    Ok(Command::EndStreaming(Box::new(end)))
+}
+
+/// Holds a message's text, and compares its end with that. An end without a body gets the text, as the filter wants it.
+pub(super) async fn compare(
+    service: &Service,
+    end: &mut StreamingEnd,
+    message: &Message,
+    deadline: Instant,
+) -> Result<(), ErrorBody> {
+    let key = (end.edit.conversation.clone(), message.seq);
+    let texts = texts(service, &key, TextRequest::Hold, deadline).await?;
+    let start = String::from_utf8_lossy(&message.body);
+    let body = match &end.edit.body {
+        Some(body) => body,
+        None => end
+            .so_far
+            .insert(filtered(service, &key, message, newest(&texts).unwrap_or(&start)).await?),
+    };
+    end.replaces_shown = texts.iter().any(|text| !body.starts_with(text.as_bytes()));
+    Ok(())
+}
+
+/// This node's text and the leader's. The latter continues the former, unless the leader has changed.
+async fn texts(
+    service: &Service,
+    key: &Key,
+    request: TextRequest,
+    deadline: Instant,
+) -> Result<Vec<String>, ErrorBody> {
+    let own = service.hub.live.texts.lock().text(key).map(str::to_owned);
+    Ok(own.into_iter().chain(leader::ask(service, key, request, deadline).await?).collect())
+}
+
+fn newest(texts: &[String]) -> Option<&str> {
+    texts
+        .iter()
+        .map(String::as_str)
+        .reduce(|own, other| if other.starts_with(own) { other } else { own })
+}
+
+/// What is stored of a text so far: nothing if the filter refuses it as a finished one.
+async fn filtered(
+    service: &Service,
+    key: &Key,
+    message: &Message,
+    text: &str,
+) -> Result<Bytes, ErrorBody> {
+    let settings = active::load(service)?;
+    let verdict = match settings.filter.as_ref().filter(|_| !text.is_empty()) {
+        Some(filter) => {
+            filter::ask_about_stream(service, filter, (&key.0, message), text, false).await
+        }
+        None => Ok(None),
+    };
+    match verdict {
+        Ok(change) => Ok(change.map_or_else(|| text.to_owned().into(), |change| change.body)),
+        Err(why)
+            if why.retry
+                && service.cluster.unix_ms().abs_diff(message.at_ms) < MAX_STREAMING_MS =>
+        {
+            Err(why)
+        }
+        Err(_) => Ok(Bytes::new()),
+    }
+}

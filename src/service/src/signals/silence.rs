@@ -1,0 +1,123 @@
+//! The end of streaming messages whose sender has fallen silent.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use roost_protocol::ErrorBody;
+use roost_protocol::limits::{MAX_STREAMING_MS, STREAMING_SILENCE_MS};
+use roost_storage::command::{Actor, Amendment, Attempt, Command};
+use roost_storage::messages::StreamingEnd;
+use roost_storage::model::{ClientId, Message};
+use roost_storage::store::Streaming;
+use roost_storage::version;
+use tokio::time::{Instant, sleep};
+
+use super::texts::Key;
+use super::{shown, streaming_message};
+use crate::Service;
+use crate::reads::shown_ms;
+use crate::settings::active;
+
+/// Between two looks for messages that have ended, or should.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Messages that the leader looks at in one step.
+const STEP: usize = 256;
+
+/// Drops the texts of messages that have ended and, on the leader, interrupts those whose sender is gone. It never returns.
+pub(crate) async fn run(service: &Service) {
+    // A new leader waits for senders that could not reach it before.
+    let mut leads_since = None;
+    loop {
+        service.hub.live.clock_ms.store(service.cluster.unix_ms(), Ordering::Relaxed);
+        sleep(LOOK_EVERY).await;
+        // Whatever fails is tried again at the next look.
+        let _ = drop_ended(service).await;
+        let leads = service.version() >= version::THREADS && service.leads();
+        leads_since = leads.then(|| leads_since.unwrap_or_else(Instant::now));
+        let silence = service.cluster.timing().scale(Duration::from_millis(STREAMING_SILENCE_MS));
+        if leads_since.is_some_and(|since| since.elapsed() >= silence / 2) {
+            let mut after = None;
+            while let Ok(next @ Some(_)) = interrupt_silent(service, after, silence).await {
+                after = next;
+            }
+        }
+    }
+}
+
+async fn drop_ended(service: &Service) -> Result<(), ErrorBody> {
+    let (keys, clock_ms) = (service.hub.live.texts.lock().keys(), service.cluster.unix_ms());
+    for keys in keys.chunks(STEP).map(<[Key]>::to_vec) {
+        let ended = service.reads.view(move |view| {
+            let mut ended = Vec::new();
+            for key in keys {
+                if streaming_message(view, &key, shown_ms(view, clock_ms))?.is_none() {
+                    ended.push(key);
+                }
+            }
+            Ok(ended)
+        });
+        ended.await?.iter().for_each(|key| service.hub.live.texts.lock().remove(key));
+    }
+    Ok(())
+}
+
+/// Interrupts those of the next streaming messages that are silent or too old; returns the last one if there are more.
+async fn interrupt_silent(
+    service: &Service,
+    after: Option<Streaming>,
+    silence: Duration,
+) -> Result<Option<Streaming>, ErrorBody> {
+    let (hub, clock_ms) = (service.hub.clone(), service.cluster.unix_ms());
+    let found = service.reads.view(move |view| {
+        let mut open = view.streaming(after.as_ref(), STEP)?;
+        let mut silent = Vec::new();
+        for Streaming { conversation, seq, at_ms } in &open {
+            let (key, age) = ((conversation.clone(), *seq), clock_ms.abs_diff(*at_ms));
+            let heard = hub.live.texts.lock().heard(&key);
+            let quiet = heard.map_or(Duration::from_millis(age), |at| at.elapsed());
+            if quiet >= silence || age >= MAX_STREAMING_MS {
+                silent.extend(
+                    streaming_message(view, &key, shown_ms(view, clock_ms))?.map(|it| (key, it)),
+                );
+            }
+        }
+        let has_more = open.len() == STEP;
+        Ok((silent, open.pop().filter(|_| has_more)))
+    });
+    let (mut silent, next) = found.await?;
+    if active::load(service)?.filter.is_some() {
+        silent.retain(|(_, message)| service.filter.shares.pace(&message.sender, None).is_ok());
+    }
+    // Some are refused, since they were finished just now.
+    join_all(silent.into_iter().map(|(key, message)| interrupt(service, key, message))).await;
+    Ok(next)
+}
+
+/// Ends a message with its text so far. A repetition is refused, since it is no longer streaming.
+async fn interrupt(
+    service: &Service,
+    (conversation, seq): Key,
+    message: Message,
+) -> Result<(), ErrorBody> {
+    let attempt = Attempt(rand::random());
+    let client_id = ClientId::new(format!("interrupt-{:016x}", attempt.0)).expect("a short ID");
+    let mut end = StreamingEnd::new(Amendment {
+        actor: Actor::Admin,
+        conversation,
+        seq,
+        client_id,
+        attempt,
+        asked: None,
+        body: None,
+        data: None,
+        interrupts: true,
+    });
+    shown::compare(service, &mut end, &message, service.deadline()).await?;
+    let command = match service.version() >= version::STOPS {
+        true => Command::EndStreaming(Box::new(end)),
+        false => Command::Amend(Box::new(Amendment { body: end.so_far, ..end.edit })),
+    };
+    let _ = service.cluster.submit(command, service.deadline()).await;
+    Ok(())
+}

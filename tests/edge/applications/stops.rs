@@ -1,0 +1,119 @@
+//! How a streamed reply ends: stops, interruptions, replaced texts and mutes.
+
+use serde_json::{Value, json};
+
+use super::streaming::{begin, piece};
+use super::{about, cluster, group, history, node, refusal, refused, say, unique, with};
+use crate::bots::{Hook, ask};
+use crate::events::until_taken;
+use crate::support::{TestNode, code, eventually};
+
+pub(super) fn edit(id: &str, seq: u64, change: Value) -> Value {
+    about(id, seq, with(json!({ "client_id": unique() }), change))
+}
+
+pub(super) fn stop() -> Value {
+    json!({ "interrupted": true, "final": true })
+}
+
+/// The newest message's body, whether it is interrupted, and whether it is edited.
+pub(super) async fn newest(node: &TestNode, id: &str) -> Value {
+    let message = history(node, "ann", id, json!({})).await.pop().unwrap();
+    json!([message["body"], message["interrupted"] == true, message["edited_at_ms"].is_u64()])
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stop_at_any_node_is_final_and_keeps_the_text() {
+    let (cluster, [_, near, far]) = cluster().await;
+    let (node, other) = (cluster.node(near), cluster.node(far));
+    let id = group(node, &["ann", "asker", "bot", "eve"], json!({})).await;
+    for stopper in [Some("bot"), Some("ann"), Some("asker"), None] {
+        say(node, "asker", &id, json!({})).await;
+        let seq = begin(node, &id, "").await;
+        let path = format!("/v1/conversations/{id}/messages/{seq}");
+        assert_eq!(refused(other, "eve", "edit", edit(&id, seq, stop())).await, "forbidden");
+        let forged = with(stop(), json!({ "body": "forged" }));
+        assert_eq!(refused(other, "asker", "edit", edit(&id, seq, forged)).await, "forbidden");
+        ask(node, "bot", "append", piece(&id, seq, 0, "so far")).await;
+        for _ in 0..2 {
+            match stopper {
+                Some(user) => ask(other, user, "edit", edit(&id, seq, stop())).await,
+                None => other.administer("PATCH", &path, Some(stop())).await,
+            };
+        }
+        let whole = json!({ "body": "so far, so good" });
+        assert_eq!(refused(node, "bot", "append", piece(&id, seq, 6, ",")).await, "forbidden");
+        assert_eq!(refused(node, "bot", "edit", edit(&id, seq, whole.clone())).await, "forbidden");
+        assert_eq!(refusal(node, "PATCH", &path, Some(whole)).await, "forbidden");
+        assert_eq!(newest(node, &id).await, json!(["so far", true, false]));
+        other.administer("PATCH", &path, Some(json!({ "body": "[removed]" }))).await;
+        assert_eq!(newest(node, &id).await, json!(["[removed]", true, true]));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_end_that_does_not_continue_the_shown_text_is_an_edit() {
+    let (cluster, [_, near, far]) = cluster().await;
+    let node = cluster.node(near);
+    let id = group(node, &["ann", "bot"], json!({})).await;
+    let mut elsewhere = cluster.node(far).client("bot", "other").await;
+    let interruption = json!({ "interrupted": true });
+    for (changes, due) in [
+        (vec![json!({ "body": "pay now" })], json!(["pay now", false, false])),
+        (vec![json!({ "body": "hello" })], json!(["hello", false, true])),
+        (vec![json!({ "body": "p", "interrupted": true })], json!(["p", true, true])),
+        (vec![interruption.clone()], json!(["pay", true, false])),
+        (vec![interruption, json!({ "body": "hello" })], json!(["hello", false, true])),
+    ] {
+        let seq = begin(node, &id, "").await;
+        ask(node, "bot", "append", piece(&id, seq, 0, "pay")).await;
+        for request in changes.into_iter().map(|change| edit(&id, seq, change)) {
+            let first = elsewhere.ask(2, "edit", request.clone()).await;
+            assert_eq!(
+                elsewhere.ask(3, "edit", request).await["ok"]["seq"],
+                first["ok"]["seq"],
+                "a retry"
+            );
+        }
+        assert_eq!(newest(node, &id).await, due);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_acknowledged_mute_holds_at_another_node() {
+    let (cluster, [leader, _, far]) = cluster().await;
+    let node = cluster.node(leader);
+    let id = group(node, &["ann", "bot"], json!({})).await;
+    let mut ann = node.client("ann", "phone").await;
+    let mut bot = cluster.node(far).client("bot", "server").await;
+    for _ in 0..10 {
+        let seq = begin(node, &id, "").await;
+        for (operation, fields) in [
+            ("signal", json!({ "conversation": id, "type": "ring" })),
+            ("append", piece(&id, seq, 0, "x")),
+        ] {
+            ann.ask(2, "mute", json!({ "conversation": id, "user": "bot" })).await;
+            assert_eq!(code(&bot.ask(2, operation, fields).await), "forbidden");
+            ann.ask(3, "mute", json!({ "conversation": id, "user": "bot", "on": false })).await;
+        }
+    }
+    assert_eq!(ann.pushed("signal") + ann.pushed("piece"), 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_interruption_without_text_notifies_nobody() {
+    let node = node().await;
+    let id = group(&node, &["ann", "bot"], json!({})).await;
+    node.client("ann", "phone").await.ask(2, "set_push", json!({ "token": "away" })).await;
+    let kinds = json!({ "kinds": ["push", "preview"] });
+    let hook = Hook::set(&node, "push", kinds, |_| (200, String::new())).await;
+    for text in ["", "so far"] {
+        let seq = begin(&node, &id, text).await;
+        ask(&node, "bot", "edit", edit(&id, seq, stop())).await;
+        until_taken(&node).await;
+    }
+    eventually("the notification", async || json!(hook.events()).to_string().contains("so far"))
+        .await;
+    assert_eq!(hook.events().len(), 1);
+    node.node.shutdown().await;
+}
