@@ -262,11 +262,7 @@ impl Service {
                 | Command::PostKeepingUnread { asked: Some(_), .. }
         );
         if shown::is_needed(self, &command) {
-            // An earlier write of this connection may be the message's start.
-            if let Some(device) = checks.device {
-                drop(device.submitted.write().await);
-            }
-            command = Box::pin(shown::complete(self, command, deadline)).await?;
+            command = Box::pin(shown::complete(self, checks.device, command, deadline)).await?;
         }
         let guarded = checks.device.filter(|_| self.version() >= version::PERMISSIONS);
         if let Some(device) = guarded {

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::texts::Key;
 use super::{leader, streaming_message};
+use crate::devices::session::DeviceSession;
 use crate::settings::active;
 use crate::{Service, filter};
 
@@ -67,6 +68,7 @@ pub(crate) fn is_needed(service: &Service, command: &Command) -> bool {
 /// The command with what it needs of the shown text. One that `apply` will refuse stays as it is.
 pub(crate) async fn complete(
     service: &Service,
+    device: Option<&DeviceSession>,
     mut command: Command,
     deadline: Instant,
 ) -> Result<Command, ErrorBody> {
@@ -76,7 +78,19 @@ pub(crate) async fn complete(
         report.so_far = newest(&texts).map(|text| text.to_owned().into());
     }
     let Some(mut end) = as_end(&command) else { return Ok(command) };
-    active::fresh(service, deadline).await?;
+    let id = end.edit.conversation.clone();
+    if service
+        .reads
+        .view(move |view| view.conversation(&id))
+        .await?
+        .is_none_or(|it| it.tail < end.edit.seq)
+    {
+        // An earlier write of this connection may be the message's start.
+        if let Some(device) = device {
+            drop(device.submitted.write().await);
+        }
+        active::fresh(service, deadline).await?;
+    }
     let found = service.reads.view(move |view| {
         let Amendment { actor, conversation: id, seq, body, data, .. } = &end.edit;
         let Actor::User(user) = actor else {
@@ -116,6 +130,8 @@ pub(super) async fn compare(
             .insert(filtered(service, &key, message, newest(&texts).unwrap_or(&start)).await?),
     };
     end.replaces_shown = texts.iter().any(|text| !body.starts_with(text.as_bytes()));
+    // An unchanged start stays as it is stored: if it is not UTF-8, its text may be too long for a body.
+    end.so_far.take_if(|text| *text == start.as_bytes());
     Ok(())
 }
 
