@@ -12,7 +12,7 @@ import { say } from './words-moderation.js'
 /**
  * @typedef {{
  *   id: number, at_ms: number, reporter: string, user: string, reason: string, conversation?: string,
- *   message?: import('./body.js').Message,
+ *   message?: import('./body.js').Message & { expires_at_ms?: number },
  * }} Report
  */
 
@@ -96,7 +96,7 @@ function card(api, { id, at_ms, reporter, user, reason, conversation, message },
     el('h2', {}, title),
     facts(known),
     message && el('h3', {}, say('copy', { seq: count(message.seq) })),
-    message && whole(message),
+    message && (message.expires_at_ms === 0 ? el('p', {}, say('no_copy')) : whole(message)),
     outcome,
     el(
       'div',

@@ -273,6 +273,15 @@ export class Backend {
   }
 
   /**
+   * Ends a streaming message for good, with its text so far or with `body`.
+   * @param {string} conversation @param {number} seq @param {{ body?: string }} [options]
+   */
+  async stop(conversation, seq, { body } = {}) {
+    const change = { body, interrupted: body === undefined, final: true, client_id: randomId() }
+    await this.request('PATCH', path('conversations', conversation, 'messages', seq), change)
+  }
+
+  /**
    * The newest messages, the newest `before` one, or the oldest `after` one, in ascending order. With `thread`, only
    * the replies to that message.
    * @param {string} conversation @param {{ before?: number, after?: number, thread?: number, limit?: number }} [options]
@@ -666,7 +675,10 @@ function bodyFields(body) {
 }
 
 /** @param {string | Uint8Array | null | undefined} body @param {MessageOptions} options */
-function messageFields(body, { client_id, content_type, ttl_ms, reply_to, thread, mentions, data, files }) {
+function messageFields(
+  body,
+  { client_id, content_type, ttl_ms, reply_to, thread, keep_unread = true, mentions, data, files },
+) {
   if (body == null && !files?.length) throw new TypeError('a message needs a body or `files`')
   return {
     ...bodyFields(body ?? ''),
@@ -675,6 +687,7 @@ function messageFields(body, { client_id, content_type, ttl_ms, reply_to, thread
     ttl_ms,
     reply_to,
     thread,
+    keep_unread: thread ? keep_unread : undefined,
     mentions,
     data,
     files: files?.map((file) => sendable(/** @type {Attachment} */ (file))),

@@ -280,10 +280,13 @@ export function react(message, { user, text, on, count }, reader) {
 /** @param {Conversation} row @param {Message} message @param {string} user */
 function wrote(row, message, user) {
   row.typing = row.typing.filter((typist) => typist !== message.sender)
+  // A reply in a thread may have left earlier messages unread.
+  const read = message.sender === user ? row.read : (row.reads[message.sender] ?? 0)
+  const readTo = message.thread && read < message.seq - 1 ? read : message.seq
   // The sender of a system message need not be a member.
   const isMember = !message.system || message.sender === row.with || message.sender in row.reads
   if (message.sender !== user && isMember) {
-    readBy(row, { [message.sender]: message.seq })
+    readBy(row, { [message.sender]: readTo })
     if (row.kind === 'direct') row.with ??= message.sender
     titled(row)
   }
@@ -293,7 +296,7 @@ function wrote(row, message, user) {
     if (keptTo(row)) row.review = true
     // Its answer may have had this message, but the read mark from before.
     if (message.sender === user && message.seq > row.read) {
-      readUpTo(row, message.seq)
+      readUpTo(row, readTo)
       row.review = true
     }
     return
@@ -302,7 +305,10 @@ function wrote(row, message, user) {
   row.hidden = undefined
   row.last = message
   row.active_ms = Math.max(row.active_ms, message.at_ms)
-  if (message.sender === user) return readUpTo(row, message.seq)
+  if (message.sender === user) {
+    if (readTo === message.seq) return readUpTo(row, readTo)
+    row.review = true
+  }
   // An own message can be read as soon as it is answered, before those below it have come.
   if (message.seq <= row.read) return
   if (!counts(message, user)) {

@@ -148,6 +148,7 @@ async function ask(connection, entry) {
       ttl_ms,
       reply_to,
       thread,
+      keep_unread: thread ? (entry.keep_unread ?? true) : undefined,
       streaming,
       mentions,
       data,

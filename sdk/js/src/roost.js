@@ -32,7 +32,7 @@ import { inBatches } from './watches.js'
  * @typedef {{ conversation: string, to?: undefined } | { to: string, conversation?: undefined }} Target
  *   a conversation, or the direct one with a user
  * @typedef {{ conversation: string, seq: number }} Place a message, or anything that names one
- * @typedef {Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, files?: (FileRef | string)[] }} SendOptions
+ * @typedef {Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, keep_unread?: boolean, files?: (FileRef | string)[] }} SendOptions
  * @typedef {object} NewConversation
  * @property {'group' | 'channel'} [kind]
  * @property {string} [name]
@@ -141,7 +141,8 @@ export class Roost {
   /**
    * Sends a message into a `conversation`, or `to` a user. It is in `history` at once, and goes out
    * when there is a connection, also after a restart. `reply_to` is the `seq` of the message that it answers.
-   * `thread` is the `seq` of the message in whose thread it is a reply.
+   * `thread` is the `seq` of the message in whose thread it is a reply. Earlier messages then stay unread, unless
+   * `keep_unread` is false.
    * `files` are uploaded ones, or those of other messages, which are forwarded.
    * @param {Target & Pick<Message, 'body' | 'body_base64'> & SendOptions} message
    * @returns {Promise<Message>} resolves when the cluster has stored it, rejects if it refuses
@@ -152,7 +153,7 @@ export class Roost {
 
   /**
    * Sends a message whose text members see grow. If `pieces` throws or passes 64 KiB, the message is marked as
-   * interrupted. If the message is recalled, `pieces` is stopped.
+   * interrupted. If the message is recalled or stopped, `pieces` is closed.
    * @param {Target | string} target
    * @param {import('./stream.js').Pieces} pieces of its text
    * @param {SendOptions} [options]
@@ -165,7 +166,7 @@ export class Roost {
 
   /** @param {Parameters<Roost['send']>[0]} given @param {true} [streaming] */
   #send({ conversation = '', to, body, body_base64, files, ...options }, streaming) {
-    const { content_type, ttl_ms, reply_to, thread, mentions, data, silent } = options
+    const { content_type, ttl_ms, reply_to, thread, keep_unread, mentions, data, silent } = options
     const client_id = randomId(this.#device.platform)
     /** @type {Promise<Message>} */
     const sent = new Promise((resolve, reject) => this.#sends.set(client_id, { resolve, reject }))
@@ -179,6 +180,7 @@ export class Roost {
       ttl_ms,
       reply_to,
       thread,
+      keep_unread,
       streaming,
       mentions,
       data,
@@ -272,6 +274,12 @@ export class Roost {
     await this.request('edit', { conversation, seq, body, data, client_id: randomId(this.#device.platform) })
   }
 
+  /** Ends a streaming message for good, with its text so far. @param {Place} message */
+  async stop({ conversation, seq }) {
+    const client_id = randomId(this.#device.platform)
+    await this.request('edit', { conversation, seq, client_id, interrupted: true, final: true })
+  }
+
   /** Takes a message back. @param {Place} message */
   async recall({ conversation, seq }) {
     await this.request('recall', { conversation, seq, client_id: randomId(this.#device.platform) })
@@ -318,11 +326,13 @@ export class Roost {
 
   /**
    * Reports a message or a user to the moderators.
-   * @param {(Place | { user: string }) & { reason?: string }} report
+   * @param {((Place & { sender?: string }) | { user: string }) & { reason?: string }} report
    */
   async report(report) {
     const about =
-      'seq' in report ? { conversation: report.conversation, seq: report.seq } : { user: report.user }
+      'seq' in report
+        ? { conversation: report.conversation, seq: report.seq, sender: report.sender }
+        : { user: report.user }
     await this.request('report', { ...about, reason: report.reason })
   }
 

@@ -26,6 +26,10 @@ export class Stream {
   #hasEnded = false
   /** Why, unless the text is complete. @type {{ error: unknown } | undefined} */
   #failure
+  /** Somebody else has given the message its body. */
+  #isReplaced = false
+  /** When the next `append` is due without new text. */
+  #due = 0
   /** Ends the present wait. */
   #wake = () => {}
 
@@ -53,6 +57,14 @@ export class Stream {
         if (message.conversation === conversation && message.seq === seq)
           this.#stop(new RoostError('not_found', 'the message was recalled'))
       }),
+      this.#roost.on('edit', (message) => {
+        if (message.conversation !== conversation || message.seq !== seq || message.streaming) return
+        this.#isReplaced = !message.interrupted
+        if (this.#isReplaced) this.#stop(new RoostError('forbidden', 'this reply was stopped'))
+        // The next `append` tells a stop from an interruption.
+        this.#due = 0
+        this.#wake()
+      }),
       this.#roost.status.subscribe(({ state, error }) => {
         hasReconnected ||= state !== 'online'
         if (state === 'closed') this.#stop(new RoostError(error?.code ?? 'closed', error?.message ?? ''))
@@ -60,8 +72,8 @@ export class Stream {
     ]
     this.#read()
     await this.#append(sent).catch((error) => this.#stop(error))
-    while (!this.#hasEnded) await this.#wait(KEEP_ALIVE_MS, true)
     for (const stop of stops) stop()
+    if (this.#isReplaced && this.#failure) throw this.#failure.error
     if (hasReconnected) {
       const found = await this.#roost.message(conversation, seq).catch(() => undefined)
       if (found && found.client_id !== sent.client_id)
@@ -122,17 +134,18 @@ export class Stream {
     })
   }
 
-  /** Keeps a node's text up to date, until all text is there or the leader has interrupted the message. @param {Message} sent */
+  /** Keeps a node's text up to date, until all text is there. @param {Message} sent */
   async #append({ conversation, seq }) {
     const { now } = this.#device.platform
     // The node has the text up to `offset`, and was given it up to `offered`: a filter may hold a piece back.
-    let [offset, offered, tries, due] = [0, 0, 0, 0]
+    let [offset, offered, tries, isInterrupted] = [0, 0, 0, false]
     while (!this.#hasEnded) {
-      if (offered === this.#length && now() < due) {
-        await this.#wait(due - now(), true)
+      if ((isInterrupted || offered === this.#length) && now() < this.#due) {
+        await this.#wait(this.#due - now(), true)
         continue
       }
-      const end = this.#length
+      const end = isInterrupted ? offset : this.#length
+      this.#due = now() + KEEP_ALIVE_MS
       // A node that is behind this device's queue does not serve it.
       const isKnown = (this.#device.state.conversations.get(conversation)?.tail ?? 0) >= seq
       try {
@@ -145,11 +158,13 @@ export class Stream {
         offered = has < offset ? has : end
         offset = has
         tries = 0
-        due = now() + KEEP_ALIVE_MS
         await this.#wait(PACE_MS)
       } catch (failed) {
         const { code, retry, retry_after_ms } = /** @type {RoostError} */ (failed)
-        if (code === 'bad_request') return
+        // The leader has interrupted it. It can still be completed, or stopped.
+        isInterrupted ||= code === 'bad_request'
+        if (code === 'bad_request') continue
+        this.#due = 0
         if (!retry && (isKnown || code !== 'not_found' || tries > 8)) throw failed
         await this.#wait(pause(Math.min(tries++, 3), retry_after_ms))
       }

@@ -110,6 +110,6 @@ export class Texts {
     if (answer.streaming) this.#add(text, { offset: 0, body: answer.body })
     else if (answer.error && !answer.error.retry) this.#forget(text)
     // The `edit` item that ends it is on its way, or there is no connection.
-    else if (answer.error) this.#plan(text, QUIET_MS)
+    else if (answer.error) this.#plan(text, answer.error.code === 'lost' ? GAP_MS : QUIET_MS)
   }
 }

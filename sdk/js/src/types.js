@@ -167,7 +167,7 @@
 
 /**
  * A message on its way. `restores` is the position's when it was written.
- * @typedef {Message & { place: number, to?: string, ttl_ms?: number, restores?: number }} Outgoing
+ * @typedef {Message & { place: number, to?: string, ttl_ms?: number, keep_unread?: boolean, restores?: number }} Outgoing
  */
 
 /**

@@ -276,6 +276,37 @@ test('a stream that fails or is too long is interrupted, and one that is recalle
   assert.ok(source.isStopped)
 })
 
+test('a stop, or a body from elsewhere, closes the source and stays', async (test) => {
+  const { ann, bob, conversation } = await pair(test)
+  for (const body of ['so far', '[removed]']) {
+    const { seq } = await bob.roost.send({ conversation, body: 'why?' })
+    const [source, reply] = [new Source(), { conversation, seq: seq + 1 }]
+    const stopped = assert.rejects(ann.roost.stream(conversation, source), { code: 'forbidden' })
+    source.push('so far')
+    await until('its text', () => {
+      const { last } = bob.roost.conversations.value[0]
+      return last?.seq === reply.seq && last.body === 'so far'
+    })
+    await (body === 'so far' ? bob.roost.stop(reply) : ann.roost.edit({ ...reply, body }))
+    await stopped
+    assert.deepEqual(
+      [source.isStopped, (await ann.roost.message(conversation, reply.seq))?.body],
+      [true, body],
+    )
+  }
+})
+
+test('a reply in a thread leaves the rest unread, unless it says otherwise', async (test) => {
+  const { ann, bob, conversation } = await pair(test)
+  for (const body of ['lunch?', 'the site is down']) await ann.roost.send({ conversation, body })
+  await bob.roost.send({ conversation, body: 'pizza', thread: 1 })
+  await until('the reply', () => [ann, bob].every(({ roost }) => roost.conversations.value[0].tail === 3))
+  const [[own], [other]] = [bob.roost.conversations.value, ann.roost.conversations.value]
+  assert.deepEqual([own.unread, await bob.roost.unread(), other.seen], [2, 2, 0])
+  await bob.roost.send({ conversation, body: 'now', thread: 1, keep_unread: false })
+  await until('all is read', () => bob.roost.conversations.value[0].unread === 0)
+})
+
 test("a stream goes on at another node when the writer's is killed", async (test) => {
   const { ann, bob, conversation } = await pair(test)
   const source = new Source()

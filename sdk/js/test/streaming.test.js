@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { Texts } from '../src/texts.js'
 import { until } from './cluster.js'
 import { bodies, message, online, ScriptedNode, withBob } from './scripted.js'
 import { Source } from './source.js'
@@ -25,6 +26,18 @@ async function writer(test, append) {
   await until('the first append', () => node.count('append'))
   return { source, done, fields }
 }
+
+test('a reader that connects while its request fails asks again soon', async (test) => {
+  test.mock.timers.enable({ apis: ['setTimeout'] })
+  const once = test.mock.fn(() => Promise.reject({ code: 'lost', retry: true }))
+  const texts = new Texts(/** @type {any} */ ({ once, platform: { encode: Buffer.from } }), () => {})
+  texts.shown({ conversation: 'g', seq: 1, sender: 'bot', at_ms: 1, streaming: true })
+  texts.catchUp()
+  await new Promise(setImmediate)
+  test.mock.timers.tick(250)
+  assert.equal(once.mock.callCount(), 2)
+  texts.changed({ reset: true })
+})
 
 // Some wait for seconds of silence.
 describe('with a scripted node', { concurrency: true }, () => {

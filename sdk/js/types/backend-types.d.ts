@@ -86,6 +86,10 @@ export type MessageOptions = {
      * the `seq` of the first message of its thread
      */
     thread?: number;
+    /**
+     * with `thread`: earlier messages stay unread for the sender; true by default
+     */
+    keep_unread?: boolean;
     mentions?: string[];
     data?: Data;
     /**
@@ -238,6 +242,7 @@ export type FileUrl = {
  * @property {number} [ttl_ms]
  * @property {number} [reply_to] the `seq` of the message that it quotes
  * @property {number} [thread] the `seq` of the first message of its thread
+ * @property {boolean} [keep_unread] with `thread`: earlier messages stay unread for the sender; true by default
  * @property {string[]} [mentions]
  * @property {Data} [data]
  * @property {import('./types.js').FileRef[]} [files] the sender's uploads, or files of messages that the sender sees

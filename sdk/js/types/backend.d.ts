@@ -176,6 +176,13 @@ export declare class Backend {
         data?: Record<string, string>;
     }): Promise<void>;
     /**
+     * Ends a streaming message for good, with its text so far or with `body`.
+     * @param {string} conversation @param {number} seq @param {{ body?: string }} [options]
+     */
+    stop(conversation: string, seq: number, { body }?: {
+        body?: string;
+    }): Promise<void>;
+    /**
      * The newest messages, the newest `before` one, or the oldest `after` one, in ascending order. With `thread`, only
      * the replies to that message.
      * @param {string} conversation @param {{ before?: number, after?: number, thread?: number, limit?: number }} [options]

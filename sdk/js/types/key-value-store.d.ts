@@ -64,6 +64,7 @@ export declare class KeyValueStore implements Store {
         error_message?: string;
         to?: string;
         ttl_ms?: number;
+        keep_unread?: boolean;
         restores?: number;
         place: number;
     }>;

@@ -26,6 +26,7 @@ export type Place = {
 };
 export type SendOptions = Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & {
     ttl_ms?: number;
+    keep_unread?: boolean;
     files?: (FileRef | string)[];
 };
 export type NewConversation = {
@@ -146,7 +147,8 @@ export declare class Roost {
     /**
      * Sends a message into a `conversation`, or `to` a user. It is in `history` at once, and goes out
      * when there is a connection, also after a restart. `reply_to` is the `seq` of the message that it answers.
-     * `thread` is the `seq` of the message in whose thread it is a reply.
+     * `thread` is the `seq` of the message in whose thread it is a reply. Earlier messages then stay unread, unless
+     * `keep_unread` is false.
      * `files` are uploaded ones, or those of other messages, which are forwarded.
      * @param {Target & Pick<Message, 'body' | 'body_base64'> & SendOptions} message
      * @returns {Promise<Message>} resolves when the cluster has stored it, rejects if it refuses
@@ -154,7 +156,7 @@ export declare class Roost {
     send(message: Target & Pick<Message, 'body' | 'body_base64'> & SendOptions): Promise<Message>;
     /**
      * Sends a message whose text members see grow. If `pieces` throws or passes 64 KiB, the message is marked as
-     * interrupted. If the message is recalled, `pieces` is stopped.
+     * interrupted. If the message is recalled or stopped, `pieces` is closed.
      * @param {Target | string} target
      * @param {import('./stream.js').Pieces} pieces of its text
      * @param {SendOptions} [options]
@@ -214,6 +216,8 @@ export declare class Roost {
      * @param {Place & Pick<Message, 'body' | 'data'>} message
      */
     edit(message: Place & Pick<Message, 'body' | 'data'>): Promise<void>;
+    /** Ends a streaming message for good, with its text so far. @param {Place} message */
+    stop({ conversation, seq }: Place): Promise<void>;
     /** Takes a message back. @param {Place} message */
     recall({ conversation, seq }: Place): Promise<void>;
     /**
@@ -242,9 +246,11 @@ export declare class Roost {
     read({ conversation, seq }: Place): Promise<void>;
     /**
      * Reports a message or a user to the moderators.
-     * @param {(Place | { user: string }) & { reason?: string }} report
+     * @param {((Place & { sender?: string }) | { user: string }) & { reason?: string }} report
      */
-    report(report: (Place | {
+    report(report: ((Place & {
+        sender?: string;
+    }) | {
         user: string;
     }) & {
         reason?: string;

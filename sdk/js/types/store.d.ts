@@ -47,6 +47,7 @@ export declare class MemoryStore implements Store {
         error_message?: string;
         to?: string;
         ttl_ms?: number;
+        keep_unread?: boolean;
         restores?: number;
         place: number;
     }>;

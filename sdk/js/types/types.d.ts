@@ -234,6 +234,7 @@ export type Outgoing = Message & {
     place: number;
     to?: string;
     ttl_ms?: number;
+    keep_unread?: boolean;
     restores?: number;
 };
 export type Position = {
@@ -453,7 +454,7 @@ export type Stored = {
  */
 /**
  * A message on its way. `restores` is the position's when it was written.
- * @typedef {Message & { place: number, to?: string, ttl_ms?: number, restores?: number }} Outgoing
+ * @typedef {Message & { place: number, to?: string, ttl_ms?: number, keep_unread?: boolean, restores?: number }} Outgoing
  */
 /**
  * How far this device is: the queue's last item that was taken over, and what the nodes want to

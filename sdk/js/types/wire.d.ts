@@ -504,13 +504,13 @@ export interface components {
             at_ms: number;
             /** Who made it. */
             reporter: components["schemas"]["Id"];
-            /** The reported user, or the reported message's sender. */
+            /** The reported user, or the reported message's sender; `(unknown)` if neither the cluster nor the reporter names one. */
             user: components["schemas"]["Id"];
             /** The reporter's reason; it may be empty. */
             reason: string;
             /** The reported message's conversation. */
             conversation?: components["schemas"]["Id"];
-            /** The message as it was then, without mentions and reactions. This copy outlasts an edit, a recall and expiry. Its files do not. */
+            /** The message as it was then, without mentions and reactions. This copy outlasts an edit, a recall and expiry. Its files do not. With `expires_at_ms` 0, its content is not available. */
             message?: components["schemas"]["Message"];
         };
         /** The text of a message so far. */

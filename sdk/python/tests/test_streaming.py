@@ -372,3 +372,57 @@ def test_surrogates_are_joined_across_pieces(cluster: Cluster, named: Named) -> 
 def test_following_needs_a_running_client(cluster: Cluster) -> None:
     with pytest.raises(Closed, match="does not run"):
         next(Client(cluster.addresses, token="t").follow("g-0-1", 1))
+
+
+@pytest.mark.parametrize("by", ["asker", "backend", "moderator", "edit"])
+def test_a_stop_closes_the_generator_and_is_final(cluster: Cluster, named: Named, by: str) -> None:
+    ann, ben, bot = named("ann"), named("ben"), named("bot")
+    chat = cluster.backend.create_conversation([ben, ann, bot], owner=ben)
+    closed = threading.Event()
+
+    async def answer(message: Message) -> AsyncIterator[str]:
+        if message.sender == ben:
+            closed.set()
+            return
+        await asyncio.to_thread(cluster.backend.send, "in between", sender=ben, conversation=chat)
+        yield "so far"
+        await asyncio.Event().wait()
+
+    with (
+        serving(cluster, bot, answer),
+        Client(cluster.addresses, token=cluster.token_of(ann)) as client,
+    ):
+        client.send("?", conversation=chat)
+        shown(cluster, ann, chat, 3, "so far")
+        body = "[removed]" if by in {"moderator", "edit"} else None
+        if by == "asker":
+            client.stop(chat, 3)
+        elif by == "edit":
+            cluster.backend.edit_message(chat, 3, body=body)
+        else:
+            cluster.backend.stop(chat, 3, body=body)
+        # The bot takes the next message only once the generator has ended.
+        assert closed.wait(DEADLINE_S)
+    reply = stored(cluster, chat, 3)[2]
+    assert (reply.text, reply.interrupted) == (body or "so far", body is None)
+
+
+def test_a_program_ends_quietly_while_its_bot_is_serving(cluster: Cluster, named: Named) -> None:
+    program = """
+import asyncio, sys
+from roost_im import Bot
+async def main():
+    bot, asked = Bot(sys.argv[1], token=sys.argv[2]), asyncio.Event()
+    @bot.on_message
+    async def answer(message):
+        asked.set()
+    task = asyncio.create_task(bot.serve())
+    await asked.wait()
+asyncio.run(main())
+"""
+    bot = named("bot")
+    cluster.backend.send("?", sender=named("ann"), to=bot)
+    command = [sys.executable, "-c", program, cluster.addresses[0], cluster.token_of(bot)()]
+    assert (
+        subprocess.run(command, capture_output=True, timeout=DEADLINE_S, check=True).stderr == b""
+    )

@@ -190,7 +190,7 @@ export class Talk {
       discard: () => this.#attempt(client.discard(message)),
       original: () => this.jumpTo(message.reply_to ?? 0, true),
       thread: () => this.#openThread(message.thread ?? seq),
-      report: () => openReport(this.#context, (reason) => client.report({ conversation, seq, reason })),
+      report: () => openReport(this.#context, (reason) => client.report({ ...message, reason })),
       /** @type {import('./reactions.js').React} */
       react: (text, on) => this.#attempt(client.react(conversation, seq, text, on)),
     }

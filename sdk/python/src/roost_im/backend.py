@@ -57,6 +57,7 @@ from roost_im.model import (
     edit_fields,
     extra_fields,
     given,
+    thread_fields,
 )
 from roost_im.nodes import Addresses
 from roost_im.search import SearchPage
@@ -308,12 +309,14 @@ class Backend(Files):
         system: bool = False,
         files: Iterable[File] = (),
         thread: int | None = None,
+        keep_unread: bool = True,
     ) -> Sent:
         """Sends in a user's name: `to` another user, or into a `conversation` of the sender.
 
         Neither `silent` nor `system` ones count as unread; in the latter, the application speaks.
         `files` are the sender's uploads, or files of messages that the sender sees.
         `thread` is the `seq` of the first message of the thread that it is a reply in.
+        With `keep_unread`, such a reply leaves earlier messages unread.
         Once this returns, the message is stored on a majority of the nodes. If it raises
         `Unreachable`, repeat it with the same `client_id`, within a day: it is stored once.
         """
@@ -325,7 +328,7 @@ class Backend(Files):
             content_type=content_type,
             ttl_ms=ttl_ms,
             system=system or None,
-            thread=thread,
+            **thread_fields(thread, keep_unread),
             **extra_fields(reply_to, mentions, data, silent),
             **content_fields(body, files),
         )
@@ -358,6 +361,7 @@ class Backend(Files):
         data: Mapping[str, str] | None = None,
         files: Iterable[File] = (),
         thread: int | None = None,
+        keep_unread: bool = True,
     ) -> Sent:
         """Sends a message of the application. `sender`, `system` by default, need not be a member.
 
@@ -370,7 +374,7 @@ class Backend(Files):
             ttl_ms=ttl_ms,
             system=True,
             notify=notify or None,
-            thread=thread,
+            **thread_fields(thread, keep_unread),
             **extra_fields(reply_to, mentions, data, silent=False),
             **content_fields(body, files),
         )
@@ -433,6 +437,11 @@ class Backend(Files):
     ) -> None:
         """Gives a message another body, or replaces its `data`, or both, whoever sent it."""
         wish = {"client_id": uuid.uuid4().hex, **edit_fields(body, data)}
+        self._http.request("PATCH", path("conversations", conversation, "messages", str(seq)), wish)
+
+    def stop(self, conversation: str, seq: int, *, body: str | None = None) -> None:
+        """Ends a streaming message for good, with its text so far or with `body`."""
+        wish = given(client_id=uuid.uuid4().hex, body=body, interrupted=body is None, final=True)
         self._http.request("PATCH", path("conversations", conversation, "messages", str(seq)), wish)
 
     def readers(
@@ -729,6 +738,7 @@ class AsyncBackend(AsyncFiles):
     history = in_thread(Backend.history)
     search = in_thread(Backend.search)
     edit_message = in_thread(Backend.edit_message)
+    stop = in_thread(Backend.stop)
     readers = in_thread(Backend.readers)
     recall = in_thread(Backend.recall)
     act = in_thread(Backend.act)

@@ -28,7 +28,7 @@ from roost_im.errors import Closed
 from roost_im.files import Files, Transfers
 from roost_im.http import Http
 from roost_im.items import Delivery, Notice, Piece, ProfileChange, Signal
-from roost_im.model import DeviceKind, Sent, extra_fields, given
+from roost_im.model import DeviceKind, Sent, extra_fields, given, thread_fields
 from roost_im.nodes import Addresses
 from roost_im.store import Store
 from roost_im.streaming import START
@@ -234,9 +234,10 @@ class Client(Files):
         data: Mapping[str, str] | None = None,
         silent: bool = False,
         thread: int | None = None,
+        keep_unread: bool = True,
     ) -> Sent | None:
         """Like that of `AsyncClient`. `pieces` is read in this thread, without a timeout."""
-        more = given(content_type=content_type, ttl_ms=ttl_ms, thread=thread)
+        more = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(thread, keep_unread)
         more |= extra_fields(reply_to, mentions, data, silent)
         start = outgoing(START, to, conversation, client_id, more)
         stream = self._wait(self._core._stream_of(start), None)
@@ -255,6 +256,7 @@ class Client(Files):
     post = waiting(AsyncClient.post)
     flush = waiting(AsyncClient.flush)
     edit = waiting(AsyncClient.edit)
+    stop = waiting(AsyncClient.stop)
     recall = waiting(AsyncClient.recall)
     react = waiting(AsyncClient.react)
     reactions = waiting(AsyncClient.reactions)

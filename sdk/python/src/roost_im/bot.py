@@ -222,7 +222,10 @@ class Bot(Files):
             self._refused(item, error)
 
     async def _stream(self, item: MessageItem, places: Iterator[int], parts: Parts) -> None:
-        stream = Stream(self.client._link, lambda: self.client._answer(item, next(places), START))
+        # Among several members, the quote says who may stop the reply.
+        is_direct = item.message.conversation.startswith("d-")
+        start = START if is_direct else {**START, "reply_to": item.message.seq}
+        stream = Stream(self.client._link, lambda: self.client._answer(item, next(places), start))
 
         async def write(part: Part) -> None:
             if isinstance(part, str):

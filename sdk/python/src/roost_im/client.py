@@ -29,7 +29,16 @@ from roost_im.inbox import Inbox, Ticket
 from roost_im.items import Delivery, MessageItem, Notice, Piece, ProfileChange, Signal
 from roost_im.link import Link
 from roost_im.live import Live
-from roost_im.model import DeviceKind, Json, Profile, Sent, content_fields, extra_fields, given
+from roost_im.model import (
+    DeviceKind,
+    Json,
+    Profile,
+    Sent,
+    content_fields,
+    extra_fields,
+    given,
+    thread_fields,
+)
 from roost_im.nodes import Addresses, Nodes
 from roost_im.notices import Devices, Notices
 from roost_im.operations import Operations
@@ -247,7 +256,7 @@ class AsyncClient(Operations, AsyncFiles):
         # A process before this one may have sent it, at the earliest when the question came.
         client_id, tried_ms = f"re-{item.seq}-{place}", item.message.at_ms
         if item.message.thread is not None:
-            # If the thread's first message is gone or hidden, the answer is outside the thread.
+            # If all of the thread is gone or hidden, the answer is outside the thread.
             with suppress(NotFound, ClientIdReused):
                 in_thread = {**fields, "thread": item.message.thread}
                 return await self._send(Outgoing(client_id, in_thread, tried_ms))
@@ -328,6 +337,7 @@ class AsyncClient(Operations, AsyncFiles):
         silent: bool = False,
         files: Iterable[File] = (),
         thread: int | None = None,
+        keep_unread: bool = True,
     ) -> Sent:
         """Sends `to` a user or into a `conversation`, and waits until it is stored.
 
@@ -335,9 +345,10 @@ class AsyncClient(Operations, AsyncFiles):
         `silent` one neither counts as unread nor is notified of. `files` are the user's uploads, or
         files of other messages, which are forwarded; with any, `body` may be left out.
         `thread` is the `seq` of the first message of the thread that it is a reply in.
+        With `keep_unread`, such a reply leaves earlier messages unread.
         Who stops waiting does not stop the message: it goes on its way.
         """
-        more = given(content_type=content_type, ttl_ms=ttl_ms, thread=thread)
+        more = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(thread, keep_unread)
         more |= extra_fields(reply_to, mentions, data, silent)
         message = outgoing(content_fields(body, files), to, conversation, client_id, more)
         return await self._send(message)
@@ -356,14 +367,16 @@ class AsyncClient(Operations, AsyncFiles):
         data: Mapping[str, str] | None = None,
         silent: bool = False,
         thread: int | None = None,
+        keep_unread: bool = True,
     ) -> Sent | None:
         """Sends one message that members see grow; None if `pieces` has no text.
 
         A plain iterable is read in a thread, so it may block. If it raises, the call is cancelled
         or the text passes 64 KiB (`TooLarge`), the message is marked as interrupted. The same
         `client_id` again completes that message. A recall stops `pieces`, and raises `NotFound`.
+        So does a `stop`, with `Forbidden`.
         """
-        more = given(content_type=content_type, ttl_ms=ttl_ms, thread=thread)
+        more = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(thread, keep_unread)
         more |= extra_fields(reply_to, mentions, data, silent)
         stream = await self._stream_of(outgoing(START, to, conversation, client_id, more))
         return await stream.write_all(pieces, stream.write)
@@ -386,9 +399,10 @@ class AsyncClient(Operations, AsyncFiles):
         silent: bool = False,
         files: Iterable[File] = (),
         thread: int | None = None,
+        keep_unread: bool = True,
     ) -> str:
         """Like `send`, but returns the `client_id` once the store has the message."""
-        more = given(content_type=content_type, ttl_ms=ttl_ms, thread=thread)
+        more = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(thread, keep_unread)
         more |= extra_fields(reply_to, mentions, data, silent)
         message = outgoing(content_fields(body, files), to, conversation, client_id, more)
         (await self._outbox.add(message)).add_done_callback(noticed)

@@ -234,7 +234,7 @@ class Link:
         elif not connection.end.done():
             log.info("connected to %s", node.address)
             self._live.set_result(connection)
-        return await connection.end, connection.useful
+        return await asyncio.shield(connection.end), connection.useful
 
 
 def final(end: End) -> RoostError:

@@ -44,6 +44,11 @@ def given(**fields: Any) -> dict[str, Any]:
     return {name: value for name, value in fields.items() if value is not None}
 
 
+def thread_fields(thread: int | None, keep_unread: bool) -> dict[str, Any]:
+    """The fields that make a message a reply in a thread."""
+    return {} if thread is None else {"thread": thread, "keep_unread": keep_unread}
+
+
 def as_written(retention: Retention) -> str | Json:
     """How long messages are kept, as requests have it."""
     return {"ttl_ms": retention} if isinstance(retention, int) else retention

@@ -54,6 +54,13 @@ class Operations:
         fields = {"conversation": conversation, "seq": seq, "client_id": uuid.uuid4().hex}
         await self._link.call("edit", {**fields, **edit_fields(body, data)}, sequences=True)
 
+    async def stop(self, conversation: str, seq: int) -> None:
+        """Ends a streaming message for good, with its text so far."""
+        fields = {"conversation": conversation, "seq": seq, "client_id": uuid.uuid4().hex}
+        await self._link.call(
+            "edit", {**fields, "interrupted": True, "final": True}, sequences=True
+        )
+
     async def recall(self, conversation: str, seq: int) -> None:
         """Takes a message back: nobody is shown its body from then on."""
         fields = {"conversation": conversation, "seq": seq, "client_id": uuid.uuid4().hex}
@@ -337,9 +344,13 @@ class Operations:
         *,
         user: str | None = None,
         reason: str | None = None,
+        sender: str | None = None,
     ) -> None:
-        """Reports a message, or else a `user`, to the moderators."""
-        fields = given(conversation=conversation, seq=seq, user=user, reason=reason)
+        """Reports a message, or else a `user`, to the moderators.
+
+        `sender` names the message's sender, in case `until_delivered` retention has removed it.
+        """
+        fields = given(conversation=conversation, seq=seq, user=user, reason=reason, sender=sender)
         await self._link.call("report", fields, sequences=seq is not None)
 
     async def set_push(self, token: str | None, *, service: str | None = None) -> None:

@@ -18,6 +18,7 @@ from typing import TypeVar
 from roost_im.backoff import Backoff
 from roost_im.errors import (
     BadRequest,
+    Forbidden,
     Refused,
     Restored,
     RoostError,
@@ -184,12 +185,25 @@ class Draft:
         try:
             if self.sent.duplicate:
                 await self._read_shown()
-            await self._append_all()
-        except (BadRequest, UnknownOperation):
-            pass  # It was interrupted, or the node is older. The edit still completes it.
+            with suppress(BadRequest):
+                await self._append_all()
+            await self._wait_for_stop()
+        except UnknownOperation:
+            pass  # The node is older. The edit still completes the message.
         except RoostError as error:
             self._error = error
             self._failed.set()
+
+    async def _wait_for_stop(self) -> None:
+        """Raises once a message that takes no more pieces can no longer be completed."""
+        while True:
+            stored = await read_message(self._link, self.sent.conversation, self.sent.seq)
+            if stored is not None and not (stored.streaming or stored.interrupted):
+                self._complete = True
+                raise Forbidden("forbidden", "this reply was stopped")
+            await asyncio.sleep(KEEP_ALIVE_S)
+            with suppress(BadRequest):
+                await self._append(b"")
 
     async def _append_all(self) -> None:
         waits, pauses = Backoff(most=KEEP_ALIVE_S / 2), Backoff(FIRST_KEEP_ALIVE_S, KEEP_ALIVE_S)

@@ -660,7 +660,9 @@ class Report:
     reporter: str
     """Who made it."""
     user: str
-    """The reported user, or the reported message's sender."""
+    """The reported user, or the reported message's sender; `(unknown)` if neither the cluster
+    nor the reporter names one.
+    """
     reason: str
     """The reporter's reason; it may be empty."""
     message: Message | None
