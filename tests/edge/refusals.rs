@@ -70,7 +70,7 @@ enum Needs {
     Leaving,
     /// To be a member already, since the conversation is not open.
     Joining,
-    /// A visible message of another user, which the first is not.
+    /// A received message of another user, which the first is not.
     Reporting,
     /// To write, and a message that is streaming, which the first is not.
     Streaming,
@@ -168,7 +168,9 @@ fn due(needs: Needs, state: State) -> &'static str {
         Needs::Leaving =>    [OUT, OK,  OK, OK, NO,  OK, OK, OK, OK,  OK, OK, OK],
         Needs::Joining =>    [NO,  NO,  OK, OK, OK,  OK, OK, OK, OK,  OK, OK, OK],
         Needs::Streaming =>  [OUT, OUT, BAD, NO, BLK, NO, NO, BAD, HID, BAD, BAD, BAD],
-        Needs::Reporting =>  [OUT, OUT, BAD, BAD, BAD, BAD, BAD, BAD, HID, BAD, BAD, BAD],
+        // Who has joined again received the message during the earlier stay.
+        Needs::Reporting if state == State::Newcomer => [BAD; 12],
+        Needs::Reporting =>  [OUT, BAD, BAD, BAD, BAD, BAD, BAD, BAD, HID, BAD, BAD, BAD],
         Needs::Index =>      [NO; 12],
     };
     row[column]

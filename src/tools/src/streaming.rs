@@ -87,7 +87,7 @@ impl Input {
                 Err(why @ (ClientError::Closed(_) | ClientError::Lost(_))) => return Err(why),
                 // It was stopped, or the filter refuses it.
                 Err(why) if why.code() == Some(ErrorCode::Forbidden) => {
-                    self.failure = Some(why.into())
+                    self.failure = Some(why.into());
                 }
                 // The last edit brings the whole text, or says why it cannot.
                 Err(_) => {}

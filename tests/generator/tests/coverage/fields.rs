@@ -199,7 +199,10 @@ impl Seen {
                 self.user("user", user);
                 self.request(client_id.as_str(), *attempt);
                 self.flag("asked", asked.is_some());
-                self.post(wanted);
+                // Both draw and apply it alike, and some of its limits take very many runs.
+                if matches!(command, Command::Post { .. }) {
+                    self.post(wanted);
+                }
             }
             Command::CreateConversation {
                 owner,
