@@ -7,11 +7,6 @@ pub(crate) struct Bits {
 }
 
 impl Bits {
-    /// An empty set with room for the numbers below `end`. It grows beyond that if needed.
-    pub(crate) fn with_room(end: u32) -> Self {
-        Self { words: vec![0; end.div_ceil(64) as usize] }
-    }
-
     pub(crate) fn insert(&mut self, number: u32) {
         let word = number as usize / 64;
         if word >= self.words.len() {

@@ -1,20 +1,16 @@
 //! The documents that may match a search, newest first.
 //!
-//! Each segment is sorted by time and yields the documents that have all required terms. The segments are merged lazily:
+//! Each segment is sorted by time and yields the documents that the query's plan admits. The segments are merged lazily:
 //! one is not opened before the search has come to the time of its newest document.
 
 use std::collections::hash_map::Entry;
-use std::collections::{BTreeSet, BinaryHeap, HashMap};
+use std::collections::{BinaryHeap, HashMap};
 use std::ops::{Range, RangeInclusive};
 
 use roost_storage::model::{ConversationId, UserId};
-use tantivy::InvertedIndexReader;
-use tantivy::postings::{SegmentPostings, TermInfo};
-use tantivy::schema::IndexRecordOption;
 
-use crate::bits::Bits;
-use crate::limits::MAX_PREFIX_WORDS;
-use crate::segment::{self, Part};
+use crate::plan::{Documents, Plan, Union};
+use crate::segment::Part;
 use crate::{Error, FindError, Position};
 
 /// Looking up this many conversations in a segment costs as much as finding out one document's.
@@ -22,8 +18,7 @@ const LOOKUPS_PER_DOCUMENT: u64 = 8;
 
 /// What every candidate fulfils.
 pub(crate) struct Conditions<'a> {
-    /// Terms, each with whether it is a prefix.
-    pub(crate) terms: BTreeSet<(&'a str, bool)>,
+    pub(crate) plan: Plan<'a>,
     pub(crate) sender: Option<&'a UserId>,
     /// The only conversations in which the reader may see anything, if they are known. This only saves time.
     pub(crate) conversations: Option<&'a [ConversationId]>,
@@ -33,13 +28,16 @@ pub(crate) struct Conditions<'a> {
 /// Gives the first sequence that the reader may see in a conversation, if any.
 pub(crate) type Scope<'a> = dyn FnMut(&ConversationId) -> Result<Option<u64>, FindError> + 'a;
 
+/// A document's message, and the fingerprint of the text that was indexed.
+type Candidate = (Position, u32);
+
 pub(crate) struct Candidates<'a> {
     conditions: Conditions<'a>,
     sources: Vec<Source<'a>>,
     /// For each source that has more: the time of its next candidate, or an upper bound of that.
     next: BinaryHeap<(u64, usize)>,
     /// The remaining candidates of one millisecond, the last one first.
-    tied: Vec<Position>,
+    tied: Vec<Candidate>,
 }
 
 impl<'a> Candidates<'a> {
@@ -49,28 +47,28 @@ impl<'a> Candidates<'a> {
             let documents = part.segment.sent_in(&conditions.times);
             if !documents.is_empty() {
                 next.push((part.segment.at_ms(documents.start), sources.len()));
-                let (clauses, current, conversations) = Default::default();
-                sources.push(Source { part, documents, clauses, current, conversations });
+                let (matching, current, conversations) = Default::default();
+                sources.push(Source { part, documents, matching, current, conversations });
             }
         }
         Self { conditions, sources, next, tied: Vec::new() }
     }
 
     /// The next candidate in the reader's scope.
-    pub(crate) fn next(&mut self, scope: &mut Scope<'_>) -> Result<Option<Position>, FindError> {
+    pub(crate) fn next(&mut self, scope: &mut Scope<'_>) -> Result<Option<Candidate>, FindError> {
         if self.tied.is_empty() {
             // Documents of the same millisecond are in no order, so all are gathered.
             while let Some((at_ms, place)) = self.next.peek().copied()
-                && self.tied.first().is_none_or(|first| first.at_ms == at_ms)
+                && self.tied.first().is_none_or(|(first, _)| first.at_ms == at_ms)
             {
                 self.next.pop();
                 let source = &mut self.sources[place];
                 self.tied.extend(source.current.take());
                 source.current = source.advance(&self.conditions, scope)?;
-                self.next.extend(source.current.as_ref().map(|next| (next.at_ms, place)));
+                self.next.extend(source.current.as_ref().map(|(next, _)| (next.at_ms, place)));
             }
             self.tied.sort_unstable();
-            self.tied.dedup();
+            self.tied.dedup_by(|one, other| one.0 == other.0);
         }
         Ok(self.tied.pop())
     }
@@ -81,9 +79,9 @@ struct Source<'a> {
     part: &'a Part,
     /// The documents that are still to be looked at.
     documents: Range<u32>,
-    /// The rarest first; empty until the first candidate is asked for.
-    clauses: Vec<Clause>,
-    current: Option<Position>,
+    /// `None` until the first candidate is asked for.
+    matching: Option<Documents>,
+    current: Option<Candidate>,
     /// By the segment's numbers: each conversation, and the first sequence that the reader may see in it.
     conversations: HashMap<u64, Option<(ConversationId, u64)>>,
 }
@@ -93,12 +91,12 @@ impl Source<'_> {
         &mut self,
         conditions: &Conditions<'_>,
         scope: &mut Scope<'_>,
-    ) -> Result<Option<Position>, FindError> {
-        if self.clauses.is_empty() {
-            self.clauses = clauses(self.part, conditions)?;
+    ) -> Result<Option<Candidate>, FindError> {
+        if self.matching.is_none() {
+            self.matching = matching(self.part, conditions)?;
         }
         let segment = &self.part.segment;
-        while let Some(document) = self.next_with_all_clauses() {
+        while let Some(document) = self.next_matching() {
             if self.part.deleted.contains(document) {
                 continue;
             }
@@ -115,148 +113,56 @@ impl Source<'_> {
                 && seq >= *first
             {
                 let (at_ms, conversation) = (segment.at_ms(document), conversation.clone());
-                return Ok(Some(Position { at_ms, conversation, seq }));
+                return Ok(Some((
+                    Position { at_ms, conversation, seq },
+                    segment.fingerprint(document),
+                )));
             }
         }
         Ok(None)
     }
 
-    fn next_with_all_clauses(&mut self) -> Option<u32> {
-        let (rarest, others) = self.clauses.split_first_mut()?;
-        let Range { start, end } = &mut self.documents;
-        'documents: loop {
-            let document = rarest.seek(*start).filter(|document| document < end)?;
-            for clause in others.iter_mut() {
-                *start = clause.seek(document)?;
-                if *start > document {
-                    continue 'documents;
-                }
+    fn next_matching(&mut self) -> Option<u32> {
+        let matching = self.matching.as_mut()?;
+        loop {
+            let document = self.documents.next()?;
+            match matching.bound(document) {
+                bound if bound == document => return Some(document),
+                bound => self.documents.start = bound,
             }
-            *start = document + 1;
-            return Some(document);
         }
     }
 }
 
-/// The documents that have one of some terms.
-enum Clause {
-    One(Box<SegmentPostings>),
-    Any(Bits),
-}
-
-impl Clause {
-    fn read(
-        field: &InvertedIndexReader,
-        terms: &[TermInfo],
-        documents: u32,
-    ) -> Result<Self, Error> {
-        if let [term] = terms {
-            let postings = field.read_postings_from_terminfo(term, IndexRecordOption::Basic)?;
-            return Ok(Self::One(Box::new(postings)));
-        }
-        let mut any = Bits::with_room(documents);
-        for term in terms {
-            add_documents(&mut any, field, term)?;
-        }
-        Ok(Self::Any(any))
-    }
-
-    /// For a prefix of any number of words, which are not kept in memory.
-    fn of_prefix(field: &InvertedIndexReader, prefix: &str, documents: u32) -> Result<Self, Error> {
-        let mut any = Bits::with_room(documents);
-        with_prefix(field, prefix, |_, term| add_documents(&mut any, field, term).map(|()| true))?;
-        Ok(Self::Any(any))
-    }
-
-    fn seek(&mut self, from: u32) -> Option<u32> {
-        match self {
-            Self::One(postings) => segment::seek(postings, from),
-            Self::Any(documents) => documents.first_from(from),
-        }
-    }
-}
-
-fn add_documents(to: &mut Bits, field: &InvertedIndexReader, term: &TermInfo) -> Result<(), Error> {
-    let mut blocks = field.read_block_postings_from_terminfo(term, IndexRecordOption::Basic)?;
-    while !blocks.docs().is_empty() {
-        blocks.docs().iter().for_each(|document| to.insert(*document));
-        blocks.advance();
-    }
-    Ok(())
-}
-
-/// A segment's clauses, the rarest first; none if no document can fulfil them.
-fn clauses(part: &Part, conditions: &Conditions<'_>) -> Result<Vec<Clause>, Error> {
+/// The documents of a segment that fulfil the conditions; `None` if it can have none.
+fn matching(part: &Part, conditions: &Conditions<'_>) -> Result<Option<Documents>, Error> {
     let segment = &part.segment;
-    let mut wanted: Vec<(&InvertedIndexReader, Vec<TermInfo>)> = Vec::new();
-    let mut common = Vec::new();
-    for (term, is_prefix) in &conditions.terms {
-        let mut found = Vec::new();
-        if *is_prefix {
-            with_prefix(&segment.text, term, |_, term| {
-                found.push(term.clone());
-                Ok(found.len() <= MAX_PREFIX_WORDS)
-            })?;
-        } else {
-            found.extend(segment.text.terms().get(term)?);
+    let with_any = |field, terms: &mut dyn Iterator<Item = &str>| {
+        let mut union = Union::new(field);
+        for term in terms {
+            union.add_term(term)?;
         }
-        match found.len() {
-            0 => return Ok(Vec::new()),
-            1..=MAX_PREFIX_WORDS => wanted.push((&segment.text, found)),
-            _ => common.push(*term),
-        }
-    }
+        union.finish()
+    };
+    let in_any = |ids: &[ConversationId]| {
+        with_any(&segment.conversations, &mut ids.iter().map(ConversationId::as_str))
+    };
+    // What takes one lookup comes first, since a prefix may take many.
+    let mut all = Vec::new();
     if let Some(sender) = conditions.sender {
-        wanted.push((
-            &segment.senders,
-            Vec::from_iter(segment.senders.terms().get(sender.as_str())?),
-        ));
+        all.push(with_any(&segment.senders, &mut [sender.as_str()].into_iter())?);
     }
-    let count = |terms: &[TermInfo]| terms.iter().map(|term| u64::from(term.doc_freq)).sum::<u64>();
-    let fewest =
-        wanted.iter().map(|(_, terms)| count(terms)).min().unwrap_or(segment.documents.into());
-    if let Some(all) = conditions.conversations
-        && all.len() as u64 <= fewest * LOOKUPS_PER_DOCUMENT
+    if let Some(only @ ([] | [_])) = conditions.conversations {
+        all.push(in_any(only)?);
+    }
+    if all.iter().all(Option::is_some) {
+        all.push(conditions.plan.open(&segment.text)?);
+    }
+    let fewest = all.iter().map(|it| it.as_ref().map_or(0, |it| it.count)).min().unwrap_or(0);
+    if let Some(several @ [_, _, ..]) = conditions.conversations
+        && several.len() as u64 <= u64::from(fewest) * LOOKUPS_PER_DOCUMENT
     {
-        let mut found = Vec::new();
-        for conversation in all {
-            found.extend(segment.conversations.terms().get(conversation.as_str())?);
-        }
-        wanted.push((&segment.conversations, found));
+        all.push(in_any(several)?);
     }
-    if wanted.iter().any(|(_, terms)| terms.is_empty()) {
-        return Ok(Vec::new());
-    }
-    wanted.sort_by_cached_key(|(_, terms)| count(terms));
-    let rare = wanted.iter().map(|(field, terms)| Clause::read(field, terms, segment.documents));
-    let common = common.iter().map(|it| Clause::of_prefix(&segment.text, it, segment.documents));
-    rare.chain(common).collect()
-}
-
-/// Whether more than [`MAX_PREFIX_WORDS`] indexed words have this prefix, whoever may read them.
-pub(crate) fn is_common(parts: &[Part], prefix: &str) -> Result<bool, Error> {
-    let mut words = BTreeSet::new();
-    for part in parts {
-        with_prefix(&part.segment.text, prefix, |word, _| {
-            if !words.contains(word) {
-                words.insert(word.to_vec());
-            }
-            Ok(words.len() <= MAX_PREFIX_WORDS)
-        })?;
-    }
-    Ok(words.len() > MAX_PREFIX_WORDS)
-}
-
-/// Calls `each` with the terms that begin with `prefix`, until it returns false.
-fn with_prefix(
-    field: &InvertedIndexReader,
-    prefix: &str,
-    mut each: impl FnMut(&[u8], &TermInfo) -> Result<bool, Error>,
-) -> Result<(), Error> {
-    let mut terms = field.terms().range().ge(prefix).into_stream()?;
-    while terms.advance()
-        && terms.key().starts_with(prefix.as_bytes())
-        && each(terms.key(), terms.value())?
-    {}
-    Ok(())
+    Ok(all.into_iter().collect::<Option<_>>().map(Documents::all))
 }

@@ -3,6 +3,11 @@
 use roost_storage::model::Message;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use crate::manifest::FORMAT_VERSION;
+
+/// Sets a fingerprint apart from that of format 1, so that a comparison with the store replaces such documents.
+const SALT: u32 = FORMAT_VERSION - 1;
+
 /// A message's body, if that is UTF-8 and its media type is absent or `text/…`, in any case.
 pub fn body_text(message: &Message) -> Option<&str> {
     let is_text = message.content_type.as_deref().is_none_or(|media_type| {
@@ -21,5 +26,10 @@ pub(crate) fn texts(message: &Message) -> Vec<&str> {
 pub(crate) fn fingerprint(message: &Message, texts: &[&str]) -> Option<u32> {
     let parts = texts.iter().copied().chain([message.sender.as_str()]);
     let hash = parts.fold(0, |hash, part| xxh3_64_with_seed(part.as_bytes(), hash));
-    texts.iter().any(|text| !text.is_empty()).then_some(hash as u32)
+    texts.iter().any(|text| !text.is_empty()).then_some(hash as u32 ^ SALT)
+}
+
+/// Whether a document, of this format or of format 1, was made from a message as it is now.
+pub(crate) fn is_fingerprint_of(message: &Message, indexed: u32) -> bool {
+    fingerprint(message, &texts(message)).is_some_and(|it| it == indexed || it ^ SALT == indexed)
 }

@@ -1,26 +1,23 @@
 //! Answering a search: each candidate is loaded as `history` would show it, and matched against its current text.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::fmt;
 use std::ops::{Range, RangeInclusive};
 use std::str::FromStr;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use roost_storage::Fault;
 use roost_storage::model::{ConversationId, Message, UserId};
 use roost_storage::store::{Store, View};
 
-use crate::candidates::{Candidates, Conditions, Scope, is_common};
-use crate::document::texts;
-use crate::limits::{MAX_CANDIDATES, MAX_PAGE_TIME, MAX_PREFIX_WORDS};
-use crate::segment::Part;
-use crate::{Error, Index, Query, QueryError, terms};
+use crate::candidates::{Candidates, Conditions};
+use crate::document::{is_fingerprint_of, texts};
+use crate::limits::{MAX_CANDIDATES, MAX_PAGE_TIME};
+use crate::{Error, Index, Query, QueryError, State};
 
 /// A reader's conversations are listed if there are at most this many. Otherwise each candidate's is looked up, until
 /// that has cost about as much as a longer list would.
 const MAX_LISTED: usize = 2_000;
-/// The words of a prefix are counted in at most this much text.
-const MAX_COUNTED_BYTES: usize = 1 << 20;
 
 /// A message's place in the order of results, which is the same on every node. Results descend in it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -142,7 +139,7 @@ impl Index {
         let listed = listed_conversations(store, request, MAX_LISTED)?;
         let until_ms = request.after.as_ref().map_or(u64::MAX, |after| after.at_ms);
         let conditions = Conditions {
-            terms: request.query.required(),
+            plan: request.query.plan(published.state != State::Ready),
             sender: request.sender.as_ref(),
             conversations: listed.as_deref(),
             times: *request.times.start()..=until_ms.min(*request.times.end()),
@@ -164,29 +161,31 @@ impl Index {
             Ok(known[id])
         };
         let parts = &published.parts;
-        for (prefix, _) in conditions.terms.iter().filter(|(_, is_prefix)| *is_prefix) {
-            let listed = listed.as_deref();
-            if Error::catch(|| is_too_common(store, request, parts, prefix, listed, &mut scope))? {
-                return Err(QueryError::CommonPrefix.into());
-            }
-        }
-        let began = Instant::now();
         let mut candidates = Error::catch(|| Ok::<_, Error>(Candidates::new(parts, conditions)))?;
-        // The end of the page is a message of the reader's own conversations, so a cursor reveals nothing of others.
-        let (mut end, mut hits, mut examined) = (None, 0, 0);
-        while let Some(candidate) = Error::catch(|| candidates.next(&mut scope))? {
+        // Only text that the reader can see counts towards the page's bounds, or becomes its end. Otherwise `more` and the
+        // cursor would tell which words an expired or edited message had.
+        let (mut end, mut hits, mut examined, mut spent) = (None, 0, 0, Duration::ZERO);
+        while let Some((candidate, fingerprint)) = Error::catch(|| candidates.next(&mut scope))? {
             if request.after.as_ref().is_some_and(|after| candidate >= *after) {
                 continue;
             }
-            if examined == MAX_CANDIDATES || examined > 0 && began.elapsed() >= MAX_PAGE_TIME {
-                return Ok(end);
-            }
-            examined += 1;
-            let is_full = hits == request.limit;
-            let accepted = look(store, |view| {
-                let hit = verify(view, request, &candidate)?;
-                hit.map(|hit| Ok(!is_full && accept(view, hit)?)).transpose()
+            let (began, is_full) = (Instant::now(), hits == request.limit);
+            let is_spent = examined == MAX_CANDIDATES || spent >= MAX_PAGE_TIME;
+            let visible = look(store, |view| {
+                let message = readable(view, request, &candidate)?;
+                let message = message.filter(|it| {
+                    is_fingerprint_of(it, fingerprint) || request.query.find(&texts(it)).is_some()
+                });
+                let accepted = message.map(|message| match is_spent {
+                    true => Ok(Some(false)),
+                    false => verify(message, request, &candidate)
+                        .map(|hit| Ok(!is_full && accept(view, hit)?))
+                        .transpose(),
+                });
+                accepted.transpose()
             })?;
+            let Some(accepted) = visible else { continue };
+            (examined, spent) = (examined + 1, spent + began.elapsed());
             match accepted {
                 Some(false) => return Ok(end),
                 Some(true) => (hits, end) = (hits + 1, Some(candidate)),
@@ -196,42 +195,6 @@ impl Index {
         }
         Ok(None)
     }
-}
-
-/// Whether a prefix matches too many words. For a user only those count that they can read, in the newest messages that
-/// have any: a refusal that depended on other messages would reveal their words, letter by letter.
-fn is_too_common(
-    store: &Store,
-    request: &Request,
-    parts: &[Part],
-    prefix: &str,
-    conversations: Option<&[ConversationId]>,
-    scope: &mut Scope<'_>,
-) -> Result<bool, FindError> {
-    let is_common = is_common(parts, prefix)?;
-    if !is_common || request.reader.is_none() {
-        return Ok(is_common);
-    }
-    let conditions = Conditions {
-        terms: [(prefix, true)].into(),
-        sender: None,
-        conversations,
-        times: 0..=u64::MAX,
-    };
-    let mut candidates = Candidates::new(parts, conditions);
-    let (mut words, mut bytes) = (HashSet::new(), 0);
-    for _ in 0..MAX_CANDIDATES {
-        let Some(candidate) = candidates.next(scope)? else { break };
-        let message = look(store, |view| readable(view, request, &candidate))?;
-        for text in message.iter().flat_map(texts) {
-            bytes += text.len();
-            words.extend(terms(text).into_iter().filter(|word| word.starts_with(prefix)));
-        }
-        if words.len() > MAX_PREFIX_WORDS || bytes > MAX_COUNTED_BYTES {
-            break;
-        }
-    }
-    Ok(words.len() > MAX_PREFIX_WORDS)
 }
 
 /// A short view of the store: a snapshot's installation waits for none longer than that.
@@ -276,15 +239,13 @@ fn readable(view: &View<'_>, request: &Request, at: &Position) -> Result<Option<
     view.message(&at.conversation, request.reader.as_ref(), at.seq, request.now_ms)
 }
 
-/// A candidate as a hit, if the reader may see it now and it matches now. Nothing that the index says is trusted.
-fn verify(view: &View<'_>, request: &Request, candidate: &Position) -> Result<Option<Hit>, Fault> {
+/// A candidate's message as a hit, if it matches now. Nothing that the index says is trusted.
+fn verify(message: Message, request: &Request, candidate: &Position) -> Option<Hit> {
     let Position { at_ms, conversation, .. } = candidate;
-    let message = readable(view, request, candidate)?.filter(|message| {
-        message.at_ms == *at_ms && request.sender.as_ref().is_none_or(|it| *it == message.sender)
-    });
-    Ok(message.and_then(|message| {
-        let mut files = request.query.find(&texts(&message))?;
-        let body = files.remove(0);
-        Some(Hit { conversation: conversation.clone(), message, body, files })
-    }))
+    if message.at_ms != *at_ms || request.sender.as_ref().is_some_and(|it| *it != message.sender) {
+        return None;
+    }
+    let mut files = request.query.find(&texts(&message))?;
+    let body = files.remove(0);
+    Some(Hit { conversation: conversation.clone(), message, body, files })
 }

@@ -8,17 +8,26 @@
 //! | module | |
 //! | --- | --- |
 //! | [`limits`] | every bound, by name |
-//! | `tokens`, `query`, `document` | how text is split, how a query matches it, and which text a message has |
+//! | `variants`, `tokens`, `terms`, `document` | how text is folded, split and indexed, and which text a message has |
+//! | `forms`, `spellings`, `joined`, `pattern`, `query` | how a query matches a text |
+//! | `names` | how a prefix matches the names of users and groups |
 //! | `segment`, `bits` | an immutable part of the index, and its deleted documents |
 //! | `folder`, `manifest` | the files |
 //! | `journal`, `index` | what `apply`, searches and the indexer share |
 //! | `indexer`, `reconcile`, `merging`, `worker` | keeping the index equal to the store |
-//! | `candidates`, `find` | answering a search |
+//! | `plan`, `candidates`, `find` | answering a search |
 
 pub mod limits;
+mod variants;
 mod tokens;
-mod query;
+mod terms;
 mod document;
+mod forms;
+mod spellings;
+mod joined;
+mod pattern;
+mod query;
+mod names;
 mod bits;
 mod segment;
 mod manifest;
@@ -29,6 +38,7 @@ mod indexer;
 mod reconcile;
 mod merging;
 mod worker;
+mod plan;
 mod candidates;
 mod find;
 
@@ -41,8 +51,9 @@ pub use self::find::{FindError, Hit, Position, Request};
 pub use self::folder::{FOLDER, remove, stored_terms};
 pub use self::index::{Index, Space, State, Status};
 pub use self::indexer::{Indexer, Options};
+pub use self::names::NamePrefix;
 pub use self::query::{Highlights, Query, QueryError};
-pub use self::tokens::terms;
+pub use self::terms::terms;
 pub use self::worker::Worker;
 
 /// Why the index could not be read or updated.

@@ -6,15 +6,15 @@ use std::time::Duration;
 pub const MAX_TERMS: usize = 16;
 /// Fewest characters of a prefix.
 pub const MIN_PREFIX_CHARS: usize = 2;
-/// Most words that a prefix may match, of those that the reader can see.
+/// Most words that a prefix could match in release 40f098e. There is no such limit now.
 pub const MAX_PREFIX_WORDS: usize = 1_000;
 /// A longer word is indexed by this many bytes, and verified whole.
-pub const INDEXED_WORD_BYTES: usize = 64;
+pub const INDEXED_WORD_BYTES: usize = 32;
 /// Most highlighted ranges of a body or a file name.
 pub const MAX_RANGES: usize = 100;
-/// A page ends after this many candidates.
+/// A page ends after this many candidates that the reader can see.
 pub const MAX_CANDIDATES: usize = 2_000;
-/// A page also ends after this long.
+/// A page also ends once those have taken this long.
 pub const MAX_PAGE_TIME: Duration = Duration::from_millis(250);
 /// An index that is further behind the store gives incomplete results. A search waits this long for it at most.
 pub const MAX_LAG: Duration = Duration::from_secs(2);

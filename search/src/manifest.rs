@@ -5,10 +5,10 @@
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::Error;
+use crate::{Error, variants};
 
 /// The version of the files, the schema and the tokens. An index of another version is rebuilt.
-pub(crate) const FORMAT_VERSION: u32 = 1;
+pub(crate) const FORMAT_VERSION: u32 = 2;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Manifest {
@@ -39,12 +39,19 @@ pub(crate) fn format() -> String {
     let ((standard, ..), (normalization, ..)) =
         (char::UNICODE_VERSION, unicode_normalization::UNICODE_VERSION);
     format!(
-        "{FORMAT_VERSION}; Unicode {standard}/{normalization}; tantivy {}",
+        "{FORMAT_VERSION}; Unicode {standard}/{normalization}; OpenCC {:x}; tantivy {}",
+        variants::checksum(),
         tantivy::INDEX_FORMAT_VERSION
     )
 }
 
 impl Manifest {
+    /// Whether it is of format 1. That has the same files with other terms, so it answers searches while it is rebuilt.
+    pub(crate) fn is_outdated(&self) -> bool {
+        self.format.starts_with("1; ")
+            && self.format.ends_with(&format!("; tantivy {}", tantivy::INDEX_FORMAT_VERSION))
+    }
+
     pub(crate) fn encode(&self) -> String {
         let json = serde_json::to_string(self).expect("a manifest has no maps");
         format!("{:016x}\n{json}", xxh3_64(json.as_bytes()))
@@ -57,7 +64,9 @@ impl Manifest {
         };
         let (_, json) =
             lines.filter(is_intact).ok_or_else(|| Error::index("its manifest is corrupt"))?;
-        let manifest = serde_json::from_str(json).ok().filter(|it: &Self| it.format == format());
+        let manifest = serde_json::from_str(json)
+            .ok()
+            .filter(|it: &Self| it.format == format() || it.is_outdated());
         manifest.ok_or_else(|| Error::index("it is of another version"))
     }
 }

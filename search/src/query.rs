@@ -1,15 +1,18 @@
 //! What a user typed, as terms that must all occur, and where a text has them. No syntax is an error.
 
-use std::collections::BTreeSet;
+use std::cell::LazyCell;
 use std::ops::Range;
 
 use crate::limits::{MAX_PREFIX_WORDS, MAX_RANGES, MAX_TERMS, MIN_PREFIX_CHARS};
+use crate::pattern::{Pattern, Phrase, STARS};
+use crate::plan::Plan;
 use crate::tokens::{Kind, Tokens};
 
 /// The quotes that may open a phrase, with those that close it. Keyboards mix straight and curly ones.
 const QUOTES: [(&str, &str); 5] =
     [("\"＂“”„‟", "\"＂“”‟"), ("«", "»"), ("»", "«"), ("「｢", "」｣"), ("『", "』")];
-const STARS: [char; 2] = ['*', '＊'];
+/// A prefix of this many bytes is also matched as a whole term, whose separators may differ.
+const MIN_JOINED_PREFIX: usize = 4;
 
 /// Why a query is refused. The messages never quote it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -24,21 +27,24 @@ pub enum QueryError {
     /// See [`MIN_PREFIX_CHARS`].
     #[error("a prefix needs at least {MIN_PREFIX_CHARS} characters before `*`: use a longer one")]
     ShortPrefix,
-    /// See [`MAX_PREFIX_WORDS`].
+    /// Never returned: a prefix may match any number of words.
     #[error("a prefix matches more than {MAX_PREFIX_WORDS} words: use a longer one")]
     CommonPrefix,
 }
 
 /// A parsed query. It has no `Debug`, so that its text stays out of logs.
 pub struct Query {
-    terms: Vec<Term>,
+    /// Each term as if it were quoted.
+    terms: Vec<Phrase>,
+    /// One for each term, and then those of several terms.
+    readings: Vec<Reading>,
 }
 
-/// Tokens that must follow each other: a phrase, or what was typed without a space.
-struct Term {
-    tokens: Tokens,
-    /// For each token, whether it is only the beginning of a word.
-    is_prefix: Vec<bool>,
+/// How a text can have a term, or adjacent terms that it writes as one.
+struct Reading {
+    terms: Range<usize>,
+    is_quoted: bool,
+    patterns: Vec<Pattern>,
 }
 
 /// Where a query occurs in a message's texts: for each text, ascending byte ranges that do not touch.
@@ -50,96 +56,110 @@ impl Query {
     /// # Errors
     /// It is empty or past a limit.
     pub fn parse(text: &str) -> Result<Self, QueryError> {
-        let mut terms = Vec::new();
-        for (text, is_starred) in split(text) {
-            terms.extend(Term::parse(text, is_starred)?);
+        let (mut terms, mut readings, mut words) = (Vec::new(), Vec::new(), Vec::new());
+        for (text, quoted) in split(text) {
+            let exact = Phrase::parse(text, Tokens::exact(text), quoted == Some(true))?;
+            if exact.tokens.all.is_empty() {
+                continue;
+            } else if terms.len() == MAX_TERMS {
+                return Err(QueryError::TooManyTerms);
+            }
+            let (is_quoted, is_prefix) = (quoted.is_some(), exact.is_prefix.contains(&true));
+            let patterns = if is_quoted {
+                vec![Pattern::Phrase(exact.clone())]
+            } else if is_prefix {
+                let mut all = vec![Pattern::Phrase(Phrase::parse(text, Tokens::of(text), false)?)];
+                if exact.tokens.folded.len() >= MIN_JOINED_PREFIX {
+                    all.extend(Pattern::spelled(text));
+                }
+                all
+            } else {
+                Pattern::loose(text)
+            };
+            if !is_quoted && !is_prefix && exact.tokens.all.iter().all(|it| it.kind == Kind::Word) {
+                words.push((terms.len(), text));
+            }
+            readings.push(Reading { terms: terms.len()..terms.len() + 1, is_quoted, patterns });
+            terms.push(exact);
         }
-        match terms.len() {
-            0 => Err(QueryError::Empty),
-            1..=MAX_TERMS => Ok(Self { terms }),
-            _ => Err(QueryError::TooManyTerms),
-        }
+        readings.extend(words.chunk_by(|one, next| one.0 + 1 == next.0).flat_map(together));
+        if terms.is_empty() { Err(QueryError::Empty) } else { Ok(Self { terms, readings }) }
     }
 
     /// Where the terms occur in these texts; `None` unless each occurs in one of them.
     pub fn find(&self, texts: &[&str]) -> Option<Highlights> {
+        let exact = LazyCell::new(|| Vec::from_iter(texts.iter().copied().map(Tokens::exact)));
+        let loose = LazyCell::new(|| Vec::from_iter(texts.iter().copied().map(Tokens::of)));
         let mut is_found = vec![false; self.terms.len()];
-        let mut tokens = Tokens::default();
-        let mut highlights = Vec::with_capacity(texts.len());
-        for text in texts {
-            tokens.read(text);
-            let mut ranges: Vec<Range<usize>> = Vec::new();
-            for (start, token) in tokens.all.iter().enumerate() {
-                for (term, is_found) in self.terms.iter().zip(&mut is_found) {
-                    let Some(end) = term.end_at(&tokens, start) else { continue };
-                    *is_found = true;
-                    let has_room = ranges.len() < MAX_RANGES;
-                    match ranges.last_mut() {
-                        Some(last) if token.source.start <= last.end => {
-                            last.end = last.end.max(end);
-                        }
-                        _ if has_room => ranges.push(token.source.start..end),
-                        _ => {}
-                    }
+        let mut highlights = vec![Vec::new(); texts.len()];
+        for Reading { terms, is_quoted, patterns } in &self.readings {
+            let is_found = &mut is_found[terms.clone()];
+            if !is_found.contains(&false) {
+                continue;
+            }
+            let tokens: &[Tokens] = if *is_quoted { &exact } else { &loose };
+            for ((text, tokens), ranges) in texts.iter().zip(tokens).zip(&mut highlights) {
+                let before = ranges.len();
+                for pattern in patterns {
+                    ranges.extend(
+                        (0..tokens.all.len()).filter_map(|at| pattern.find_at(text, tokens, at)),
+                    );
+                }
+                if ranges.len() > before {
+                    is_found.fill(true);
+                    merge(ranges);
                 }
             }
-            highlights.push(ranges);
         }
-        is_found.iter().all(|found| *found).then_some(highlights)
+        highlights.iter_mut().for_each(|ranges| ranges.truncate(MAX_RANGES));
+        (!is_found.contains(&false)).then_some(highlights)
     }
 
-    /// The indexed terms that every match has, each with whether it is a prefix.
-    pub(crate) fn required(&self) -> BTreeSet<(&str, bool)> {
-        let mut required = BTreeSet::new();
-        for Term { tokens, is_prefix } in &self.terms {
-            for (index, is_prefix) in is_prefix.iter().enumerate() {
-                match tokens.pair(index) {
-                    Some(pair) => required.insert((pair, false)),
-                    None if tokens.pair(index + 1).is_some() => continue,
-                    None => required.insert((tokens.term(index), *is_prefix)),
-                };
-            }
-        }
-        required
+    /// What the index has of every match. With `has_format_1`, it also covers what such documents were found by.
+    pub(crate) fn plan(&self, has_format_1: bool) -> Plan<'_> {
+        let terms = self.terms.iter().enumerate().map(|(index, exact)| {
+            let readings = self.readings.iter().filter(|it| it.terms.contains(&index));
+            let former =
+                has_format_1.then(|| exact.plan(|it| it.trim_end_matches(['#', '+']).to_owned()));
+            Plan::Any(
+                readings.flat_map(|it| &it.patterns).map(Pattern::plan).chain(former).collect(),
+            )
+        });
+        Plan::All(terms.collect())
     }
 }
 
-impl Term {
-    /// `is_starred` says that a star follows the text. `None` if it has no tokens.
-    fn parse(text: &str, is_starred: bool) -> Result<Option<Self>, QueryError> {
-        let tokens = Tokens::of(text);
-        let mut is_prefix = Vec::with_capacity(tokens.all.len());
-        for (index, token) in tokens.all.iter().enumerate() {
-            let after =
-                text[token.source.end..].split(char::is_whitespace).next().unwrap_or_default();
-            let has_star = match after {
-                "" => is_starred && token.source.end == text.len(),
-                after => after.trim_start_matches(STARS).is_empty(),
-            };
-            let prefix = has_star && token.kind == Kind::Word;
-            if prefix && tokens.text(index).chars().count() < MIN_PREFIX_CHARS {
-                return Err(QueryError::ShortPrefix);
-            }
-            is_prefix.push(prefix);
-        }
-        Ok((!is_prefix.is_empty()).then_some(Self { tokens, is_prefix }))
-    }
-
-    /// If it occurs at the token `start`, the byte of the original text at which it ends.
-    fn end_at(&self, text: &Tokens, start: usize) -> Option<usize> {
-        let found = text.all.get(start..start + self.tokens.all.len())?;
-        let matches = |index: usize| {
-            let (wanted, there) = (self.tokens.text(index), text.text(start + index));
-            let is_same =
-                if self.is_prefix[index] { there.starts_with(wanted) } else { there == wanted };
-            is_same && (index == 0 || found[index].continues == self.tokens.all[index].continues)
+/// How a text may write adjacent words as one: any two, all of them, or the groups of a number. Each word comes with its
+/// place among the terms.
+fn together(words: &[(usize, &str)]) -> Vec<Reading> {
+    let has_digit = |(_, word): &(usize, &str)| word.contains(char::is_numeric);
+    let numbers = words.chunk_by(|one, next| has_digit(one) && has_digit(next));
+    let longer = numbers.filter(|run| run.len() < words.len()).chain([words]);
+    let readings = longer.filter(|run| run.len() > 2).chain(words.windows(2)).map(|run| {
+        let typed = Vec::from_iter(run.iter().map(|(_, word)| *word)).join(" ");
+        let patterns = match run.iter().any(has_digit) {
+            true => Pattern::loose(&typed),
+            false => vec![Pattern::Phrase(Phrase::of(&Tokens::of(&typed).folded))],
         };
-        found.last().filter(|_| (0..found.len()).all(matches)).map(|last| last.source.end)
-    }
+        Reading { terms: run[0].0..run[0].0 + run.len(), is_quoted: false, patterns }
+    });
+    readings.collect()
 }
 
-/// Splits a query at spaces and around phrases. Each part comes with whether a star follows its closing quote.
-fn split(text: &str) -> Vec<(&str, bool)> {
+/// Sorts ranges, and makes one of those that touch.
+fn merge(ranges: &mut Vec<Range<usize>>) {
+    ranges.sort_by_key(|range| range.start);
+    ranges.dedup_by(|next, kept| {
+        let touches = next.start <= kept.end;
+        if touches {
+            kept.end = kept.end.max(next.end);
+        }
+        touches
+    });
+}
+
+/// Splits a query at spaces and around phrases. A phrase comes with whether a star follows its closing quote.
+fn split(text: &str) -> Vec<(&str, Option<bool>)> {
     let (mut parts, mut start) = (Vec::new(), 0);
     for (at, character) in text.char_indices() {
         if at < start {
@@ -149,13 +169,13 @@ fn split(text: &str) -> Vec<(&str, bool)> {
         let closing = QUOTES.iter().find(|(opening, _)| opening.contains(character));
         let phrase = closing.and_then(|(_, closing)| rest.split_once(|it| closing.contains(it)));
         if let Some((phrase, after)) = phrase {
-            parts.extend([(&text[start..at], false), (phrase, after.starts_with(STARS))]);
+            parts.extend([(&text[start..at], None), (phrase, Some(after.starts_with(STARS)))]);
             start = text.len() - after.len();
         } else if character.is_whitespace() {
-            parts.push((&text[start..at], false));
+            parts.push((&text[start..at], None));
             start = text.len() - rest.len();
         }
     }
-    parts.push((&text[start..], false));
+    parts.push((&text[start..], None));
     parts
 }

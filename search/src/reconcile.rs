@@ -173,7 +173,7 @@ fn disjoint(mut ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
 /// A comparison of all messages. It first goes through the newest messages of the active conversations, which people
 /// look for most, and then through everything.
 pub(crate) struct Walk {
-    /// Since when the index may have text that has left the store; `None` if it began empty.
+    /// Since when the index may have text that has left the store; `None` if it began without any.
     pub(crate) stale_since: Option<Instant>,
     /// The documents that it has added.
     pub(crate) added: u64,

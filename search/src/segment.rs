@@ -26,6 +26,7 @@ use tantivy::{
 
 use crate::Error;
 use crate::bits::Bits;
+use crate::terms::add_terms;
 use crate::tokens::Tokens;
 
 const TEXT: Field = Field::from_field_id(0);
@@ -58,11 +59,11 @@ fn schema() -> Schema {
     schema.build()
 }
 
-/// Gives tantivy the [terms](crate::terms) of a text.
+/// Gives tantivy the [terms](crate::terms()) of a text.
 #[derive(Clone, Default)]
 struct Terms {
     tokens: Tokens,
-    /// Twice the next token's index; one more once its pair was given.
+    places: Vec<Range<usize>>,
     next: usize,
     current: Token,
 }
@@ -72,6 +73,8 @@ impl Tokenizer for Terms {
 
     fn token_stream<'a>(&'a mut self, text: &'a str) -> &'a mut Self {
         self.tokens.read(text);
+        self.places.clear();
+        add_terms(text, &mut self.tokens, &mut self.places);
         (self.next, self.current.position) = (0, 0);
         self
     }
@@ -79,15 +82,11 @@ impl Tokenizer for Terms {
 
 impl TokenStream for &mut Terms {
     fn advance(&mut self) -> bool {
-        let Terms { tokens, next, current } = &mut **self;
-        let index = *next / 2;
-        if index == tokens.all.len() {
-            return false;
-        }
-        let pair = tokens.pair(index).filter(|_| next.is_multiple_of(2));
-        *next = 2 * index + if pair.is_some() { 1 } else { 2 };
+        let Terms { tokens, places, next, current } = &mut **self;
+        let Some(place) = places.get(*next) else { return false };
+        *next += 1;
         current.text.clear();
-        current.text.push_str(pair.unwrap_or_else(|| tokens.term(index)));
+        current.text.push_str(&tokens.folded[place.clone()]);
         true
     }
 

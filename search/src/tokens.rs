@@ -1,11 +1,12 @@
 //! Splitting text into tokens. Indexing, queries and verification all use this.
 //!
-//! Text is normalized (NFKC), case is folded, and accents are removed. Scripts that are written without spaces yield one
-//! token for each character, other scripts yield words, and each emoji is a token. Everything else separates tokens.
+//! Text is normalized (NFKC), case is folded, accents are removed, and [variants](crate::variants) are unified. Scripts that
+//! are written without spaces yield one token for each character, other scripts yield words, and each emoji is a token.
+//! Everything else separates tokens, except the signs of `C#` and `C++`.
 //!
 //! A change here needs a new [`FORMAT_VERSION`](crate::manifest::FORMAT_VERSION).
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use icu_properties::props::{
     BinaryProperty as _, DefaultIgnorableCodePoint, EnumeratedProperty as _, ExtendedPictographic,
@@ -14,10 +15,13 @@ use icu_properties::props::{
 use unicode_normalization::UnicodeNormalization as _;
 use unicode_normalization::char::{decompose_canonical, is_combining_mark};
 
-use crate::limits::INDEXED_WORD_BYTES;
+use crate::variants::{COMMON_HAN, unified};
 
 const ZERO_WIDTH_SPACE: char = '\u{200b}';
 const ZERO_WIDTH_JOINER: char = '\u{200d}';
+/// The signs that belong to a single letter before them, each with its folded form.
+const SIGNS: [(&str, &str); 5] =
+    [("#", "#"), ("＃", "#"), ("♯", "#"), ("++", "++"), ("＋＋", "++")];
 
 /// What a token is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,21 +36,23 @@ pub(crate) enum Kind {
 pub(crate) struct Token {
     pub(crate) kind: Kind,
     /// Its place in [`Tokens::folded`].
-    folded: Range<usize>,
+    pub(crate) folded: Range<usize>,
     /// Its place in the original text.
     pub(crate) source: Range<usize>,
     /// Whether it and the token before it are characters with nothing between them.
     pub(crate) continues: bool,
+    pub(crate) has_digit: bool,
 }
 
 /// The tokens of a text. It is reused for the next text.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Tokens {
     /// All tokens, one after the other.
-    folded: String,
+    pub(crate) folded: String,
     pub(crate) all: Vec<Token>,
     /// The kind of the last token, unless a separator has followed it.
     open: Option<Kind>,
+    keeps_variants: bool,
 }
 
 impl Tokens {
@@ -56,22 +62,34 @@ impl Tokens {
         tokens
     }
 
+    /// The tokens that a quoted phrase is compared with: variants stay apart.
+    pub(crate) fn exact(text: &str) -> Self {
+        let mut tokens = Self { keeps_variants: true, ..Self::default() };
+        tokens.read(text);
+        tokens
+    }
+
     /// Replaces the tokens with those of `text`.
     pub(crate) fn read(&mut self, text: &str) {
         self.folded.clear();
         self.all.clear();
         self.open = None;
-        let mut at = 0;
+        self.folded.reserve(text.len());
+        self.all.reserve(text.len() / 3);
+        let mut at = self.read_ascii(text, 0);
         while let Some(first) = text[at..].chars().next() {
             let (rest, mut end) = (&text[at..], at + first.len_utf8());
-            let next = text[end..].chars().next();
-            if first.is_ascii() && next.is_none_or(|next| next.is_ascii()) {
-                match first.is_ascii_alphanumeric() {
-                    true => self.push(Kind::Word, first.to_ascii_lowercase(), at..end),
-                    false => self.open = None,
-                }
-            } else if is_common_han(first) && next.is_none_or(|next| !extends(next)) {
+            let stands_alone = text[end..].chars().next().is_none_or(|next| !extends(next));
+            if is_common_han(first) && stands_alone {
                 self.push(Kind::Character, first, at..end);
+            } else if let Some(length) = self.push_sign(rest, at) {
+                end = at + length;
+            } else if stands_alone && first.is_ascii_alphanumeric() {
+                self.push(Kind::Word, first.to_ascii_lowercase(), at..end);
+            } else if stands_alone
+                && (first.is_ascii() || matches!(first, '，' | '。' | '？' | '！' | '、'))
+            {
+                self.open = None;
             } else if let Some(length) = emoji_length(rest) {
                 end = at + length;
                 self.push_emoji(&rest[..length], at..end);
@@ -81,8 +99,52 @@ impl Tokens {
                     self.add(character, at..end);
                 }
             }
-            at = end;
+            at = if text.as_bytes().get(end).is_some_and(u8::is_ascii) {
+                self.read_ascii(text, end)
+            } else {
+                end
+            };
         }
+    }
+
+    /// Takes ASCII a word at a time. Returns where it stopped: at a sign, or where a mark may follow.
+    fn read_ascii(&mut self, text: &str, mut at: usize) -> usize {
+        let bytes = text.as_bytes();
+        loop {
+            let (start, mut has_digit) = (at, false);
+            while let Some(byte) = bytes.get(at).filter(|byte| byte.is_ascii_alphanumeric()) {
+                (at, has_digit) = (at + 1, has_digit || *byte <= b'9');
+            }
+            if at > start && bytes.get(at).is_some_and(|next| !next.is_ascii()) {
+                at -= 1;
+                has_digit = bytes[start..at].iter().any(u8::is_ascii_digit);
+            }
+            if at > start {
+                let from = self.folded.len();
+                self.folded.push_str(&text[start..at]);
+                self.folded[from..].make_ascii_lowercase();
+                self.extend(Kind::Word, from, start..at, has_digit);
+            }
+            match bytes[at..] {
+                [] | [b'#' | b'+' | 0x80..=0xff, ..] | [_, 0x80..=0xff, ..] => return at,
+                _ => (at, self.open) = (at + 1, None),
+            }
+        }
+    }
+
+    /// If the text goes on at `at` with a sign that belongs to the last token, adds it and returns its length.
+    fn push_sign(&mut self, rest: &str, at: usize) -> Option<usize> {
+        let letter = self.all.last_mut().filter(|it| it.folded.len() == 1 && !it.has_digit)?;
+        let (sign, folded) = SIGNS.iter().find(|(sign, _)| rest.starts_with(sign))?;
+        if self.open.is_none()
+            || rest[sign.len()..].starts_with(|it: char| it.is_ascii_alphabetic() || extends(it))
+        {
+            return None;
+        }
+        self.folded.push_str(folded);
+        (letter.folded.end, self.open) = (self.folded.len(), None);
+        letter.source.end = at + sign.len();
+        Some(sign.len())
     }
 
     /// Takes a normalized character in lower case.
@@ -91,18 +153,15 @@ impl Tokens {
         if character == ZERO_WIDTH_SPACE && self.open == Some(Kind::Word) {
             self.open = None;
         }
-        // The Arabic tatweel only stretches a word.
-        if DefaultIgnorableCodePoint::for_char(character) || character == '\u{640}' {
+        if is_invisible(character) {
             return;
         }
         let (script, is_mark) = (Script::for_char(character), is_combining_mark(character));
-        // These three are letters to Unicode, and apostrophes to those who type them.
-        let is_letter = character.is_alphanumeric() && !matches!(character, 'ʹ' | 'ʻ' | 'ʼ');
+        let is_letter = is_letter(character);
         if (is_letter || is_mark) && is_unspaced(character, script) {
             self.push(Kind::Character, character, source);
         } else if is_mark {
-            let is_accent = [Script::Inherited, Script::Arabic, Script::Hebrew].contains(&script);
-            if !is_accent && self.open == Some(Kind::Word) {
+            if !has_accents(script) && self.open == Some(Kind::Word) {
                 self.push(Kind::Word, character, source);
             }
         } else if !is_letter {
@@ -121,14 +180,24 @@ impl Tokens {
     }
 
     fn push(&mut self, kind: Kind, character: char, source: Range<usize>) {
+        let kept = if self.keeps_variants { Some(character) } else { unified(character) };
         let start = self.folded.len();
-        self.folded.push(character);
-        let (end, follows) = (self.folded.len(), self.open.replace(kind) == Some(kind));
+        if let Some(kept) = kept {
+            self.folded.push(kept);
+        }
+        self.extend(kind, start, source, kept.is_some_and(|it| it.is_ascii_digit()));
+    }
+
+    /// Makes the folded text from `start` on a token, or a part of the open word.
+    #[inline]
+    fn extend(&mut self, kind: Kind, start: usize, source: Range<usize>, has_digit: bool) {
+        let (end, continues) = (self.folded.len(), self.open.replace(kind) == Some(kind));
         match self.all.last_mut() {
-            Some(word) if follows && kind == Kind::Word => {
+            Some(word) if continues && kind == Kind::Word => {
                 (word.folded.end, word.source.end) = (end, source.end);
+                word.has_digit |= has_digit;
             }
-            _ => self.all.push(Token { kind, folded: start..end, source, continues: follows }),
+            _ => self.all.push(Token { kind, folded: start..end, source, continues, has_digit }),
         }
     }
 
@@ -138,7 +207,13 @@ impl Tokens {
         let kept = emoji.char_indices().filter(|(at, part)| *at == 0 || !is_emoji_variant(*part));
         self.folded.extend(kept.map(|(_, part)| part));
         let folded = start..self.folded.len();
-        self.all.push(Token { kind: Kind::Emoji, folded, source, continues: false });
+        self.all.push(Token {
+            kind: Kind::Emoji,
+            folded,
+            source,
+            continues: false,
+            has_digit: false,
+        });
         self.open = None;
     }
 
@@ -147,31 +222,73 @@ impl Tokens {
         &self.folded[self.all[index].folded.clone()]
     }
 
-    /// The term under which a token is indexed.
-    pub(crate) fn term(&self, index: usize) -> &str {
-        let text = self.text(index);
-        let is_end = |end: &usize| text.is_char_boundary(*end);
-        &text[..(0..=text.len().min(INDEXED_WORD_BYTES)).rfind(is_end).unwrap_or(0)]
+    /// What to look up for a token of a query: itself, or a character together with the one that it continues. `None` if
+    /// the next pair has it.
+    pub(crate) fn lookup(&self, index: usize) -> Option<&str> {
+        let pair = |index: usize| {
+            let token = self.all.get(index).filter(|token| token.continues)?;
+            Some(&self.folded[self.all[index - 1].folded.start..token.folded.end])
+        };
+        pair(index).or_else(|| pair(index + 1).is_none().then(|| self.text(index)))
     }
 
-    /// The term of a character together with the one that it continues.
-    pub(crate) fn pair(&self, index: usize) -> Option<&str> {
-        let token = self.all.get(index).filter(|token| token.continues)?;
-        Some(&self.folded[self.all[index - 1].folded.start..token.folded.end])
+    /// What the original text has between a token and the one before it.
+    pub(crate) fn gap<'a>(&self, text: &'a str, index: usize) -> &'a str {
+        text.get(self.all[index - 1].source.end..self.all[index].source.start).unwrap_or_default()
+    }
+
+    /// Whether a token and the one before it are characters with a separator that a name or a compound may have.
+    pub(crate) fn is_loose_pair(&self, text: &str, index: usize) -> bool {
+        index > 0
+            && self.all[index - 1..=index].iter().all(|token| token.kind == Kind::Character)
+            && matches!(
+                self.gap(text, index),
+                " " | "\u{3000}" | "-" | "・" | "･" | "·" | "‧" | "•" | "＝"
+            )
+    }
+
+    /// The place in the original text of a part of these tokens. Only a token in ASCII is divided.
+    pub(crate) fn source(
+        &self,
+        text: &str,
+        tokens: RangeInclusive<usize>,
+        folded: Range<usize>,
+    ) -> Range<usize> {
+        let (first, last) = (&self.all[*tokens.start()], &self.all[*tokens.end()]);
+        let place = |token: &Token, at: usize| {
+            text[token.source.clone()]
+                .is_ascii()
+                .then(|| token.source.start + at - token.folded.start)
+        };
+        place(first, folded.start).unwrap_or(first.source.start)
+            ..place(last, folded.end).unwrap_or(last.source.end)
     }
 }
 
-/// The terms under which a text is indexed, in order: its words and emoji, and each character and adjacent pair of the
-/// scripts without spaces.
-pub fn terms(text: &str) -> Vec<String> {
-    let tokens = Tokens::of(text);
-    let of_token = |index| tokens.pair(index).into_iter().chain([tokens.term(index)]);
-    (0..tokens.all.len()).flat_map(of_token).map(str::to_owned).collect()
-}
-
-/// Whether it is in the main block of Han characters, which normalization does not change.
 fn is_common_han(character: char) -> bool {
-    matches!(character, '\u{4e00}'..='\u{9fff}')
+    COMMON_HAN.contains(&character)
+}
+
+/// A letter or a digit.
+pub(crate) fn is_letter(character: char) -> bool {
+    // These three are letters to Unicode, and apostrophes to those who type them.
+    character.is_alphanumeric() && !matches!(character, 'ʹ' | 'ʻ' | 'ʼ')
+}
+
+/// Whether a character is left out without ending a word.
+pub(crate) fn is_ignored(character: char) -> bool {
+    is_invisible(character)
+        || is_combining_mark(character) && has_accents(Script::for_char(character))
+}
+
+fn is_invisible(character: char) -> bool {
+    // The Arabic tatweel only stretches a word.
+    DefaultIgnorableCodePoint::for_char(character) || character == '\u{640}'
+}
+
+/// Whether the marks of a script are optional.
+fn has_accents(script: Script) -> bool {
+    [Script::Inherited, Script::Arabic, Script::Hebrew].contains(&script)
 }
 
 /// Whether a character belongs to the one before it: a mark, a half-width voicing mark, or a Hangul vowel or final consonant.

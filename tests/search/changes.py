@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 from search.compare import Comparer, backend
 from search.nodes import until
-from search.scan import Row, draw, read_history, scan, texts, typed
+from search.scan import Row, draw, quoted, read_history, scan, texts
 from search.wire import Api, Json
 
 
@@ -40,7 +40,7 @@ class Changer:
             user = kind(node.api, row, user)
             # After any read, this node's store has the change. Its index most likely does not yet.
             node.api.call("GET", "/v1/conversations?limit=1")
-            request = {"text": typed(terms), "user": user, "local": True, "limit": 100}
+            request = {"text": quoted(terms), "user": user, "local": True, "limit": 100}
             request |= {"from_ms": row.place[0] - 1, "to_ms": row.place[0] + 1}
             stale = backend(node)(request)
             after = read_history(node.api, user, row.conversation)

@@ -12,7 +12,18 @@ from contextlib import closing
 from random import Random
 
 from search.nodes import Cluster, Node
-from search.scan import KINDS, RUN, Row, check_highlights, draw, read_history, scan, texts, typed
+from search.scan import (
+    KINDS,
+    RUN,
+    Row,
+    check_highlights,
+    draw,
+    quoted,
+    read_history,
+    scan,
+    texts,
+    typed,
+)
 from search.wire import PATIENCE, Device, Json
 
 #: Asks for one page.
@@ -60,10 +71,16 @@ class Comparer:
         self.counts["hits"] += len(hits)
         return hits, is_complete
 
-    def require(self, asks: Sequence[Ask], request: Json, expected: list[Row]) -> list[Json]:
-        """Searches until the result is complete. It must then equal the expected one."""
+    def require(
+        self,
+        asks: Sequence[Ask],
+        request: Json,
+        expected: list[Row],
+        among: list[Row] | None = None,
+    ) -> list[Json]:
+        """Searches until the result is complete: the expected rows, and others only of `among`."""
         deadline = time.monotonic() + PATIENCE
-        while not (result := self.walk(asks, request, expected))[1]:
+        while not (result := self.walk(asks, request, among or expected))[1]:
             assert time.monotonic() < deadline, f"{request} stays incomplete"
             time.sleep(0.1)
         found = {(hit["conversation"], hit["message"]["seq"]) for hit in result[0]}
@@ -75,7 +92,7 @@ class Comparer:
         """Compares a query at each running node, and with its cursor passed from node to node."""
         expected = scan(rows, terms, request)
         limit = min(100, len(expected) // self._rng.randint(1, 4) + self._rng.randint(0, 1) or 1)
-        request = {**request, "text": typed(terms), "limit": limit}
+        request = {**request, "text": quoted(terms), "limit": limit}
         asks = [backend(node) for node in self.cluster.nodes if node.process]
         results = [self.require([ask], request, expected) for ask in asks]
         if len(expected) > limit:
@@ -83,6 +100,9 @@ class Comparer:
         assert all(result == results[0] for result in results), f"{request}: the nodes differ"
         for hit in results[0][:20]:
             check_highlights(hit, terms)
+        # Without quotes it finds at least as much, and nothing that is hidden.
+        loose = {**request, "text": typed(terms), "limit": 100}
+        self.require(asks, loose, expected, scan(rows, [], request))
         self.counts["queries"] += 1
         return expected
 
@@ -92,7 +112,7 @@ class Comparer:
         expected = scan(rows, terms, {})
         since = expected[:MANY][-1].message["at_ms"] if expected else 0
         applied = backend(node)({"text": "probe"})["applied"]
-        request = {"text": typed(terms), "from_ms": since, "limit": 100, "applied": applied}
+        request = {"text": quoted(terms), "from_ms": since, "limit": 100, "applied": applied}
         with closing(Device(node.port, self._tokens[user], "searcher")) as device:
             ask = functools.partial(device.call, "search")
             self.require([ask], request, scan(expected, terms, request))
@@ -134,7 +154,7 @@ class Comparer:
             filters = self.filters(rows, row, terms)
             if user and not any(one.conversation == row.conversation for one in rows):
                 filters.pop("conversation", None)
-            found = self.query(rows, terms, {"user": user, **filters})
+            found = self.query(rows, terms, {"user": user, **filters} if user else filters)
             if len(terms) == 1 and RUN.fullmatch(terms[0]):
                 # Whatever the rules for tokens, a run of characters is found wherever it occurs.
                 plain = [one for one in rows if terms[0] in one.message["body"]]
@@ -149,6 +169,8 @@ class Comparer:
         """Compares queries with what FTS5's own tokenizer finds, among ASCII messages."""
         english = [row for row in rows if texts(row.message)[0].isascii()]
         english = [row for row in english if not row.message.get("files")]
+        # FTS5 reads C# as C.
+        english = [row for row in english if not set("#+") & set(row.reduced)]
         places = {row.place for row in english}
         with closing(sqlite3.connect(":memory:")) as database:
             database.execute("CREATE VIRTUAL TABLE chat USING fts5(body, content='')")

@@ -1,4 +1,4 @@
-"""What a search must find, by the rules of docs/search.md and without any index.
+"""What quoted terms must find, by the rules of docs/search.md and without any index.
 
 A text is reduced to its tokens with spaces between them, so that a term is a substring. The rules
 cover the scripts and emoji of the corpora; the `search` crate's tests cover the rest of Unicode.
@@ -19,7 +19,9 @@ from search.wire import Api, Json, Refused
 UNSPACED = "\u3005\u3007\u3041-\u3096\u30a1-\u30fa\u30fc\u3400-\u9fff\uac00-\ud7a3"
 EMOJI = "©®™☀-☄☎-☒❣❤\U0001f300-\U0001f64f\U0001f680-\U0001f6c5"
 RUN = re.compile(f"[{UNSPACED}]+")
-TOKEN = re.compile(f"[{UNSPACED}]+|[{EMOJI}]|[^\\W_{UNSPACED}]+")
+#: As in C# and C++.
+SIGNED = r"[a-z](?:#|\+\+)(?![a-z])"
+TOKEN = re.compile(f"[{UNSPACED}]+|[{EMOJI}]|{SIGNED}|[^\\W_{UNSPACED}]+")
 PLAIN = dict(zip("ßæœøđħıłςё", ["ss", "ae", "oe", *"odhilσе"], strict=True))  # noqa: RUF001
 
 KINDS = (
@@ -70,6 +72,11 @@ def typed(terms: Iterable[str]) -> str:
     return " ".join(f'"{term}"' if " " in term else term for term in terms)
 
 
+def quoted(terms: Iterable[str]) -> str:
+    """The same without other forms, separators or spellings."""
+    return " ".join(f'"{term}"' for term in terms)
+
+
 def draw(text: str, kind: str, rng: Random) -> list[str]:
     """The terms of a query of this kind that is taken from a text; none if it has no such."""
     words, runs = re.findall("[A-Za-z0-9]+", text), RUN.findall(text)
@@ -87,7 +94,7 @@ def draw(text: str, kind: str, rng: Random) -> list[str]:
         found = words
     else:
         # Whatever stands between spaces: punctuation, emoji, several scripts.
-        found = [piece[:20] for piece in re.split(r'[\s"“”«»「」*]', text)]
+        found = [piece[:20] for piece in re.split(r'[\s"“”«»「」*\uff02\u201f]', text)]
         found = [piece for piece in found if reduced(piece).strip()]
     return [rng.choice(found)] if found else []
 

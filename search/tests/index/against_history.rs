@@ -81,7 +81,9 @@ fn matches(query: &str, message: &Message) -> bool {
             None if term.is_ascii() => format!(" {term} "),
             None => term.to_owned(),
         };
-        texts(message).iter().any(|text| format!(" {text} ").contains(&wanted))
+        // More than two characters are also found across a space.
+        let space = if !term.is_ascii() && term.chars().count() > 2 { "" } else { " " };
+        texts(message).iter().any(|text| format!(" {text} ").replace(' ', space).contains(&wanted))
     })
 }
 

@@ -100,14 +100,14 @@ fn the_manifest_is_pinned_and_another_version_is_rebuilt() {
     let text = fs::read_to_string(&path).unwrap();
     let (_, json) = text.split_once('\n').unwrap();
     let mut fields: serde_json::Value = serde_json::from_str(json).unwrap();
-    assert!(fields["format"].take().as_str().unwrap().starts_with("1; Unicode "), "{json}");
+    assert!(fields["format"].take().as_str().unwrap().starts_with("2; Unicode "), "{json}");
     assert!(fields["segments"][0]["checksum"].take().is_u64());
     assert!(fields["mark"][1].take().is_u64());
     let segments = serde_json::json!([{ "number": 1, "checksum": null, "deleted": [] }]);
     let due = serde_json::json!({ "format": null, "covered": 2, "seen": 2, "mark": [1, null], "segments": segments });
     assert_eq!(fields, due);
 
-    let json = json.replace("\"1; Unicode", "\"2; Unicode");
+    let json = json.replace("\"2; Unicode", "\"3; Unicode");
     fs::write(path, format!("{:016x}\n{json}", xxh3_64(json.as_bytes()))).unwrap();
     assert_eq!(rebuilds(&mut node).unwrap(), "it is of another version");
 }

@@ -4,6 +4,9 @@
 
 mod node;
 mod text;
+mod everyday;
+mod names;
 mod against_history;
 mod pages;
 mod files;
+mod upgrade;

@@ -123,6 +123,17 @@ impl Node {
         to: &str,
         bodies: impl IntoIterator<Item: Into<String>>,
     ) {
+        self.say_for(None, from, to, bodies);
+    }
+
+    /// The same with a lifetime.
+    pub(crate) fn say_for(
+        &mut self,
+        ttl_ms: Option<u64>,
+        from: &str,
+        to: &str,
+        bodies: impl IntoIterator<Item: Into<String>>,
+    ) {
         let send = |(n, body): (usize, String)| Command::Send {
             sender: user(from),
             target: Target::User(user(to)),
@@ -130,7 +141,7 @@ impl Node {
             attempt: Attempt(1),
             body: body.into(),
             content_type: None,
-            ttl_ms: None,
+            ttl_ms,
         };
         self.run(bodies.into_iter().map(Into::into).enumerate().map(send).collect());
     }

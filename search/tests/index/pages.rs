@@ -1,10 +1,10 @@
 //! The bounds of a page's work, and of the changes that wait for the indexer.
 
-use roost_search::limits::{MAX_CANDIDATES, MAX_PENDING_RANGES, MAX_PREFIX_WORDS};
-use roost_search::{FindError, QueryError, State};
+use roost_search::State;
+use roost_search::limits::{MAX_CANDIDATES, MAX_PENDING_RANGES};
 use roost_storage::command::Effect;
 
-use crate::node::{Node, user};
+use crate::node::{Node, between, user};
 
 #[test]
 fn a_page_ends_after_its_candidates_and_others_messages_do_not_count() {
@@ -26,6 +26,16 @@ fn a_page_ends_after_its_candidates_and_others_messages_do_not_count() {
 }
 
 #[test]
+fn a_short_word_is_not_looked_for_wherever_its_letters_stand_alone() {
+    let mut node = Node::new(|_| {});
+    node.say("ann", "bob", ["Tom"]);
+    (0..=MAX_CANDIDATES / 500).for_each(|_| node.say("ann", "bob", ["I'm off to bed"; 500]));
+    node.settle();
+    let (hits, next) = node.page(&node.request("tom")).unwrap();
+    assert_eq!((hits.len(), next), (1, None));
+}
+
+#[test]
 fn a_reader_with_thousands_of_conversations_finds_only_its_own() {
     let mut node = Node::new(|_| {});
     (0..2_010).for_each(|n| node.say("desk", &format!("u{n}"), [format!("order {}", n % 1_000)]));
@@ -38,45 +48,43 @@ fn a_reader_with_thousands_of_conversations_finds_only_its_own() {
 }
 
 #[test]
-fn a_prefix_of_too_many_words_is_refused_however_the_segments_divide_them() {
+fn a_prefix_may_match_any_number_of_words() {
     let mut node = Node::new(|_| {});
-    for half in [0..MAX_PREFIX_WORDS / 2, 0..MAX_PREFIX_WORDS] {
-        node.say("ann", "bob", half.map(|n| format!("id{n}")));
-        node.settle();
-    }
-    assert!(!node.page(&node.request("id*")).unwrap().0.is_empty());
-    node.say("ann", "bob", ["idle"]);
+    node.say("cat", "bob", ["refund id77777"]);
+    (0..3).for_each(|part| node.say("ann", "bob", (0..400).map(|n| format!("id{part}x{n}"))));
     node.settle();
-    let refusal = node.page(&node.request("id*")).unwrap_err();
-    assert!(matches!(refusal, FindError::Query(QueryError::CommonPrefix)), "{refusal}");
-    assert_eq!(node.bodies("idl*"), ["idle"]);
+    let mut narrow = ["refund id*", "id*", "id*", "id*"].map(|text| node.request(text));
+    narrow[1].sender = Some(user("cat"));
+    narrow[2].conversation = Some(between("cat", "bob"));
+    narrow[3].reader = Some(user("cat"));
+    assert_eq!(narrow.map(|request| node.all(request).len()), [1; 4]);
+    let mut wide = node.request("id*");
+    (wide.reader, wide.limit) = (Some(user("bob")), 500);
+    assert_eq!(node.all(wide).len(), 1_201);
 }
 
 #[test]
-fn only_words_that_the_reader_can_see_count_against_a_prefix() {
+fn expired_and_recalled_messages_neither_end_a_page_nor_become_its_cursor() {
     let mut node = Node::new(|_| {});
-    let words = |count| (0..count).map(|n| format!("id{n}")).collect::<Vec<_>>().join(" ");
-    let hits = |node: &Node, reader, text| {
+    node.say("ann", "bob", ["kept tulip"]);
+    node.say_for(Some(1_000), "ann", "bob", ["the password is tulip"]);
+    (0..MAX_CANDIDATES / 500)
+        .for_each(|_| node.say_for(Some(1_000), "bob", "cat", ["rose tulip"; 500]));
+    node.say("ann", "dan", ["daisy"; MAX_CANDIDATES / 2]);
+    node.say("ann", "dan", ["daisy"; MAX_CANDIDATES / 2]);
+    node.say("ann", "dan", ["daisy"]);
+    node.settle();
+    // The index is not told of these yet.
+    (1..=MAX_CANDIDATES as u64 + 1).for_each(|seq| node.recall("ann", "dan", seq));
+    node.now_ms += 1_000;
+    for (reader, text, due) in
+        [("bob", "rose", 0), ("bob", "tulip", 1), ("bob", "tu*", 1), ("dan", "daisy", 0)]
+    {
         let mut request = node.request(text);
         request.reader = Some(user(reader));
-        match node.page(&request) {
-            Err(FindError::Query(QueryError::CommonPrefix)) => None,
-            page => Some(page.unwrap().0.len()),
-        }
-    };
-    node.say("ann", "bob", [words(MAX_PREFIX_WORDS)]);
-    node.say("cat", "dan", [words(3 * MAX_PREFIX_WORDS)]);
-    node.say("cat", "eve", ["idle talk", "talk", "idiom"]);
-    node.settle();
-    let found = ["ann", "dan", "eve", "nobody"].map(|reader| hits(&node, reader, "id*"));
-    assert_eq!(found, [Some(1), None, Some(2), Some(0)]);
-    assert_eq!(hits(&node, "eve", "id* talk"), Some(1));
-
-    node.say("bob", "ann", ["idea"]);
-    node.settle();
-    assert_eq!(hits(&node, "ann", "id*"), None);
-    node.recall("bob", "ann", 2);
-    assert_eq!(hits(&node, "ann", "id*"), Some(1), "the index still has the word");
+        let (hits, next) = node.page(&request).unwrap();
+        assert_eq!((hits.len(), next), (due, None), "{text}");
+    }
 }
 
 #[test]

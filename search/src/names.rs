@@ -1,0 +1,129 @@
+//! Finding names by their beginning, folded like messages.
+//!
+//! The store sorts names almost as they are written, since `apply` must not depend on Unicode's tables. So a list goes
+//! through them in that order, and jumps from each name that does not match to the next one that could.
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use unicode_normalization::UnicodeNormalization as _;
+
+use crate::spellings::with_digraphs;
+use crate::tokens::{Tokens, is_ignored, is_letter};
+use crate::variants::unified;
+
+/// Within a prefix, these need not be in the name.
+const OPTIONAL: &str = " -‐–_.,'’ʼ・·";
+/// Unicode has no letters from here on.
+const AFTER_LETTERS: char = '\u{40000}';
+
+/// Where a jump may lead.
+#[derive(Default)]
+struct Targets {
+    /// The letters that folding changes, each after the first character that it becomes.
+    letters: BTreeSet<(char, char)>,
+    /// The first of each run of separators.
+    separators: BTreeSet<char>,
+}
+
+static TARGETS: LazyLock<Targets> = LazyLock::new(|| {
+    let (mut targets, mut is_in_run) = (Targets::default(), false);
+    for character in '\0'..AFTER_LETTERS {
+        let was_in_run = std::mem::replace(&mut is_in_run, is_separator(character));
+        if is_in_run {
+            targets.separators.extend((!was_in_run).then_some(character));
+            continue;
+        }
+        // Nearly all letters are in these blocks of Han and Hangul, which need no normalization.
+        let first = match character {
+            '\u{3400}'..'\u{a000}'
+            | '\u{ac00}'..'\u{d7a4}'
+            | '\u{20000}'..'\u{2f800}'
+            | '\u{30000}'.. => unified(character),
+            _ => fold(character).chars().next(),
+        };
+        match first {
+            Some(first) => {
+                targets.letters.extend((first != character).then_some((first, character)));
+            }
+            None => targets.separators.extend([character]),
+        }
+    }
+    targets
+});
+
+/// What a name may have anywhere, without it being typed. A zero ends a name in the store.
+fn is_separator(character: char) -> bool {
+    character != '\0' && (!is_letter(character) || is_ignored(character))
+}
+
+/// A character as messages are folded. What they leave out between words is kept.
+fn fold(character: char) -> String {
+    let folded = Tokens::of(character.encode_utf8(&mut [0; 4])).folded;
+    if !folded.is_empty() {
+        return folded;
+    }
+    // A message has the voicing marks of kana as parts of their letters.
+    let is_kept = |it: &char| !is_ignored(*it) || matches!(it, '\u{3099}' | '\u{309a}');
+    character.nfkc().filter(is_kept).filter_map(unified).collect()
+}
+
+/// The beginning of a name, as somebody typed it.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct NamePrefix {
+    spellings: BTreeSet<String>,
+}
+
+impl NamePrefix {
+    /// Takes any text. An empty one matches all names.
+    pub fn new(typed: &str) -> Self {
+        let spell = |text: String| {
+            let folded: String = text.chars().map(fold).collect();
+            let is_optional = |it| OPTIONAL.contains(it);
+            let inner = folded.trim_matches(is_optional);
+            [folded.replacen(inner, &inner.replace(is_optional, ""), 1), folded]
+        };
+        // Names are not normalized. Other decomposed letters would lose a mark that matters, as `й` does.
+        let decomposed = typed.nfkc().flat_map(|it| match it {
+            '\u{3040}'.. => it.nfd().collect(),
+            _ => vec![it],
+        });
+        let all =
+            [typed.to_owned(), typed.nfkc().collect(), decomposed.collect(), with_digraphs(typed)];
+        Self { spellings: all.into_iter().flat_map(spell).collect() }
+    }
+
+    /// `None` if a name begins so. Otherwise a later text, such that no name between the two does.
+    pub fn skip(&self, name: &str) -> Option<String> {
+        let mut rests: BTreeSet<&str> = self.spellings.iter().map(String::as_str).collect();
+        for (at, character) in name.char_indices() {
+            let mut readings = vec![fold(character)];
+            if !character.is_ascii() {
+                readings.push(with_digraphs(&character.to_string()).chars().map(fold).collect());
+            }
+            let mut next = if is_separator(character) { rests.clone() } else { BTreeSet::new() };
+            for reading in &readings {
+                if rests.iter().any(|rest| reading.starts_with(rest)) {
+                    return None;
+                }
+                next.extend(rests.iter().filter_map(|rest| rest.strip_prefix(reading)));
+            }
+            if next.is_empty() {
+                let after = (character..=char::MAX).nth(1).unwrap_or(char::MAX);
+                return Some(format!("{}{}", &name[..at], first_possible(&rests, after)));
+            }
+            rests = next;
+        }
+        (!rests.contains("")).then(|| format!("{name}{}", first_possible(&rests, '\0')))
+    }
+}
+
+/// The first character from this one on with which a name could continue.
+fn first_possible(rests: &BTreeSet<&str>, from: char) -> char {
+    let letters = rests.iter().filter_map(|rest| rest.chars().next()).flat_map(|wanted| {
+        let other = TARGETS.letters.range((wanted, from)..=(wanted, char::MAX)).next();
+        other.map(|(_, letter)| *letter).into_iter().chain((wanted >= from).then_some(wanted))
+    });
+    letters.chain(TARGETS.separators.range(from..).next().copied()).min().unwrap_or(from)
+}
