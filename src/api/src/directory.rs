@@ -21,7 +21,7 @@ pub struct AllUsersQuery {
     /// Only those whose ID begins so.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
-    /// Only those whose name begins so, ignoring ASCII case, in the order of their names.
+    /// Only those whose name begins so, ignoring case, accents and separators, in the order of their names.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name_prefix: Option<String>,
     /// The previous page's `next`.
@@ -79,7 +79,7 @@ pub struct AllConversationsQuery {
     /// Only those whose ID begins so: `g-` for groups, `c-` for channels, `d-` for direct conversations.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
-    /// Only the groups and channels whose name begins so, ignoring ASCII case, in the order of their names.
+    /// Only the groups and channels whose name begins so, ignoring case, accents and separators, in the order of their names.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name_prefix: Option<String>,
     /// The previous page's `next`.

@@ -13,6 +13,7 @@ use roost_protocol::limits::{
     MAX_CONVERSATION_KEY_BYTES, MAX_ID_BYTES, MAX_NAME_BYTES, MAX_PROFILES,
 };
 use roost_protocol::{ErrorBody, ErrorCode};
+use roost_search::NamePrefix;
 use roost_storage::Fault;
 use roost_storage::limits::MAX_KEY_BYTES;
 use roost_storage::model::{ConversationId, UserId};
@@ -61,8 +62,10 @@ impl Service {
         let applied = self.ready_to_list(local, name_prefix.is_some()).await?;
         let found = self.reads.view(move |view| {
             let by_id = Prefix::Id(prefix.as_deref().unwrap_or_default());
-            let prefix = name_prefix.as_deref().map_or(by_id, Prefix::Name);
-            let Listing { ids, next } = view.list_users(prefix, &after, limit)?;
+            let Listing { ids, next } = match name_prefix.as_deref().map(NamePrefix::new) {
+                Some(wanted) => view.users_by_name(&|name| wanted.skip(name), &after, limit)?,
+                None => view.list_users(by_id, &after, limit)?,
+            };
             let users =
                 ids.into_iter().map(|user| user_entry(view, user)).collect::<Result<_, _>>()?;
             let next = next.map(|next| URL_SAFE_NO_PAD.encode(next));
@@ -88,14 +91,14 @@ impl Service {
         let (after, limit) = (place(after.as_deref())?, page_limit(limit)?);
         let applied = self.ready_to_list(local, name_prefix.is_some()).await?;
         let found = self.reads.view(move |view| {
-            let prefix = match (&key_prefix, &name_prefix) {
-                (Some(key), _) => Prefix::Key(key),
-                (_, Some(name)) => Prefix::Name(name),
-                _ => Prefix::Id(prefix.as_deref().unwrap_or_default()),
-            };
-            let Listing { ids, next } = match key {
-                Some(key) => Listing { ids: Vec::from_iter(view.keyed(&key)?), next: None },
-                None => view.list_conversations(prefix, &after, limit)?,
+            let by_id = Prefix::Id(prefix.as_deref().unwrap_or_default());
+            let prefix = key_prefix.as_deref().map_or(by_id, Prefix::Key);
+            let Listing { ids, next } = match (key, name_prefix.as_deref().map(NamePrefix::new)) {
+                (Some(key), _) => Listing { ids: Vec::from_iter(view.keyed(&key)?), next: None },
+                (_, Some(wanted)) => {
+                    view.conversations_by_name(&|name| wanted.skip(name), &after, limit)?
+                }
+                _ => view.list_conversations(prefix, &after, limit)?,
             };
             let entries = ids.into_iter().filter_map(|id| conversation_entry(view, id).transpose());
             let conversations = entries.collect::<Result<_, _>>()?;

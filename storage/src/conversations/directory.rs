@@ -18,6 +18,9 @@ use crate::store::{View, records};
 use crate::users::query::DeletionLookup;
 use crate::{Fault, store, version};
 
+/// Entries that are read after a jump, since another may follow at once.
+const READ_AFTER_JUMP: usize = 8;
+
 /// Which users or conversations are listed, in the order of that text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Prefix<'a> {
@@ -49,17 +52,19 @@ impl View<'_> {
         after: &[u8],
         limit: usize,
     ) -> Result<Listing<UserId>, Fault> {
-        let is_listed =
-            |user: &UserId| Ok(!user.is_feed() && DeletionLookup::deletion(self, user)?.is_none());
         let prefix = match prefix {
             Prefix::Id(id) => store::keys::single(Table::User, id),
             Prefix::Name(name) => keys::names_from(Names::Users, name),
             Prefix::Key(_) => return Ok(Listing { ids: Vec::new(), next: None }),
         };
-        self.list(&prefix, after, limit, is_listed)
+        self.list(&prefix, after, limit, |_, _| None, |user| self.is_listed_user(user))
     }
 
-    /// The same of conversations.
+    fn is_listed_user(&self, user: &UserId) -> Result<bool, Fault> {
+        Ok(!user.is_feed() && DeletionLookup::deletion(self, user)?.is_none())
+    }
+
+    /// A page of the conversations that are not deleted.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -74,7 +79,38 @@ impl View<'_> {
             Prefix::Name(name) => keys::names_from(Names::Conversations, name),
             Prefix::Key(key) => keys::keyed(key),
         };
-        self.list(&prefix, after, limit, |id| Ok(self.conversation(id)?.is_some()))
+        self.list(&prefix, after, limit, |_, _| None, |id| Ok(self.conversation(id)?.is_some()))
+    }
+
+    /// A page of users in the order of their names, with ASCII in lower case. `skip` gives `None` for a name that is wanted,
+    /// and otherwise the next one that could be.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn users_by_name(
+        &self,
+        skip: &dyn Fn(&str) -> Option<String>,
+        after: &[u8],
+        limit: usize,
+    ) -> Result<Listing<UserId>, Fault> {
+        let all = keys::names_from(Names::Users, "");
+        let skip = |key: &[u8], id: &str| skip(keys::name_in(key, &all, id));
+        self.list(&all, after, limit, skip, |user| self.is_listed_user(user))
+    }
+
+    /// The same of groups and channels.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn conversations_by_name(
+        &self,
+        skip: &dyn Fn(&str) -> Option<String>,
+        after: &[u8],
+        limit: usize,
+    ) -> Result<Listing<ConversationId>, Fault> {
+        let all = keys::names_from(Names::Conversations, "");
+        let skip = |key: &[u8], id: &str| skip(keys::name_in(key, &all, id));
+        self.list(&all, after, limit, skip, |id| Ok(self.conversation(id)?.is_some()))
     }
 
     /// The next `limit` conversations after this one in the order of their IDs, deleted ones included.
@@ -101,26 +137,33 @@ impl View<'_> {
         entries.into_iter().map(|(_, id)| store::keys::id(id.as_bytes())).collect()
     }
 
+    /// For a key that is not wanted, `skip` says where to go on, after the prefix.
     fn list<T: FromStr>(
         &self,
         prefix: &[u8],
         after: &[u8],
         limit: usize,
+        skip: impl Fn(&[u8], &str) -> Option<String>,
         is_listed: impl Fn(&T) -> Result<bool, Fault>,
     ) -> Result<Listing<T>, Fault> {
         let (limit, mut after) = (limit.clamp(1, MAX_PAGE), after.to_vec());
-        let (mut ids, mut looked_at) = (Vec::new(), 0);
+        let (mut ids, mut looked_at, mut wanted) = (Vec::new(), 0, limit + 1);
         loop {
-            let entries = self.entries(prefix, &after, limit + 1)?;
-            let is_last = entries.len() <= limit;
+            let entries = self.entries(prefix, &after, wanted)?;
+            let is_last = entries.len() < wanted;
             for (key, id) in entries {
+                if key <= after {
+                    continue;
+                }
+                let jump = skip(&key, &id).map(|to| [prefix, to.as_bytes()].concat());
+                wanted = if jump.is_some() { READ_AFTER_JUMP } else { limit + 1 };
                 let id = store::keys::id(id.as_bytes())?;
-                let is_listed = is_listed(&id)?;
+                let is_listed = jump.is_none() && is_listed(&id)?;
                 if is_listed && ids.len() == limit || looked_at == LISTED_PER_PAGE {
                     return Ok(Listing { ids, next: Some(after) });
                 }
                 ids.extend(is_listed.then_some(id));
-                (after, looked_at) = (key, looked_at + 1);
+                (after, looked_at) = (key.max(jump.unwrap_or_default()), looked_at + 1);
             }
             if is_last {
                 return Ok(Listing { ids, next: None });

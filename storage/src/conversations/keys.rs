@@ -33,6 +33,12 @@ pub(crate) fn named(of: Names, name: &str, id: &str) -> Vec<u8> {
     [&names_from(of, name), &[0][..], id.as_bytes(), &[length]].concat()
 }
 
+/// The name in such a key, as far as it is UTF-8.
+pub(super) fn name_in<'a>(key: &'a [u8], prefix: &[u8], id: &str) -> &'a str {
+    let name = key.get(prefix.len()..key.len().saturating_sub(id.len() + 2)).unwrap_or_default();
+    name.utf8_chunks().next().map_or("", |chunk| chunk.valid())
+}
+
 /// The prefix of these whose names begin so. Only ASCII is folded: Unicode's tables differ between builds.
 pub(super) fn names_from(of: Names, prefix: &str) -> Vec<u8> {
     let kind = match of {

@@ -129,6 +129,29 @@ async fn listed(node: &TestNode, list: &str, filter: &str, field: &str) -> Value
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_finds_names_in_any_case_and_spelling_while_search_is_off() {
+    let (cluster, [leader, follower, _]) = super::cluster().await;
+    let (leader, follower) = (cluster.node(leader), cluster.node(follower));
+    for n in 0..12 {
+        ask(leader, &format!("x{n}"), "set_profile", json!({ "name": format!("Emma {n}") })).await;
+    }
+    for (name, typed, due) in [
+        ("Émile Zola", "émile", &["Émile Zola"][..]),
+        ("emile", "ÉMILE", &["emile", "Émile Zola"]),
+        ("ＥＭＩＬ", "emil", &["emile", "Émile Zola", "ＥＭＩＬ"]),
+        ("Иван", "иван", &["Иван"]),
+        ("張偉", "张", &["張偉"]),
+    ] {
+        let encoded: String = typed.bytes().map(|byte| format!("%{byte:02X}")).collect();
+        let (user, filter) = (encoded.replace('%', ""), format!("name_prefix={encoded}"));
+        ask(leader, &user, "set_profile", json!({ "name": name })).await;
+        assert_eq!(each(&listed(follower, "users", &filter, "profile").await, "name"), json!(due));
+        group(leader, &[&user], json!({ "name": name })).await;
+        assert_eq!(listed(follower, "conversations", &filter, "name").await, json!(due));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lists_follow_new_names_and_deletions_and_are_for_back_ends_only() {
     let node = node().await;
     let names = [("u1", "anna"), ("u2", "Andy"), ("u3", "ANNA"), ("u30", "安娜"), ("v1", "Bob")];
