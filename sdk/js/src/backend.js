@@ -54,6 +54,7 @@ const BATCH = 100
 
 /** Calls the HTTP API with a backend's token, at whichever node answers. */
 export class Backend {
+  #hasWarned = false
   #http
   /** @type {Map<string, string>} */
   #direct = new Map()
@@ -296,11 +297,22 @@ export class Backend {
 
   /**
    * A page of the messages whose body or file names have all terms of `text`, newest first: those that `user` can see,
-   * or all. It reflects every acknowledged write, unless `local` is set.
-   * @param {string} text @param {import('./search.js').SearchOptions & { user?: string, local?: boolean }} [options]
+   * or with `everything: true` all. It reflects every acknowledged write, unless `local` is set.
+   * @param {string} text
+   * @param {import('./search.js').SearchOptions & { user?: string, everything?: boolean, local?: boolean }} [options]
    * @returns {Promise<SearchPage>}
    */
-  async search(text, { user, conversation, sender, from_ms, to_ms, after, limit, local } = {}) {
+  async search(text, options = {}) {
+    const { user, everything, conversation, sender, from_ms, to_ms, after, limit, local, ...others } = options
+    const [unknown] = Object.keys(others)
+    if (unknown) throw new TypeError(`\`search\` has no option \`${unknown}\``)
+    const choice = '`search` takes either a `user` or `everything: true`'
+    if ('user' in options || 'everything' in options) {
+      if (!user && everything !== true) throw new TypeError(choice)
+    } else if (!conversation && !this.#hasWarned) {
+      this.#hasWarned = true
+      process.emitWarning(`${choice}; with neither, it searches everything`, 'DeprecationWarning')
+    }
     const query = { text, user, conversation, sender, from_ms, to_ms, after, limit, local }
     return searchPage(await this.request('POST', path('search'), query))
   }

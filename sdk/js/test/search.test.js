@@ -14,7 +14,7 @@ await cluster.upgraded()
 await cluster.call('PUT', '/v1/search/settings', { enabled: true })
 const nodes = cluster.addresses
 const backend = new Backend({ nodes, token: cluster.token('shop', '1h', '--backend') })
-await until('the index', async () => (await backend.search('anything')).complete)
+await until('the index', async () => (await backend.search('anything', { everything: true })).complete)
 
 /** @param {string | undefined} text @param {import('../src/index.js').SearchRange[]} ranges */
 const marked = (text, ranges) => Array.from(ranges, (range) => text?.slice(...range))
@@ -85,6 +85,18 @@ test('pages and filters, for a user, for a backend as that user, and across ever
     await assert.rejects(search('?!'), { code: 'bad_request' })
     await assert.rejects(search('文'.repeat(86)), { code: 'too_large' })
   }
+})
+
+test("a backend's search with a missing or misspelled user is refused", async () => {
+  /** @type {object[]} */
+  const mistakes = [
+    { user: undefined },
+    { user: null },
+    { user: '' },
+    { userId: 'cat' },
+    { everything: false },
+  ]
+  for (const options of mistakes) await assert.rejects(backend.search('refund', options), TypeError)
 })
 
 test('a search that is rate limited is not repeated', async (test) => {

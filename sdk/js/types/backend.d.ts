@@ -199,12 +199,14 @@ export declare class Backend {
     }>;
     /**
      * A page of the messages whose body or file names have all terms of `text`, newest first: those that `user` can see,
-     * or all. It reflects every acknowledged write, unless `local` is set.
-     * @param {string} text @param {import('./search.js').SearchOptions & { user?: string, local?: boolean }} [options]
+     * or with `everything: true` all. It reflects every acknowledged write, unless `local` is set.
+     * @param {string} text
+     * @param {import('./search.js').SearchOptions & { user?: string, everything?: boolean, local?: boolean }} [options]
      * @returns {Promise<SearchPage>}
      */
-    search(text: string, { user, conversation, sender, from_ms, to_ms, after, limit, local }?: import('./search.js').SearchOptions & {
+    search(text: string, options?: import('./search.js').SearchOptions & {
         user?: string;
+        everything?: boolean;
         local?: boolean;
     }): Promise<SearchPage>;
     /**

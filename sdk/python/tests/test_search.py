@@ -88,6 +88,15 @@ def test_a_backend_searches_everything_or_as_a_user(
     shared = backend.send("退款 refund7 shared", sender=ben, to=ann.user())
 
     assert len(texts(backend.search("refund7"))) == 2
+    assert len(texts(backend.search("refund7", everything=True))) == 2
+    mistakes: list[Json] = [
+        {"user": None},
+        {"everything": False},
+        {"user": ""},
+    ]
+    for options in mistakes:
+        with pytest.raises(TypeError):
+            backend.search("refund7", **options)
     # A user's search waits only for its own writes.
     until("Ann's node has indexed it", lambda: bool(ann.search("refund7").items))
     assert backend.search("refund7", user=ann.user()) == ann.search("refund7")

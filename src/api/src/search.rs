@@ -2,7 +2,7 @@
 
 use roost_protocol::CompactString;
 use roost_protocol::schema::{Id, SearchCursor, SearchLimit, SearchText};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 
 pub const SEARCH_PATH: &str = "/v1/search";
@@ -10,15 +10,16 @@ pub const SEARCH_SETTINGS_PATH: &str = "/v1/search/settings";
 pub const SEARCH_STATUS_PATH: &str = "/v1/search/status";
 pub const SEARCH_REBUILD_PATH: &str = "/v1/search/rebuild";
 
-/// A search of what one user can see, or of everything.
+/// A search of what one user can see, or of everything. Unknown fields are refused, since one may be a misspelled `user`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct SearchRequest {
     /// Terms that must all occur. Quotes mark a phrase, and a trailing `*` a prefix.
     #[schema(value_type = SearchText)]
     pub text: String,
-    /// Only what this user can see.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// Only what this user can see. Leave it out to search everything; null is refused.
+    #[serde(default, deserialize_with = "not_null", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Id)]
     pub user: Option<CompactString>,
     /// Only in this conversation.
@@ -53,6 +54,10 @@ pub struct SearchRequest {
     #[serde(default)]
     #[schema(default = false)]
     pub local: bool,
+}
+
+fn not_null<'de, D: Deserializer<'de>>(from: D) -> Result<Option<CompactString>, D::Error> {
+    CompactString::deserialize(from).map(Some)
 }
 
 /// The cluster's setting for search.

@@ -161,12 +161,12 @@ fn searches() -> String {
         ("`limit` of a search", count(protocol::MAX_SEARCH_HITS), &hits),
         ("`after` of a search", bytes(protocol::MAX_SEARCH_CURSOR_BYTES), "`bad_request`"),
         ("Prefix", prefix, "`bad_request`"),
-        ("Indexed words that a prefix matches", count(search::MAX_PREFIX_WORDS), "`bad_request`"),
         ("Indexed part of a word", bytes(search::INDEXED_WORD_BYTES), "A longer word is still matched whole"),
         ("Highlights in a body or a file name", count(search::MAX_RANGES), "Further matches are not marked"),
-        ("Work for one page", work, "Then the page is short, with `more`"),
+        ("Work for one page", work, "Of what the reader can see. Then the page is short, with `more`"),
         ("Wait for the index", format!("{} s", search::MAX_LAG.as_secs()), "Then the page has `complete: false`"),
         ("Searches of a user at a node", format!("{} a minute", service::SEARCHES_PER_MINUTE), "`rate_limited`; all may come at once"),
+        ("Concurrent searches of a user at a node", "1".to_owned(), "Further ones wait, and get `overloaded` at their deadline"),
         ("Searches at a node", at_once, "`overloaded` (HTTP 503)"),
     ])
 }

@@ -2,7 +2,6 @@
 
 use futures_util::future::join_all;
 use roost_protocol::limits::MAX_BODY_BYTES;
-use roost_search::limits::MAX_PREFIX_WORDS;
 use serde_json::{Value, json};
 
 use super::{found, page, search, start, switch, write};
@@ -13,7 +12,7 @@ use crate::support::{NEVER, TestNode, code, eventually};
 async fn a_query_past_a_limit_is_refused_without_being_quoted() {
     let node = start().await;
     let id = group(&node, &["ann"], json!({})).await;
-    let words: Vec<_> = (0..=MAX_PREFIX_WORDS).map(|n| format!("zq{n}")).collect();
+    let words: Vec<_> = (0..=1_000).map(|n| format!("zq{n}")).collect();
     write(&node, "ann", &id, &words.join(" ")).await;
     assert_eq!(found(&node, "ann", "zq99*").await.len(), 1);
 
@@ -26,7 +25,7 @@ async fn a_query_past_a_limit_is_refused_without_being_quoted() {
         (json!({ "text": "" }), "bad_request", "text"),
         (json!({ "text": "?! \"\" *" }), "bad_request", "no letter"),
         (json!({ "text": "zq z*" }), "bad_request", "longer"),
-        (json!({ "text": "zq*" }), "bad_request", "longer"),
+        (json!({ "text": "zq*" }), "ok", ""),
         (json!({ "text": "\"zq OR (sender:[a TO z] /.+/ ~2" }), "ok", ""),
         (json!({ "limit": 100 }), "ok", ""),
         (json!({ "limit": 0 }), "bad_request", "limit"),
@@ -110,6 +109,43 @@ async fn searches_that_wait_in_vain_are_incomplete_and_too_many_are_refused() {
     })
     .await;
     assert!(node.metric("roost_searches_incomplete_total").await >= 34.0);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_user_cannot_fill_a_nodes_places() {
+    // As above, every search waits as long as it may.
+    let node =
+        TestNode::start_with(|options| (options.data, options.idle_timeout) = (None, NEVER)).await;
+    switch(&node, true).await;
+    let mut devices =
+        join_all((0..40).map(async |n| node.client("ann", &format!("d{n}")).await)).await;
+    devices.push(node.client("bob", "phone").await);
+    let asking = devices.iter_mut().map(|it| it.ask(2, "search", json!({ "text": "word" })));
+    let mut answers = join_all(asking).await;
+    assert!(answers.pop().unwrap()["ok"].is_object());
+    for answer in answers {
+        assert!(
+            answer["ok"].is_object() || answer.to_string().contains("of this user"),
+            "{answer}"
+        );
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_null_misspelled_or_misplaced_user_is_refused() {
+    let node = start().await;
+    for (path, fields, reason) in [
+        ("/v1/search", json!({ "user": null }), "`user` is not a string"),
+        ("/v1/search", json!({ "user": "" }), "user"),
+        ("/v1/search", json!({ "user_id": "bob" }), "`user_id` is not a known field"),
+        ("/v1/search?user=bob", json!({}), "in the body"),
+    ] {
+        let body = with(json!({ "text": "word" }), fields);
+        let (status, answer) = node.http("POST", path, Some(&node.back_end()), Some(body)).await;
+        assert!(status == 400 && answer.to_string().contains(reason), "{answer}");
+    }
     node.stop().await;
 }
 

@@ -9,11 +9,13 @@ from __future__ import annotations
 import asyncio
 import functools
 import itertools
+import logging
 import ssl
 import uuid
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
+from types import EllipsisType
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from roost_im.answers import (
@@ -89,6 +91,7 @@ class Backend(Files):
         """
         self._http = Http(nodes, token, timeout, tls)
         self._direct: dict[tuple[str, str], str] = {}
+        self._has_warned = False
 
     def __enter__(self) -> Backend:
         return self
@@ -408,7 +411,8 @@ class Backend(Files):
         self,
         text: str,
         *,
-        user: str | None = None,
+        user: str | EllipsisType = ...,
+        everything: bool | None = None,
         conversation: str | None = None,
         sender: str | None = None,
         from_ms: int | None = None,
@@ -417,14 +421,25 @@ class Backend(Files):
         limit: int | None = None,
         local: bool = False,
     ) -> SearchPage:
-        """The messages that have all terms, the newest first: of all, or of those a `user` sees.
+        """The messages that have all terms, the newest first: of what `user` sees, or `everything`.
 
         Quotes mark a phrase, and a trailing `*` a prefix. `from_ms` and `to_ms` are both included.
         `after` is the previous page's `next`. Raises `Forbidden` while search is off.
         It reflects all acknowledged writes, unless `local` takes the node's index as it is.
+        A `user` that is None, as from a missing session, raises `TypeError`.
         """
+        reader = None if user is ... else user
+        choice = "search takes either a user or everything=True"
+        if user is not ... or everything is not None:
+            if not reader and not everything:
+                raise TypeError(choice)
+        elif not conversation and not self._has_warned:
+            self._has_warned = True
+            logging.getLogger("roost_im").warning(
+                "%s; with neither, it searches everything", choice
+            )
         wish = given(conversation=conversation, sender=sender, from_ms=from_ms, to_ms=to_ms)
-        wish |= given(text=text, user=user, after=after, limit=limit, local=local or None)
+        wish |= given(text=text, user=reader, after=after, limit=limit, local=local or None)
         return SearchPage.parse(self._http.request("POST", path("search"), wish))
 
     def edit_message(

@@ -115,6 +115,7 @@ fn unusable(why: &serde_json::Error, path: &serde_path_to_error::Path) -> ApiErr
             )
         }
         _ if text.starts_with("missing field") => text.to_owned(),
+        _ if text.starts_with("unknown field") => format!("`{path}` is not a known field"),
         (None, _) => "the request body is not a JSON object".to_owned(),
         // What comes before may quote the value.
         (_, Some((_, "u16" | "u32" | "u64"))) => {

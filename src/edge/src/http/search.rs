@@ -3,21 +3,25 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{FromRequestParts, State};
+use axum::http::request::Parts;
 use roost_api::search::{
-    SEARCH_PATH, SEARCH_REBUILD_PATH, SEARCH_SETTINGS_PATH, SEARCH_STATUS_PATH, SearchStatus,
+    SEARCH_PATH, SEARCH_REBUILD_PATH, SEARCH_SETTINGS_PATH, SEARCH_STATUS_PATH, SearchRequest,
+    SearchStatus,
 };
-use roost_service::Admin;
+use roost_protocol::ErrorCode;
+use roost_protocol::current::SearchPage;
+use roost_service::{Admin, Backend};
 
 use super::ApiError;
 use super::bind::bind;
-use super::input::By;
-use super::route::{Route, get, group, post, put};
+use super::input::{By, JsonBody};
+use super::route::{Describe, Route, get, group, post, put};
 use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-        post(SEARCH_PATH, "search", bind!(search(&by, body)))
+        post(SEARCH_PATH, "search", search)
             .summary("Search messages and the names of their files")
             .details("With `user`, what that user can see; otherwise everything. It is refused with 403 while search is off.")
             .ok(200, "A page of hits, the newest first")
@@ -35,6 +39,34 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "The build has begun"),
     ];
     group("search", routes)
+}
+
+/// Refuses query parameters. A `user` among them would be ignored, and everything searched.
+struct NoParams;
+
+impl<S: Send + Sync> FromRequestParts<S> for NoParams {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
+        match parts.uri.query() {
+            None | Some("") => Ok(Self),
+            Some(_) => Err(ApiError::new(
+                ErrorCode::BadRequest,
+                "a search takes its fields in the body, not in the URL",
+            )),
+        }
+    }
+}
+
+impl Describe for NoParams {}
+
+async fn search(
+    State(context): State<Arc<Context>>,
+    By(by): By<Backend>,
+    _: NoParams,
+    JsonBody(body): JsonBody<SearchRequest>,
+) -> Result<Json<SearchPage>, ApiError> {
+    Ok(Json(context.search(&by, body).await?))
 }
 
 async fn show(

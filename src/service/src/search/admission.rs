@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::UserId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use crate::errors::{OVERLOADED_RETRY_MS, error};
 use crate::limits::{MAX_RUNNING_SEARCHES, MAX_WAITING_SEARCHES, SEARCHES_PER_MINUTE};
@@ -19,6 +19,8 @@ const MINUTE: Duration = Duration::from_secs(60);
 pub(super) struct Admission {
     /// When each user's searches of the last minute began, the oldest first.
     users: Mutex<HashMap<UserId, VecDeque<Instant>>>,
+    /// Each user's one place among the admitted searches.
+    places: Mutex<HashMap<UserId, Arc<Semaphore>>>,
     admitted: Arc<Semaphore>,
     running: Arc<Semaphore>,
 }
@@ -27,6 +29,7 @@ impl Default for Admission {
     fn default() -> Self {
         Self {
             users: Mutex::default(),
+            places: Mutex::default(),
             admitted: Arc::new(Semaphore::new(MAX_RUNNING_SEARCHES + MAX_WAITING_SEARCHES)),
             running: Arc::new(Semaphore::new(MAX_RUNNING_SEARCHES)),
         }
@@ -49,6 +52,27 @@ impl Admission {
         }
         searches.push_back(now);
         Ok(())
+    }
+
+    /// Waits for a user's earlier searches to end, so that nobody takes more than one of the node's places.
+    pub(super) async fn place(
+        &self,
+        user: &UserId,
+        deadline: Instant,
+    ) -> Result<OwnedSemaphorePermit, ErrorBody> {
+        let place = {
+            let mut places = self.places.lock();
+            if places.len() == places.capacity() {
+                places.retain(|_, place| Arc::strong_count(place) > 1);
+            }
+            Arc::clone(places.entry(user.clone()).or_insert_with(|| Arc::new(Semaphore::new(1))))
+        };
+        timeout_at(deadline, place.acquire_owned()).await.ok().and_then(Result::ok).ok_or_else(
+            || {
+                let message = "too many concurrent searches of this user";
+                error(ErrorCode::Overloaded, message).after_ms(OVERLOADED_RETRY_MS)
+            },
+        )
     }
 
     /// Lets a search wait or run for as long as the permit lives.

@@ -66,16 +66,21 @@ pub(crate) async fn search(
     if let Some(id) = &request.conversation {
         service.reads.look(|view| check_reader(view, id, request.reader.as_ref()))??;
     }
+    let patient_until = deadline.min(Instant::now() + MAX_LAG);
+    let place = match &request.reader {
+        Some(user) => Some(admission.place(user, deadline).await?),
+        None => None,
+    };
     let admitted = admission.admit()?;
     let (index, applied) = (Arc::clone(service.hub.search_index()), service.cluster.applied());
     // An `applied` from before a restore may be ahead of this cluster.
     let required = seen.max(wanted.applied.unwrap_or(0)).min(applied);
-    wait_for(&index, required, deadline.min(Instant::now() + MAX_LAG)).await;
+    wait_for(&index, required, patient_until).await;
     let turn = admission.turn().await;
     let (store, clock_ms) = (Arc::clone(service.cluster.store()), service.cluster.unix_ms());
     let found = host::apart(move || {
         // The caller may be gone by now; the search counts until it is done.
-        let _permits = (admitted, turn);
+        let _permits = (turn, admitted, place);
         // Before and after: a build may end during the search, or begin.
         let was_complete = index.is_complete(required);
         let mut page = find(&index, &store, request, clock_ms)?;
