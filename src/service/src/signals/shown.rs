@@ -131,7 +131,7 @@ pub(super) async fn compare(
     };
     end.replaces_shown = texts.iter().any(|text| !body.starts_with(text.as_bytes()));
     // An unchanged start stays as it is stored: if it is not UTF-8, its text may be too long for a body.
-    end.so_far.take_if(|text| *text == start.as_bytes());
+    end.so_far.take_if(|text| !end.replaces_shown && *text == start.as_bytes());
     Ok(())
 }
 
