@@ -48,7 +48,14 @@ impl Run {
     }
 
     fn next(&mut self) -> (Command, Outcome) {
-        let command = self.generator.draw(self.now_ms());
+        self.next_of(None)
+    }
+
+    fn next_of(&mut self, kind: Option<Kind>) -> (Command, Outcome) {
+        let command = match kind {
+            Some(kind) => self.generator.draw_kind(kind, self.now_ms()),
+            None => self.generator.draw(self.now_ms()),
+        };
         let outcome = self.apply(&command);
         self.generator.learn(&command, &outcome);
         self.generator.observe(&self.store).expect("the store answers");
@@ -65,8 +72,10 @@ fn every_field_of_every_command_takes_all_its_values() {
     // It ends as soon as nothing is missing, which takes a small part of these runs.
     for _ in 0..2_000 {
         let mut run = Run::new(seeds.number(), Options::default());
-        for _ in 0..500 {
-            let (command, outcome) = run.next();
+        // In the usual mix, a user rarely has enough files for the longest list.
+        let phases = [(None, 500), (Some(Kind::BeginFile), 50), (Some(Kind::Post), 50)];
+        for kind in phases.into_iter().flat_map(|(kind, count)| std::iter::repeat_n(kind, count)) {
+            let (command, outcome) = run.next_of(kind);
             seen.command(&command, &outcome);
             if outcome.is_ok() {
                 unseen.remove(&Kind::of(&command));
