@@ -52,11 +52,15 @@ async fn set_filter(node: &TestNode) -> Passed {
         record.lock().insert((text(&asked["conversation"]), clean.clone(), is_streaming));
         Ok(Json(if clean == body { json!({}) } else { json!({ "body": clean }) }))
     };
+    serve_filter(node, Router::new().route("/", post(judge))).await;
+    passed
+}
+
+async fn serve_filter(node: &TestNode, filter: Router) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
-    tokio::spawn(async move { axum::serve(listener, Router::new().route("/", post(judge))).await });
+    tokio::spawn(async move { axum::serve(listener, filter).await });
     node.administer("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
-    passed
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -108,6 +112,31 @@ async fn two_connections_form_no_text_that_the_filter_has_not_seen() {
         assert!(["+xxxxbad", "+xxxxxxxword"].contains(&shown.as_str()), "{shown}");
         assert_eq!(partial(place).await, shown);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_piece_that_waits_for_the_filter_does_not_pass_a_mute() {
+    let node = node().await;
+    let id = group(&node, &["ann", "bot"], json!({})).await;
+    let seq = begin(&node, &id, "").await;
+    let gate = Arc::new(Barrier::new(2));
+    let waiting = Arc::clone(&gate);
+    let judge = move || async move {
+        waiting.wait().await;
+        waiting.wait().await;
+        Json(json!({}))
+    };
+    serve_filter(&node, Router::new().route("/", post(judge))).await;
+    let mut bot = node.client("bot", "server").await;
+    let mute = async {
+        gate.wait().await;
+        ask(&node, "ann", "mute", json!({ "conversation": id, "user": "bot" })).await;
+        gate.wait().await;
+    };
+    let (answer, ()) = tokio::join!(bot.ask(2, "append", piece(&id, seq, 0, "late")), mute);
+    assert_eq!(code(&answer), "forbidden");
+    assert_eq!(text(&ask(&node, "ann", "partial", about(&id, seq, json!({}))).await["body"]), "");
+    node.node.shutdown().await;
 }
 
 async fn pause(rng: &mut StdRng, most_ms: u64) {

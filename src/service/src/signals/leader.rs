@@ -8,8 +8,8 @@ use roost_storage::store::View;
 use roost_storage::{Fault, version};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::streaming_message;
 use super::texts::Key;
+use super::{still_writes, streaming_message};
 use crate::Service;
 use crate::errors::error;
 use crate::hub::registry::Hub;
@@ -40,7 +40,7 @@ pub(super) async fn ask(
     timeout_at(deadline, Box::pin(asking)).await.map_err(|_| silent())?
 }
 
-/// `None` if the message is not streaming, a piece follows a gap, or there is no room for it.
+/// `None` if the message is not streaming, or if a piece follows a gap, has no room or may no longer be written.
 pub(crate) fn answer(
     hub: &Hub,
     view: &View<'_>,
@@ -48,6 +48,12 @@ pub(crate) fn answer(
     request: &TextRequest,
 ) -> Result<Option<String>, Fault> {
     let Some(message) = streaming_message(view, key, view.shown_ms())? else { return Ok(None) };
+    // The sender may have been muted while the filter was asked.
+    if matches!(request, TextRequest::Extend { .. })
+        && !still_writes(hub, view, &message.sender, &key.0)?
+    {
+        return Ok(None);
+    }
     let mut texts = hub.live.texts.lock();
     let from = match request {
         TextRequest::Extend { offset, piece } => {

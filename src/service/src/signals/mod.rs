@@ -68,6 +68,17 @@ fn refused(why: Rejection) -> ErrorBody {
     submit_error(&why.into())
 }
 
+/// Whether a user whom the sender's node has admitted may still write.
+fn still_writes(
+    hub: &Hub,
+    view: &View<'_>,
+    user: &UserId,
+    id: &ConversationId,
+) -> Result<bool, Fault> {
+    let clock_ms = hub.live.clock_ms.load(Ordering::Relaxed) + CLOCK_LAG_MS;
+    Ok(view.why_not_write(user, id, clock_ms)?.is_none())
+}
+
 /// A message, if it is shown and streaming.
 fn streaming_message(
     view: &View<'_>,
@@ -123,14 +134,7 @@ pub(crate) fn deliver(
     let mut gaps = Vec::new();
     for LiveEvent { conversation, user, device, content } in events {
         // The sender may have lost the right while the event was on its way.
-        if view
-            .why_not_write(
-                &user,
-                &conversation,
-                hub.live.clock_ms.load(Ordering::Relaxed) + CLOCK_LAG_MS,
-            )?
-            .is_some()
-        {
+        if !still_writes(hub, view, &user, &conversation)? {
             continue;
         }
         let from = (&user, device.as_ref());
