@@ -91,7 +91,7 @@ async fn a_learner_that_alone_has_a_lost_leaders_entry_does_not_prevent_an_elect
 
 #[tokio::test]
 async fn a_candidate_needs_every_entry_that_a_node_took_as_a_voter() {
-    let log = vec![
+    let log = [
         voters(at(1, 0), &[&[1, 2, 3, 4]]),
         voters(at(1, 1), &[&[1, 2, 3, 4], &[1, 2, 3]]),
         blank(at(1, 2)),
