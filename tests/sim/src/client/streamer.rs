@@ -13,6 +13,7 @@ use roost_protocol::request::{Edit, SendMessage};
 use roost_protocol::{AnyAnswer, Body, CompactString, ErrorCode, OkBody, Operation, Target, build};
 use roost_storage::Fault;
 use roost_storage::command::{Attempt, Command, Creation, Details, Reply};
+use roost_storage::limits::DEDUP_WINDOW_MS;
 use roost_storage::model::{ConversationKind, Progress, Retention, Terms};
 use roost_storage::store::{Streaming, View};
 use tokio::time::{Instant, sleep};
@@ -300,8 +301,11 @@ pub(crate) fn wrongly_ended(view: &View<'_>) -> Result<Option<String>, Fault> {
             }
             Progress::Whole | Progress::Streaming => false,
         });
-        // Each end continues what was shown.
-        let is_edited = message.iter().flat_map(|it| &it.more).any(|it| it.edited_at_ms.is_some());
+        // Each end continues what was shown. A retry is an edit once a clock has jumped past the deduplication window.
+        let is_edited = message.as_ref().is_some_and(|message| {
+            let edited_at_ms = message.more.as_ref().and_then(|it| it.edited_at_ms);
+            edited_at_ms.is_some_and(|at_ms| at_ms < message.at_ms + DEDUP_WINDOW_MS)
+        });
         if !is_right || is_edited {
             return Ok(Some(format!("message {seq} ended as {message:?}, of {whole:?}")));
         }
