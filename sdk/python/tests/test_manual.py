@@ -17,7 +17,9 @@ DOCS = Path(__file__).parents[3] / "docs"
 
 def test_a_customer_cannot_change_the_order(cluster: Cluster) -> None:
     example = (DOCS / "applications.md").read_text().split("--json")[1].split("'")[1]
-    chat = cluster.backend.request("POST", "/v1/conversations", json.loads(example))["conversation"]
+    # The README's example has the same key.
+    order = {**json.loads(example), "key": "order-of-the-manual"}
+    chat = cluster.backend.request("POST", "/v1/conversations", order)["conversation"]
     with pytest.raises(Forbidden):
         cluster.backend.act("ann", "change_conversation", conversation=chat, data={"order": "18"})
 
