@@ -5,7 +5,7 @@ mod evidence;
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
-pub use self::evidence::MessageReport;
+pub use self::evidence::{MessageReport, REPORTER_TEXT};
 use crate::command::{Command, Fingerprint, Rejection, Reply};
 use crate::members::rights::check_visible;
 use crate::messages::revise::shown;
@@ -101,14 +101,16 @@ pub(crate) fn report_message(tx: &mut Tx<'_>, wanted: MessageReport) -> Result<R
     wanted.check()?;
     check_not_deleted(tx, [&wanted.reporter])?;
     let found = evidence::find(tx, &wanted);
-    let MessageReport { reporter, conversation, seq, reason, .. } = wanted;
+    let MessageReport { reporter, conversation, seq, reason, text, .. } = wanted;
     let open = tx.metadata_after(keys::reports_by(&reporter), &[], MAX_OPEN_REPORTS)?;
     let known = codec::encode(&fingerprint(&Reported::Message(conversation.clone(), seq), &reason));
     let earlier = open.iter().rfind(|(_, value)| *value == known);
     let earlier = earlier.map(|(key, _)| listed(tx, key)).transpose()?.and_then(|it| it.message);
     let message = match (found, earlier) {
         (Err(Refusal::Rejected(_)), Some(_)) => return Ok(Reply::Done),
-        (Ok(new), Some((_, old))) if !evidence::is_new(&new, &old) => return Ok(Reply::Done),
+        (Ok(new), Some((_, old))) if !evidence::is_new(&new, &old, text.as_ref()) => {
+            return Ok(Reply::Done);
+        }
         (found, _) => found?,
     };
     let (user, message) = (message.sender.clone(), Some((conversation, message)));

@@ -12,7 +12,7 @@ import { say } from './words-moderation.js'
 /**
  * @typedef {{
  *   id: number, at_ms: number, reporter: string, user: string, reason: string, conversation?: string,
- *   message?: import('./body.js').Message & { expires_at_ms?: number },
+ *   message?: import('./body.js').Message & { expires_at_ms?: number, data?: Record<string, string> },
  * }} Report
  */
 
@@ -89,6 +89,8 @@ function card(api, { id, at_ms, reporter, user, reason, conversation, message },
     [say('reported_at'), time(at_ms)],
     [say('reason'), reason ? el('span', { dir: 'auto' }, reason) : say('no_reason')],
   ]
+  const seen = message?.data?.['roost.reporter_text']
+  if (seen) known.push([say('reporter_text'), el('span', { dir: 'auto' }, seen)])
   if (conversation) known.push([common('conversation'), link('conversations', conversation)])
   const entry = el(
     'li',

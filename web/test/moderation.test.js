@@ -86,6 +86,11 @@ test('a moderator pages through reports, recalls a message, suspends its sender 
   await press(`Close report… ${first}`)
   await confirm('Close report')
   await hasFocus(entry(second))
+
+  await backend.act('ann', 'report', { conversation, seq, text: '<i>before the recall</i>' })
+  await press('Refresh')
+  await press('Show more')
+  await page.locator('.report', { hasText: '(unverified)' }).getByText('<i>before the recall</i>').waitFor()
   assert.equal(await entry(first).count(), 0)
   await assert.rejects(backend.report(ids[0]), { code: 'not_found' })
   assert.deepEqual(faults(), [])

@@ -4,7 +4,7 @@ use compact_str::CompactString;
 use serde::Serialize;
 
 use crate::wire::fields::{Fields, FromFields, Refusal};
-use crate::wire::limits::MAX_REASON_BYTES;
+use crate::wire::limits::{MAX_BODY_BYTES, MAX_REASON_BYTES};
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
@@ -30,6 +30,10 @@ pub struct Report {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
     pub sender: Option<CompactString>,
+    /// The text as the reporter saw it. Moderators get it, marked as unverified, if the message has changed or is gone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = schema::Text))]
+    pub text: Option<CompactString>,
 }
 
 impl FromFields for Report {
@@ -39,6 +43,7 @@ impl FromFields for Report {
             conversation: f.optional_id("conversation")?,
             sender: f.optional_id("sender")?,
             seq: f.optional_u64("seq")?,
+            text: f.text("text", MAX_BODY_BYTES)?.map(Into::into),
             reason: f.text("reason", MAX_REASON_BYTES)?.unwrap_or_default().into(),
         })
     }

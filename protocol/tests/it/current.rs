@@ -82,7 +82,7 @@ fn fields_that_released_types_lack_keep_their_bytes() {
     for json in [
         r#"{"id":1,"edit":{"conversation":"g","seq":7,"client_id":"c","interrupted":true,"final":true}}"#,
         r#"{"id":1,"send":{"conversation":"g","client_id":"c","body":"","thread":7,"keep_unread":true}}"#,
-        r#"{"id":1,"report":{"conversation":"g","seq":7,"reason":"","sender":"eve"}}"#,
+        r#"{"id":1,"report":{"conversation":"g","seq":7,"reason":"","sender":"eve","text":"hi"}}"#,
     ] {
         let (id, request) = Encoding::Json.read_request(json.as_bytes()).unwrap();
         let [written, packed] = ENCODINGS.map(|encoding| {

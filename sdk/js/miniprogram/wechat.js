@@ -537,7 +537,7 @@ conversation:t,seq:e}){yield this.request("recall",{conversation:t,seq:e,client_
 seq:e,reaction:s,on:i})})}reactions({conversation:t,seq:e}){return f(this,D,ga).call(this,"reactions",{conversation:t,seq:e})}readers({conversation:t,seq:e},{unread:s,after:i,limit:r}={}){var c;let a=(c=
 n(this,L).state.position)==null?void 0:c.applied;return this.request("readers",{conversation:t,seq:e,unread:s,after:i,limit:r,applied:a})}pin(i){return m(this,arguments,function*({conversation:t,seq:e},s=!0){
 yield this.request("pin",{conversation:t,seq:e,on:s})})}read(s){return m(this,arguments,function*({conversation:t,seq:e}){yield n(this,L).ask("read",{conversation:t,seq:e}).catch(i=>i.code==="restored"||
-Th(i))})}report(t){return m(this,null,function*(){let e="seq"in t?{conversation:t.conversation,seq:t.seq,sender:t.sender}:{user:t.user};yield this.request("report",_(b({},e),{reason:t.reason}))})}signal(r,a,c){
+Th(i))})}report(t){return m(this,null,function*(){let e="seq"in t?{conversation:t.conversation,seq:t.seq,sender:t.sender,text:t.text}:{user:t.user};yield this.request("report",_(b({},e),{reason:t.reason}))})}signal(r,a,c){
 return m(this,arguments,function*(t,e,s,{to:i}={}){yield n(this,L).once("signal",{conversation:t,type:e,data:s,to:i})})}createConversation(i){return m(this,null,function*(){var r=i,{kind:t="group",picture:e}=r,
 s=at(r,["kind","picture"]);let{conversation:a}=yield this.request("create_conversation",_(b({kind:t},s),{picture:Kn(e),client_id:Y(n(this,L).platform)}));return a})}create(t){return this.createConversation(
 t)}join(t){return m(this,null,function*(){yield this.request("join",{conversation:t})})}changeConversation(t,e){return m(this,null,function*(){let{version:s,done:i}=yield this.request("change_conversa\

@@ -325,13 +325,13 @@ export class Roost {
   }
 
   /**
-   * Reports a message or a user to the moderators.
-   * @param {((Place & { sender?: string }) | { user: string }) & { reason?: string }} report
+   * Reports a message or a user to the moderators. `text` is what the user saw, in case the message has changed.
+   * @param {((Place & { sender?: string, text?: string }) | { user: string }) & { reason?: string }} report
    */
   async report(report) {
     const about =
       'seq' in report
-        ? { conversation: report.conversation, seq: report.seq, sender: report.sender }
+        ? { conversation: report.conversation, seq: report.seq, sender: report.sender, text: report.text }
         : { user: report.user }
     await this.request('report', { ...about, reason: report.reason })
   }

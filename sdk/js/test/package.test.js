@@ -163,7 +163,7 @@ test('it weighs less than 29 KB, minified and compressed', async (test) => {
   const modules = Object.keys(metafile.inputs).map((path) => gzipSync(readFileSync(join(SDK, path))).length)
   const served = modules.reduce((sum, bytes) => sum + bytes, 0)
   test.diagnostic(`${served} bytes in ${modules.length} modules as they are`)
-  assert.ok(served < 84_000)
+  assert.ok(served < 85_000)
 })
 
 test("the mini program's build is that of the source, which `npm run miniprogram` writes, and at most twice as heavy", (test) => {

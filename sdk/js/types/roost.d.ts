@@ -245,11 +245,12 @@ export declare class Roost {
     /** The user has read up to this message. @param {Place} message */
     read({ conversation, seq }: Place): Promise<void>;
     /**
-     * Reports a message or a user to the moderators.
-     * @param {((Place & { sender?: string }) | { user: string }) & { reason?: string }} report
+     * Reports a message or a user to the moderators. `text` is what the user saw, in case the message has changed.
+     * @param {((Place & { sender?: string, text?: string }) | { user: string }) & { reason?: string }} report
      */
     report(report: ((Place & {
         sender?: string;
+        text?: string;
     }) | {
         user: string;
     }) & {

@@ -35,6 +35,7 @@ impl Write for protocol::Report {
                     self.reason.clone(),
                 );
                 report.sender = field("sender", self.sender.as_deref().map(user_id).transpose())?;
+                report.text.clone_from(&self.text);
                 return Ok(Command::ReportMessage(Box::new(report)));
             }
             (None, Some(conversation), Some(seq)) => {

@@ -4,6 +4,7 @@ use clap::{Args, Subcommand};
 use reqwest::Method;
 use roost_api::reports;
 use roost_api::reports::{REPORT_PATH, REPORTS_PATH};
+use roost_storage::reports::REPORTER_TEXT;
 
 use super::directory::{Listing, cell};
 use super::output::{name, say, time};
@@ -68,7 +69,10 @@ fn row(report: reports::Report) -> [String; 6] {
                 Some(0) => "[no copy]".to_owned(),
                 _ => said(&message.clone().into()),
             };
-            format!("{} {} {text}", name(&conversation), message.seq)
+            let seen = message.data.get(REPORTER_TEXT).map_or_else(String::new, |seen| {
+                format!(" [reporter's text, unverified: {}]", cell(Some(seen)))
+            });
+            format!("{} {} {text}{seen}", name(&conversation), message.seq)
         },
     );
     let [reporter, user, reason] = [reporter, user, reason].map(|text| cell(Some(&text)));

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Amendment, Message, Progress, REPLY_LOOKBACK, keys};
+use super::{Amendment, Message, Progress, REPLY_LOOKBACK, Tone, keys};
 use crate::command::{Rejection, maybe_copied};
 use crate::conversations::ConversationKind;
 use crate::model::{ConversationId, UserId};
@@ -70,7 +70,16 @@ pub(super) fn may_stop(
     {
         return Ok(true);
     }
-    let earlier: Vec<u64> = match (extras.and_then(|extras| extras.reply_to), message.thread()) {
+    let quoted = extras.and_then(|extras| extras.reply_to);
+    // A system message, or a reply in another thread, may come between a question and its answer.
+    let is_aside = |other: &Message| {
+        other.thread().is_some_and(|root| Some(root) != message.thread())
+            || other
+                .more
+                .as_ref()
+                .is_some_and(|it| matches!(it.extras.tone, Tone::System | Tone::Notice))
+    };
+    let earlier: Vec<u64> = match (quoted, message.thread()) {
         (Some(quoted), _) => vec![quoted],
         (None, Some(root)) => {
             [threads::newest_replies(store, (id, root), 0..message.seq)?, vec![root]].concat()
@@ -78,7 +87,8 @@ pub(super) fn may_stop(
         (None, None) => (1..message.seq).rev().take(REPLY_LOOKBACK).collect(),
     };
     for seq in earlier.into_iter().filter(|seq| *seq > record.gone_to()) {
-        let found = store.messages_left(id, seq, seq)?.pop();
+        let found =
+            store.messages_left(id, seq, seq)?.pop().filter(|it| quoted.is_some() || !is_aside(it));
         if let Some(question) = found.filter(|it| it.sender != message.sender) {
             return Ok(question.sender == *user);
         }

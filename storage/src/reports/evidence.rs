@@ -11,7 +11,7 @@ use crate::conversations::ConversationKind;
 use crate::members::query::MemberLookup;
 use crate::members::rights::Rights as _;
 use crate::messages::revise::shown;
-use crate::messages::{Change, MAX_BODY_BYTES, Message};
+use crate::messages::{Change, MAX_BODY_BYTES, Message, Progress};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::notifications::query::PreferenceLookup as _;
 use crate::retention::Retention;
@@ -19,6 +19,9 @@ use crate::store::apply::check_size;
 use crate::store::lookup::Lookup as _;
 use crate::store::tx::{Head, Refusal, Tx};
 use crate::users::query::DeletionLookup as _;
+
+/// The key in the data of a report's copy for [`MessageReport::text`], if the copy does not confirm that.
+pub const REPORTER_TEXT: &str = "roost.reporter_text";
 
 /// A request to report a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +36,8 @@ pub struct MessageReport {
     pub so_far: Option<Bytes>,
     /// Who sent it, by the reporter's word. It is used only if the store no longer knows.
     pub sender: Option<UserId>,
+    /// What it said, by the reporter's word. It is used only if the message may have changed since.
+    pub text: Option<CompactString>,
 }
 
 impl MessageReport {
@@ -43,11 +48,16 @@ impl MessageReport {
         seq: u64,
         reason: CompactString,
     ) -> Self {
-        Self { reporter, conversation, seq, reason, so_far: None, sender: None }
+        Self { reporter, conversation, seq, reason, so_far: None, sender: None, text: None }
     }
 
     pub(super) fn check(&self) -> Result<(), Rejection> {
         check_size("bytes of `reason`", self.reason.len(), MAX_REASON_BYTES)?;
+        check_size(
+            "bytes of `text`",
+            self.text.as_ref().map_or(0, CompactString::len),
+            MAX_BODY_BYTES,
+        )?;
         check_size("bytes of the body", self.so_far.as_ref().map_or(0, Bytes::len), MAX_BODY_BYTES)
     }
 }
@@ -56,8 +66,31 @@ fn not_found() -> Refusal {
     Rejection::NotFound("message".to_owned()).into()
 }
 
-/// The message as the reporter saw it. It is like a recalled one if only the reporter's devices still have that content.
+/// The copy for a report, with the reporter's text if the store can neither confirm nor rule out that it was shown.
 pub(super) fn find(tx: &Tx<'_>, report: &MessageReport) -> Result<Message, Refusal> {
+    let mut message = stored_copy(tx, report)?;
+    let may_differ = is_replaced(&message) || message.progress() != Progress::Whole;
+    if let Some(text) = &report.text
+        && may_differ
+        && !message.body.starts_with(text.as_bytes())
+        && !is_erased(tx, &message)?
+    {
+        message.more.get_or_insert_default().extras.data.insert(REPORTER_TEXT.into(), text.clone());
+    }
+    Ok(message)
+}
+
+fn is_replaced(message: &Message) -> bool {
+    message.is_recalled() || message.more.as_ref().is_some_and(|it| it.edited_at_ms.is_some())
+}
+
+/// Whether the deletion of its sender may have removed it. No report brings such a text back.
+fn is_erased(tx: &Tx<'_>, message: &Message) -> Result<bool, Fault> {
+    Ok(message.is_recalled() && tx.deletion(&message.sender)?.is_some())
+}
+
+/// The message as the reporter saw it. It is like a recalled one if only the reporter's devices still have that content.
+fn stored_copy(tx: &Tx<'_>, report: &MessageReport) -> Result<Message, Refusal> {
     let (id, seq) = (&report.conversation, report.seq);
     let head = tx.live(id)?;
     let left = check_received(tx, report, &head)?;
@@ -68,20 +101,16 @@ pub(super) fn find(tx: &Tx<'_>, report: &MessageReport) -> Result<Message, Refus
     let stored = tx.messages(id, seq, seq)?.pop().ok_or_else(not_found)?;
     let is_changed_since = stored.changed.zip(left).is_some_and(|(changed, left)| changed >= left);
     let message = match shown(tx, id, &head, seq) {
-        Err(Refusal::Rejected(_))
-            if stored.is_recalled() && (is_changed_since || report.so_far.is_some()) =>
-        {
-            stored
+        Err(Refusal::Rejected(_)) if stored.is_recalled() || report.text.is_some() => {
+            stored.recalled()
         }
         found => found?,
     };
-    let is_replaced =
-        message.is_recalled() || message.more.as_ref().is_some_and(|it| it.edited_at_ms.is_some());
-    // A deletion that removes a user's messages must not miss this text.
-    let is_erased = message.is_recalled() && tx.deletion(&message.sender)?.is_some();
     Ok(match report.so_far.clone() {
-        Some(body) if !is_erased => Message { body, ..copy(message) },
-        _ if is_erased || is_changed_since && is_replaced => copy(message).recalled(),
+        Some(body) if !is_erased(tx, &message)? => Message { body, ..copy(message) },
+        _ if message.is_recalled() || is_changed_since && is_replaced(&message) => {
+            copy(message).recalled()
+        }
         _ => copy(message),
     })
 }
@@ -142,8 +171,15 @@ fn delivered(tx: &Tx<'_>, report: &MessageReport, head: &Head) -> Result<Message
     })
 }
 
-/// Whether a copy has content that an earlier one lacks.
-pub(super) fn is_new(new: &Message, old: &Message) -> bool {
+fn reporter_text(copy: &Message) -> Option<&CompactString> {
+    copy.more.as_ref()?.extras.data.get(REPORTER_TEXT)
+}
+
+/// Whether a copy has content that an earlier one lacks. If it needs the reporter's `text`, only that counts.
+pub(super) fn is_new(new: &Message, old: &Message, text: Option<&CompactString>) -> bool {
+    if let Some(text) = text.filter(|text| reporter_text(new) == Some(text)) {
+        return reporter_text(old) != Some(text) && !old.body.starts_with(text.as_bytes());
+    }
     let [new_data, old_data] =
         [new, old].map(|it| it.more.iter().flat_map(|more| &more.extras.data));
     !new.is_recalled() && (new.body != old.body || new_data.ne(old_data))

@@ -1,6 +1,6 @@
 //! Users report messages and users; moderators hear of it, and close the reports.
 
-use roost_storage::limits::{MAX_OPEN_REPORTS, MAX_REASON_BYTES};
+use roost_storage::limits::{MAX_BODY_BYTES, MAX_OPEN_REPORTS, MAX_REASON_BYTES};
 use serde_json::{Value, json};
 
 use super::streaming::{begin, piece};
@@ -119,5 +119,37 @@ async fn no_edit_ban_or_deletion_prevents_or_erases_a_report() {
         json!(["shown", "edited", "received", ""])
     );
     assert_eq!(each(&reports, "user"), each(&json!(stored), "sender"));
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_change_just_before_a_report_leaves_the_text_that_the_reporter_saw() {
+    let node = node().await;
+    let id = group(&node, &["ann", "eve"], json!({})).await;
+    let seen = |seq, text: &str| about(&id, seq, json!({ "text": text }));
+    for _ in 0..4 {
+        say(&node, "eve", &id, json!({ "body": "threat" })).await;
+    }
+    ask(&node, "eve", "edit", about(&id, 1, json!({ "client_id": unique(), "body": "hi" }))).await;
+    recall(&node, "eve", &id, 2).await;
+    let reports = [seen(1, "threat"), seen(2, "threat"), seen(3, "threat"), seen(4, "invented")];
+    for report in &reports {
+        ask(&node, "ann", "report", report.clone()).await;
+    }
+    recall(&node, "eve", &id, 3).await;
+    for retry in reports {
+        ask(&node, "ann", "report", retry).await;
+    }
+    let copies = each(&open(&node).await, "message");
+    assert_eq!(each(&copies, "body"), json!(["hi", "", "threat", "threat"]));
+    assert_eq!(
+        each(&each(&copies, "data"), "roost.reporter_text"),
+        json!(["threat", "threat", null, null])
+    );
+
+    let longest = "x".repeat(MAX_BODY_BYTES);
+    ask(&node, "ann", "report", seen(2, &longest)).await;
+    assert_eq!(open(&node).await[4]["message"]["data"]["roost.reporter_text"], longest);
+    assert_eq!(refused(&node, "ann", "report", seen(2, &(longest + "x"))).await, "too_large");
     node.node.shutdown().await;
 }

@@ -28,7 +28,11 @@ async fn a_stop_at_any_node_is_final_and_keeps_the_text() {
     let (node, other) = (cluster.node(near), cluster.node(far));
     let id = group(node, &["ann", "asker", "bot", "eve"], json!({})).await;
     for stopper in [Some("bot"), Some("ann"), Some("asker"), None] {
-        say(node, "asker", &id, json!({})).await;
+        let question = say(node, "asker", &id, json!({})).await;
+        say(node, "eve", &id, json!({ "thread": question })).await;
+        let notice =
+            json!({ "sender": "eve", "client_id": unique(), "body": "joined", "system": true });
+        node.administer("POST", &format!("/v1/conversations/{id}/messages"), Some(notice)).await;
         let seq = begin(node, &id, "").await;
         let path = format!("/v1/conversations/{id}/messages/{seq}");
         assert_eq!(refused(other, "eve", "edit", edit(&id, seq, stop())).await, "forbidden");

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use roost_storage::command::{Actor, Amendment, Command, Creation, Details, Target};
 use roost_storage::limits::{
-    MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_NOTE_BYTES, MAX_PICTURE_BYTES, MAX_REASON_BYTES,
+    MAX_BODY_BYTES, MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_NOTE_BYTES, MAX_PICTURE_BYTES,
+    MAX_REASON_BYTES,
 };
 use roost_storage::messages::StreamingEnd;
 use roost_storage::model::{ConversationId, Progress, Replies, Reported, Terms, Tone, UserId, Who};
@@ -183,6 +184,7 @@ impl Generator {
         let mut report = MessageReport::new(reporter, conversation, seq, reason.into());
         (report.so_far, report.sender) =
             (self.maybe(40, Self::body), self.maybe(50, Self::any_user));
+        report.text = self.maybe_text(MAX_BODY_BYTES);
         Command::ReportMessage(Box::new(report))
     }
 

@@ -345,12 +345,16 @@ class Operations:
         user: str | None = None,
         reason: str | None = None,
         sender: str | None = None,
+        text: str | None = None,
     ) -> None:
         """Reports a message, or else a `user`, to the moderators.
 
         `sender` names the message's sender, in case `until_delivered` retention has removed it.
+        `text` is what the user saw, in case the message has changed since.
         """
-        fields = given(conversation=conversation, seq=seq, user=user, reason=reason, sender=sender)
+        fields = given(
+            conversation=conversation, seq=seq, user=user, reason=reason, sender=sender, text=text
+        )
         await self._link.call("report", fields, sequences=seq is not None)
 
     async def set_push(self, token: str | None, *, service: str | None = None) -> None:

@@ -165,6 +165,7 @@ pub(super) fn end_streaming() -> Command {
 pub(super) fn report_message() -> Command {
     let mut report = MessageReport::new(user("bob"), group(), 300, "spam".into());
     (report.so_far, report.sender) = (Some("hi".into()), Some(user("alice")));
+    report.text = Some("ho".into());
     Command::ReportMessage(Box::new(report))
 }
 

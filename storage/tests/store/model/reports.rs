@@ -8,9 +8,10 @@ use roost_storage::limits::{
     MAX_BODY_BYTES, MAX_OPEN_REPORTS, MAX_REASON_BYTES, REPORT_KEPT_MS, REPORTS_PER_STEP,
 };
 use roost_storage::model::{
-    ConversationId, ConversationKind, Message, Replies, Report, Reported, Retention, UserId,
+    ConversationId, ConversationKind, Message, Progress, Replies, Report, Reported, Retention,
+    UserId,
 };
-use roost_storage::reports::MessageReport;
+use roost_storage::reports::{MessageReport, REPORTER_TEXT};
 
 use super::feed::Event;
 use super::{Model, bad, too_large};
@@ -73,12 +74,36 @@ impl Model {
     }
 
     pub(super) fn report_message(&mut self, wanted: &MessageReport) -> Outcome {
-        let MessageReport { reporter, conversation: id, seq, reason, so_far, .. } = wanted.clone();
-        if reason.len() > MAX_REASON_BYTES || so_far.is_some_and(|it| it.len() > MAX_BODY_BYTES) {
+        let MessageReport { reporter, conversation: id, seq, reason, so_far, text, .. } =
+            wanted.clone();
+        let text = text.unwrap_or_default();
+        if reason.len() > MAX_REASON_BYTES
+            || text.len() > MAX_BODY_BYTES
+            || so_far.is_some_and(|it| it.len() > MAX_BODY_BYTES)
+        {
             return Err(too_large());
         }
         self.check_there([&reporter])?;
-        let seen = self.live(&id).map(drop).and_then(|()| self.seen_by_reporter(wanted));
+        let mut seen = self.live(&id).map(drop).and_then(|()| self.seen_by_reporter(wanted));
+        let lacks = |it: &Message| !it.body.starts_with(text.as_bytes());
+        let unconfirmed = seen.as_mut().ok().filter(|it| {
+            lacks(it)
+                && match it.is_recalled() {
+                    true => self.check_there([&it.sender]).is_ok(),
+                    false => {
+                        it.progress() != Progress::Whole
+                            || it.more.iter().any(|it| it.edited_at_ms.is_some())
+                    }
+                }
+        });
+        let is_unconfirmed = unconfirmed.is_some();
+        if let Some(copy) = unconfirmed {
+            copy.more
+                .get_or_insert_default()
+                .extras
+                .data
+                .insert(REPORTER_TEXT.into(), text.clone());
+        }
         let own = self.reports().filter(|it| it.reporter == reporter && it.reason == reason);
         let earlier = own
             .filter_map(|it| it.message.as_ref())
@@ -87,6 +112,9 @@ impl Model {
         let content =
             |it: &Message| (it.body.clone(), it.more.clone().unwrap_or_default().extras.data);
         if earlier.is_some_and(|(_, old)| {
+            if is_unconfirmed {
+                return !lacks(old) || content(old).1.get(REPORTER_TEXT) == Some(&text);
+            }
             !seen.as_ref().is_ok_and(|new| !new.is_recalled() && content(new) != content(old))
         }) {
             return Ok(Reply::Done);
@@ -131,8 +159,11 @@ impl Model {
         }
         let missed_change = (!is_member || *seq <= joined)
             && known.changes.get(&place).zip(left).is_some_and(|(changed, left)| changed >= left);
+        let is_gone =
+            message.is_recalled() || wanted.text.is_some() && self.visible(None, id, *seq).is_err();
+        let message = &if is_gone { message.recalled() } else { message.clone() };
         let with_text = so_far.clone().map(|body| Message { body, ..copy_of(message) });
-        if message.is_recalled() && (missed_change || with_text.is_some()) {
+        if is_gone {
             let with_text = with_text.filter(|_| self.check_there([&message.sender]).is_ok());
             return Ok(with_text.unwrap_or_else(|| message.recalled()));
         }

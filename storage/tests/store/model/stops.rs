@@ -1,7 +1,7 @@
 //! Who may stop another member's message in the model.
 
 use roost_storage::messages::REPLY_LOOKBACK;
-use roost_storage::model::{ConversationId, ConversationKind, Message, UserId};
+use roost_storage::model::{ConversationId, ConversationKind, Message, Tone, UserId};
 
 use super::Model;
 
@@ -18,6 +18,12 @@ impl Model {
         let candidates = extras.reply_to.map_or(before, |quoted| vec![quoted]);
         let question = known.messages[known.gone..]
             .iter()
+            .filter(|it| {
+                let other = it.more.clone().unwrap_or_default().extras;
+                extras.reply_to.is_some()
+                    || [None, extras.thread].contains(&other.thread)
+                        && [Tone::Normal, Tone::Silent].contains(&other.tone)
+            })
             .rfind(|it| it.sender != message.sender && candidates.contains(&it.seq));
         known.kind == ConversationKind::Direct
             || known.members[user].0.runs()

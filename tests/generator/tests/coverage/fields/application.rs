@@ -91,6 +91,7 @@ impl Seen {
         self.size("reason", report.reason.len(), MAX_REASON_BYTES);
         self.text("so_far", report.so_far.as_ref(), MAX_BODY_BYTES);
         self.flag("sender", report.sender.is_some());
+        self.text("text", report.text.as_ref(), MAX_BODY_BYTES);
     }
 
     pub(super) fn report(&mut self, reporter: &UserId, subject: &Reported, reason: &str) {
