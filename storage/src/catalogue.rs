@@ -99,8 +99,11 @@ pub mod version {
     /// A send can leave earlier messages unread, and whoever sees a reply in a thread can answer there.
     pub const THREAD_REPLIES: u32 = STOPS;
 
+    /// History can be imported.
+    pub const IMPORTS: u32 = 15;
+
     /// The newest version that this build supports.
-    pub const NEWEST: u32 = STOPS;
+    pub const NEWEST: u32 = IMPORTS;
 }
 
 /// The kinds of metadata records. The number is the second byte of the key, and is never changed or reused.
@@ -193,6 +196,10 @@ pub(crate) enum Kind {
     FileMigration = 112,
     StoppedMessage = 120,
     OwnUnread = 121,
+    UnfinishedImport = 123,
+    FinishedImport = 124,
+    ImportRestart = 125,
+    ImportedFact = 126,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

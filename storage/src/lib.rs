@@ -58,6 +58,7 @@ pub mod bots;
 pub mod settings;
 pub mod wechat;
 pub mod streams;
+pub mod imports;
 pub mod legacy;
 
 pub mod planted;

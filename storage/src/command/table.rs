@@ -17,6 +17,7 @@ use crate::bots::{self, Answer, FullAnswer};
 use crate::conversations::{self, ConversationKind, ConversationUpdate, Creation, create};
 use crate::devices::{self, DeviceKind};
 use crate::files::{FileCommand, FileId, Part, Upload, holders, uploads};
+use crate::imports::{self, Import};
 use crate::limits::GARBAGE_PER_ENTRY;
 use crate::members::{self, MuteOrBan, Role, moderation};
 use crate::messages::revise::{self, MessageRef};
@@ -447,5 +448,10 @@ commands! { |tx|
         version: THREAD_REPLIES, reach: wanted.reach(), adds: true,
         retry: Fingerprinted(asked.unwrap_or_else(|| wanted.fingerprint(user))),
         apply: send::post(tx, &user, &client_id, attempt, asked, wanted, true),
+    }
+    /// Takes a step of an import. The feed has no event for it.
+    Import(import: Box<Import>) => {
+        version: IMPORTS, reach: Users(import.work()), adds: !matches!(**import, Import::Cancel(_)), retry: Repeats,
+        apply: imports::apply::import(tx, *import),
     }
 }

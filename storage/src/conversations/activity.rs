@@ -4,6 +4,8 @@
 //! queue, so the newest ones are found by reading that backwards: what it does not name down to some place was active
 //! before all that it names. A queue that does not reach so far tells nothing, and all memberships are looked at.
 //!
+//! An imported conversation has an item that is later than its activity. It keeps its own time, and says nothing of the others.
+//!
 //! The summary is how far that search has come. A page takes it only as far as it needs, and the next one goes on there.
 
 use std::cmp::Reverse;
@@ -15,6 +17,7 @@ use crate::Fault;
 use crate::limits::MAX_PAGE;
 use crate::members::MembershipRecord;
 use crate::model::{ConversationId, UserId};
+use crate::queues::item::SpanContent;
 use crate::retention::retained::Retained as _;
 use crate::store::View;
 use crate::store::lookup::Lookup;
@@ -55,6 +58,13 @@ impl Places {
         }
     }
 
+    /// Gives this time to all that have a later one.
+    fn lower_to(&mut self, at_ms: u64) {
+        while let Some(first) = self.order.first().filter(|first| first.at_ms.0 > at_ms) {
+            self.insert(first.id.clone(), at_ms);
+        }
+    }
+
     fn after(&self, after: Option<&Activity>) -> impl Iterator<Item = &Activity> {
         self.order.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
     }
@@ -69,6 +79,8 @@ pub(crate) struct ActivityOrder {
     left: (u64, u64),
     /// The conversations that the queue names in what was read.
     named: Places,
+    /// The imported ones among what was read, as long as nothing has happened in them.
+    imported: Places,
     /// All others, with their own times, once the search has ended.
     others: Option<Places>,
 }
@@ -81,6 +93,18 @@ impl ActivityOrder {
 
     /// The first `wanted` places behind `after`, or all; `None` if the search has to go on for that.
     fn page(&self, after: Option<&Activity>, wanted: usize) -> Option<Vec<Activity>> {
+        let mut page = self.page_without_imported(after, wanted)?;
+        page.extend(self.imported.after(after).take(wanted).cloned());
+        page.sort();
+        page.truncate(wanted);
+        Some(page)
+    }
+
+    fn page_without_imported(
+        &self,
+        after: Option<&Activity>,
+        wanted: usize,
+    ) -> Option<Vec<Activity>> {
         let rest_ms = self.rest_ms();
         let certain = self.named.after(after).take_while(|place| place.at_ms.0 > rest_ms);
         let mut page: Vec<Activity> = certain.take(wanted).cloned().collect();
@@ -102,11 +126,18 @@ impl ActivityOrder {
 
     fn remove(&mut self, id: &ConversationId) {
         self.named.remove(id);
+        self.imported.remove(id);
         self.others.iter_mut().for_each(|others| others.remove(id));
     }
 
+    fn has_found(&self, id: &ConversationId) -> bool {
+        self.named.times.contains_key(id) || self.imported.times.contains_key(id)
+    }
+
     fn len(&self) -> usize {
-        self.named.times.len() + self.others.as_ref().map_or(0, |others| others.times.len())
+        self.named.times.len()
+            + self.imported.times.len()
+            + self.others.as_ref().map_or(0, |others| others.times.len())
     }
 }
 
@@ -211,7 +242,7 @@ impl View<'_> {
         let Some(spans) = spans else {
             let mut others = Places::default();
             for (id, membership) in self.memberships(user, None, usize::MAX)? {
-                if !order.named.times.contains_key(&id) {
+                if !order.has_found(&id) {
                     let at_ms = self.activity_ms(&id, &membership)?;
                     others.insert(id, at_ms);
                 }
@@ -221,10 +252,18 @@ impl View<'_> {
         };
         // One more shows that none ties with the last.
         most += 1;
+        let mut changed = BTreeSet::new();
         for span in spans.iter().rev() {
             order.left.1 = span.first - 1;
+            if let SpanContent::Conversation { conversation: id, .. } = &span.content
+                && !order.has_found(id)
+                && changed.insert(id)
+                && let Some(at_ms) = self.imported_ms(user, id)?
+            {
+                order.imported.insert(id.clone(), at_ms.min(order.rest_ms()));
+            }
             if let Some(id) = span.content.active_in(user)
-                && !order.named.times.contains_key(id)
+                && !order.has_found(id)
                 && let Some(membership) = self.membership(user, id)?
             {
                 let at_ms = order.rest_ms().min(self.activity_ms(id, &membership)?);
@@ -266,6 +305,11 @@ impl View<'_> {
         else {
             return Ok(None);
         };
+        for id in &untold {
+            if self.import(id)?.is_some() {
+                return Ok(None);
+            }
+        }
         (order.tail, order.journal) = (tail, journal);
         let (mut oldest_ms, mut front) = (u64::MAX, Vec::new());
         for id in active {
@@ -276,10 +320,11 @@ impl View<'_> {
             }
         }
         // Only after a clock was ahead.
-        let later = order.named.order.iter().take_while(|place| place.at_ms.0 > oldest_ms);
-        front.extend(later.map(|place| (place.id.clone(), oldest_ms)));
+        order.named.lower_to(oldest_ms);
+        order.imported.lower_to(oldest_ms);
         front.into_iter().for_each(|(id, at_ms)| order.named.insert(id, at_ms));
         for id in untold.into_iter().filter(|id| !order.named.times.contains_key(id)) {
+            order.imported.remove(&id);
             // The queue may name one that began anew.
             if Lookup::conversation(self, &id)?.is_some_and(|record| record.tail > 0) {
                 return Ok(None);
@@ -291,6 +336,16 @@ impl View<'_> {
             }
         }
         Ok(Some(order))
+    }
+
+    /// When a conversation was last active, if a member has it as it was imported.
+    fn imported_ms(&self, user: &UserId, id: &ConversationId) -> Result<Option<u64>, Fault> {
+        let Some(import) = self.import(id)? else { return Ok(None) };
+        let tail = Lookup::conversation(self, id)?.map_or(0, |record| record.tail);
+        let joined_ms = self.membership(user, id)?.map(|membership| membership.joined_at_ms);
+        let is_unchanged =
+            |ms: &u64| *ms <= import.changed_ms && tail == import.base + import.position.messages;
+        Ok(joined_ms.filter(is_unchanged).map(|ms| ms.max(import.newest_ms)))
     }
 
     fn activity_ms(

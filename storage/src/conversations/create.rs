@@ -11,6 +11,7 @@ use super::update::check_data;
 use super::{index, keys};
 use crate::command::{Attempt, Rejection, Reply};
 use crate::files::{FileId, holders};
+use crate::imports::record::check_not_held;
 use crate::members::{MAX_MEMBERS_PER_COMMAND, Member, MemberChange, Members, Role};
 use crate::messages::send::check_ttl;
 use crate::model::{ClientId, ConversationId, UserId};
@@ -65,6 +66,12 @@ impl NewConversation {
             return Err(Rejection::BadRequest(reason.to_owned()));
         }
         Ok(Self { kind, members, name, retention, terms: Terms::default() })
+    }
+
+    /// One without members.
+    pub(crate) fn empty(kind: ConversationKind) -> Self {
+        let (members, name, retention, terms) = Default::default();
+        Self { kind, members, name, retention, terms }
     }
 
     /// The direct conversation that a send to a user makes.
@@ -136,7 +143,10 @@ pub(crate) fn detailed(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Ref
     let Details { key, picture, data, terms } = details;
     let known = key.as_ref().map(|key| tx.decoded("a keyed conversation", &keys::keyed(key)));
     let (conversation, existed) = match known.transpose()?.flatten() {
-        Some(conversation) => (conversation, true),
+        Some(conversation) => {
+            check_not_held(tx, &conversation)?;
+            (conversation, true)
+        }
         None => {
             check_not_deleted(tx, wanted.members.keys())?;
             check_welcome(tx, &owner, wanted.members.keys())?;
@@ -222,7 +232,7 @@ fn next_id(tx: &Tx<'_>, kind: ConversationKind) -> Result<ConversationId, Fault>
 }
 
 /// Makes a group or channel under the next id, and tells its members.
-fn assigned(tx: &mut Tx<'_>, wanted: NewConversation) -> Result<ConversationId, Fault> {
+pub(crate) fn assigned(tx: &mut Tx<'_>, wanted: NewConversation) -> Result<ConversationId, Fault> {
     let id = next_id(tx, wanted.kind)?;
     index::rename(tx, (Names::Conversations, id.as_str()), None, wanted.name.as_deref())?;
     let place = make(tx, &id, wanted)?;
@@ -260,6 +270,7 @@ pub(crate) fn renew(
     wanted: NewConversation,
 ) -> Result<usize, Refusal> {
     if !tx.head(id)?.is_none_or(|head| head.deleted) {
+        check_not_held(tx, id)?;
         delete(tx, id)?;
     }
     let place = tx.conversation_slot(id)?;

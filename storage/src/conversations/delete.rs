@@ -15,13 +15,14 @@ use crate::store::{garbage, metadata};
 use crate::streams::apply::step_size;
 use crate::streams::model::Stage;
 use crate::streams::read::StreamLookup as _;
-use crate::{Fault, files, members, streams, version};
+use crate::{Fault, files, imports, members, streams, version};
 
 pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
     let tail = tx.live(id)?.tail;
     files::due::list_deleted(tx, id, tail)?;
     holders::set_picture(tx, files::keys::conversation_picture(id), None)?;
     index::forget_conversation(tx, id)?;
+    imports::record::forget(tx, id)?;
     let place = tx.conversation_slot(id)?;
     if tx.load_member_set(place)? > tx.thresholds().stream_members
         && tx.ledger.state.since(version::STREAMS)

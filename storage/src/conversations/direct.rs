@@ -6,6 +6,7 @@
 use quick_cache::UnitWeighter;
 use quick_cache::unsync::Cache;
 
+use crate::imports::record::ImportLookup as _;
 use crate::members::set::MemberSet;
 use crate::model::{ConversationId, UserId};
 use crate::store::lookup::Lookup;
@@ -41,7 +42,7 @@ impl DirectIds {
 }
 
 /// Direct conversations, for handlers and queries.
-pub(crate) trait Direct: Lookup {
+pub(crate) trait Direct: Lookup + Sized {
     /// That a name was given to somebody new.
     fn reuse(&self, user: &UserId) -> Result<Option<Reuse>, Fault> {
         let value = self.metadata_at(&users::keys::reuse(user))?;
@@ -65,6 +66,9 @@ pub(crate) trait Direct: Lookup {
             return Ok(first);
         }
         let Some(record) = Lookup::conversation(self, &first)? else { return Ok(first) };
+        if self.is_held(&first)? {
+            return Ok(first);
+        }
         let reuses = [self.reuse(users[0])?, self.reuse(users[1])?];
         let successors = reuses.each_ref().map(|reuse| Some(&reuse.as_ref()?.successor));
         let next = first.after_deletion(successors);

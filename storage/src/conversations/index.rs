@@ -31,7 +31,7 @@ pub(crate) fn rename(
 }
 
 /// Gives a new conversation its key.
-pub(super) fn set_key(tx: &mut Tx<'_>, id: &ConversationId, key: &str) -> Result<(), Fault> {
+pub(crate) fn set_key(tx: &mut Tx<'_>, id: &ConversationId, key: &str) -> Result<(), Fault> {
     metadata::put_value(tx, keys::keyed(key), Some(id))?;
     metadata::put_value(tx, keys::key_of(id), Some(&key))
 }

@@ -13,7 +13,7 @@ pub(crate) enum Names {
 }
 
 /// What a conversation shows of itself.
-pub(super) fn card(conversation: &ConversationId) -> Vec<u8> {
+pub(crate) fn card(conversation: &ConversationId) -> Vec<u8> {
     key_for(Kind::Card, "", conversation.as_str())
 }
 

@@ -76,6 +76,19 @@ fn admit(
     {
         return Err(forbidden(&format!("{user} is banned from this conversation")));
     }
+    let others = make_room(tx, (conversation, head), new)?;
+    // It refuses only under version 1, which has no streams.
+    let told = check_told(tx, others, new.len())?;
+    join(tx, conversation, new, told, first)?;
+    Ok(members_reply(others + new.len()))
+}
+
+/// Refuses too many new members, or gives the conversation the stream that they need. Returns how many members it has so far.
+pub(crate) fn make_room(
+    tx: &mut Tx<'_>,
+    (conversation, head): (&ConversationId, &Head),
+    new: &BTreeSet<UserId>,
+) -> Result<usize, Refusal> {
     let others = tx.member_set(conversation)?.len();
     let count = others + new.len();
     let most = match tx.ledger.state.rules.version {
@@ -85,13 +98,11 @@ fn admit(
     };
     check_size("members", count, most)?;
     check_member_count(head.retention, count)?;
-    let told = check_told(tx, others, new.len())?;
     if count > tx.thresholds().stream_members && tx.ledger.state.since(version::STREAMS) {
         check_written(tx, conversation, new)?;
         tx.write(|to| to.create_stream(conversation));
     }
-    join(tx, conversation, new, told, first)?;
-    Ok(members_reply(count))
+    Ok(others)
 }
 
 /// Refuses members for whom a send would have to write more references than one command may.

@@ -9,6 +9,7 @@ use super::query::MemberLookup;
 use crate::command::{Actor, Ground, Rejection};
 use crate::conversations::direct::Direct;
 use crate::conversations::{ConversationKind, ConversationRecord, Terms, Who};
+use crate::imports::record::check_not_held;
 use crate::model::{ConversationId, UserId};
 use crate::notifications::query::PreferenceLookup as _;
 use crate::relations::{Contact, RelationLookup as _};
@@ -274,6 +275,9 @@ pub(crate) fn permit(
     act: Act,
 ) -> Result<(Head, Role), Refusal> {
     let head = tx.live(conversation)?;
+    if actor.is_none() {
+        check_not_held(tx, conversation)?;
+    }
     let role = tx.permit(actor, (conversation, &head), act, moment(tx))?;
     Ok((head, role))
 }
@@ -323,7 +327,10 @@ impl View<'_> {
 
     /// Until when a member is muted, if that is so at `now_ms`; both in milliseconds since the Unix epoch. A block is
     /// not revealed by this.
-    pub(crate) fn shown_mute(
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn shown_mute(
         &self,
         id: &ConversationId,
         (user, role): (&UserId, Role),

@@ -9,7 +9,8 @@ use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::keys;
-use super::model::{Member, Members, MembershipRecord, Role};
+use super::model::{Member, MemberChange, Members, MembershipRecord, Role};
+use crate::receipts::readers::summary::PositionChange;
 use crate::store::digest;
 use crate::store::hot::MEMBER_BYTES;
 use crate::store::writer::{Named, Writer};
@@ -95,6 +96,30 @@ fn encode(member: &Member) -> Bytes {
 }
 
 impl Writer<'_> {
+    /// Makes a user a member; what was said before counts as read.
+    pub(crate) fn join(&mut self, conversation: usize, named: Named<'_>, role: Role) {
+        let joined_at_ms = self.ledger.state.now_ms;
+        let read = self.active.conversations[conversation].record.tail;
+        // Earlier versions do not store after which message a member joined.
+        let after = if self.ledger.state.since(version::METADATA) { read } else { 0 };
+        self.join_as(conversation, named, MembershipRecord { role, joined_at_ms, read }, after);
+    }
+
+    /// Makes a user a member who joined `after` this message.
+    pub(crate) fn join_as(
+        &mut self,
+        conversation: usize,
+        (id, user): Named<'_>,
+        record: MembershipRecord,
+        after: u64,
+    ) {
+        let MembershipRecord { role, joined_at_ms, read } = record;
+        self.enter(conversation, (id, user), Member { role, joined_at_ms });
+        self.set_membership(conversation, user, Some(record));
+        self.index_position(conversation, user, PositionChange::Joined { after, read });
+        self.report_member(conversation, user, MemberChange::Joined);
+    }
+
     /// Adds somebody to a conversation's members, whose queue is referred to from then on.
     pub(crate) fn enter(&mut self, conversation: usize, named: Named<'_>, member: Member) {
         let count =

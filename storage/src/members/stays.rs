@@ -58,7 +58,7 @@ pub(super) fn leave(
     put_stay(tx, conversation, user, Stay { to, ..stay })
 }
 
-fn put_stay(
+pub(crate) fn put_stay(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,
     user: &UserId,

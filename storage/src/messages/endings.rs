@@ -31,7 +31,7 @@ const UNCOUNTED: u64 = 1 << 63;
 const ENDING_BYTES: usize = 32;
 
 /// The entry of a message that is never counted as unread, and that may have an end.
-pub(super) fn never_counted(ends_ms: Option<u64>) -> u64 {
+pub(crate) fn never_counted(ends_ms: Option<u64>) -> u64 {
     ends_ms.map_or(NEVER_COUNTED, |ends_ms| ends_ms | UNCOUNTED)
 }
 

@@ -18,6 +18,7 @@ use crate::conversations::create;
 use crate::conversations::create::NewConversation;
 use crate::conversations::update::check_data;
 use crate::files::holders;
+use crate::imports::record::check_not_held;
 use crate::members::Role;
 use crate::members::rights::{Act, Rights as _, moment};
 use crate::model::{ClientId, ConversationId, UserId};
@@ -66,18 +67,6 @@ impl Content {
         }
     }
 
-    fn check(&self) -> Result<(), Rejection> {
-        check_size("bytes of the body", self.body.len(), MAX_BODY_BYTES)?;
-        let content_type = self.content_type.as_ref().map_or(0, |text| text.len());
-        check_size("bytes of the content type", content_type, MAX_CONTENT_TYPE_BYTES)?;
-        let Extras { mentions, data, files, .. } = &self.extras;
-        holders::check_asked(files)?;
-        threads::check_asked(&self.extras)?;
-        check_size("mentions", mentions.len(), MAX_MENTIONS)?;
-        check_data(data)?;
-        check_ttl(self.ttl_ms)
-    }
-
     /// Looks the send up in the dedup window.
     fn admit(
         &self,
@@ -111,6 +100,26 @@ impl Content {
     }
 }
 
+/// Checks what needs no state.
+pub(crate) fn check_content(
+    body: &[u8],
+    content_type: Option<&str>,
+    ttl_ms: Option<u64>,
+    extras: &Extras,
+) -> Result<(), Rejection> {
+    check_size("bytes of the body", body.len(), MAX_BODY_BYTES)?;
+    check_size(
+        "bytes of the content type",
+        content_type.map_or(0, str::len),
+        MAX_CONTENT_TYPE_BYTES,
+    )?;
+    holders::check_asked(&extras.files)?;
+    threads::check_asked(extras)?;
+    check_size("mentions", extras.mentions.len(), MAX_MENTIONS)?;
+    check_data(&extras.data)?;
+    check_ttl(ttl_ms)
+}
+
 pub(crate) fn send(
     tx: &mut Tx<'_>,
     sender: &UserId,
@@ -119,7 +128,7 @@ pub(crate) fn send(
     attempt: Attempt,
     content: Content,
 ) -> Result<Reply, Refusal> {
-    content.check()?;
+    check_content(&content.body, content.content_type.as_deref(), content.ttl_ms, &content.extras)?;
     let announces = matches!(target, Target::Announcement(_));
     let (conversation, peer) = match target {
         Target::Conversation(conversation) | Target::Announcement(conversation) => {
@@ -297,15 +306,26 @@ fn load_for_outsider(
     answered: Answered,
 ) -> Result<(usize, Retention), Refusal> {
     let head = tx.live(conversation)?;
+    check_not_held(tx, conversation)?;
     users::delete::check_not_deleted(tx, [sender])?;
     check_answered(tx, sender, (conversation, &head), answered)?;
-    let (place, user) = (tx.conversation_slot(conversation)?, tx.user_slot(sender)?);
+    let place = tx.conversation_slot(conversation)?;
+    record_outsider(tx, sender, (conversation, place))?;
     tx.load_members(place)?;
-    // A deletion and an export find a user's messages by its departures. This one is what readers assume without any.
-    if tx.departure(sender, conversation)?.is_none() {
+    Ok((place, head.retention))
+}
+
+/// A deletion and an export find a user's messages by its departures. This one is what readers assume without any.
+pub(crate) fn record_outsider(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    (conversation, place): (&ConversationId, usize),
+) -> Result<(), Fault> {
+    if tx.departure(user, conversation)?.is_none() {
+        let user = tx.user_slot(user)?;
         tx.write(|to| to.depart(place, user, None, Change::FIRST));
     }
-    Ok((place, head.retention))
+    Ok(())
 }
 
 /// Whether a direct conversation that was there begins with what is sent now.

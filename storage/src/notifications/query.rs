@@ -56,6 +56,14 @@ impl View<'_> {
         Ok(self.preferences(id, user)?.is_quiet)
     }
 
+    /// A member's preferences.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn preferences_of(&self, id: &ConversationId, user: &UserId) -> Result<Preferences, Fault> {
+        self.preferences(id, user)
+    }
+
     /// Whether a member whose notifications are off is still notified of mentions.
     ///
     /// # Errors

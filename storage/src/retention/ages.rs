@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::keys::release_times;
 use super::retained::Retained as _;
+use crate::imports::record::ImportLookup as _;
 use crate::messages::Message;
 use crate::model::ConversationId;
 use crate::store::lookup::Lookup;
@@ -35,6 +36,15 @@ fn marks(store: &impl Lookup, id: &ConversationId) -> Result<Marks, Fault> {
 
 /// When a message was sent at the latest, whether or not it is still stored.
 pub(crate) fn sent_by(store: &impl Lookup, id: &ConversationId, seq: u64) -> Result<SentBy, Fault> {
+    let mut sent = recorded(store, id, seq)?;
+    // An estimate from a later message is too early if that one was imported.
+    if !sent.is_exact {
+        sent.at_ms = sent.at_ms.max(store.restarted_ms(id)?);
+    }
+    Ok(sent)
+}
+
+fn recorded(store: &impl Lookup, id: &ConversationId, seq: u64) -> Result<SentBy, Fault> {
     let head = store.conversation(id)?.map_or(1, |record| record.head());
     if seq < head
         && let Some((_, at_ms)) = marks(store, id)?.into_iter().find(|(to, _)| seq <= *to)

@@ -156,7 +156,7 @@ pub(super) fn membership(user: u128, conversation: u128, record: &MembershipReco
 }
 
 /// A message.
-pub(super) fn message(conversation: u128, message: &Message) -> u128 {
+pub(crate) fn message(conversation: u128, message: &Message) -> u128 {
     Fields::of(Table::Messages, |fields| {
         fields
             .hash(conversation)

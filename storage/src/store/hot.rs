@@ -415,7 +415,7 @@ impl Generation {
     }
 
     /// Appends a message to a conversation that is here.
-    pub(super) fn push_message(&mut self, conversation: usize, message: Message) {
+    pub(crate) fn push_message(&mut self, conversation: usize, message: Message) {
         self.bytes += memory_of(&message);
         let messages = &mut self.conversations[conversation].messages;
         if messages.is_empty() {

@@ -303,19 +303,6 @@ impl<'a> Writer<'a> {
         self.ledger.state.counts.references += 1;
     }
 
-    /// Makes a user a member; what was said before counts as read.
-    pub(crate) fn join(&mut self, conversation: usize, (id, user): Named<'_>, role: Role) {
-        let joined_at_ms = self.ledger.state.now_ms;
-        let read = self.active.conversations[conversation].record.tail;
-        self.enter(conversation, (id, user), Member { role, joined_at_ms });
-        let record = MembershipRecord { role, joined_at_ms, read };
-        self.set_membership(conversation, user, Some(record));
-        // Earlier versions do not store after which message a member joined.
-        let after = if self.ledger.state.since(crate::version::METADATA) { read } else { 0 };
-        self.index_position(conversation, user, PositionChange::Joined { after, read });
-        self.report_member(conversation, user, MemberChange::Joined);
-    }
-
     /// Ends a membership.
     pub(crate) fn part(&mut self, conversation: usize, named: Named<'_>, change: MemberChange) {
         if planted::is(Bug::RemovedStays) {
@@ -327,7 +314,7 @@ impl<'a> Writer<'a> {
         self.report_member(conversation, named.1, change);
     }
 
-    fn report_member(&mut self, conversation: usize, user: usize, change: MemberChange) {
+    pub(crate) fn report_member(&mut self, conversation: usize, user: usize, change: MemberChange) {
         let (conversation, user) = (slot(conversation), slot(user));
         self.report(HotContent::Member { conversation, user, change });
     }
@@ -384,7 +371,13 @@ impl<'a> Writer<'a> {
     }
 
     /// Reports that the messages in `first..=last` changed, if that was requested.
-    fn note_messages(&mut self, conversation: usize, first: u64, last: u64, removes: bool) {
+    pub(crate) fn note_messages(
+        &mut self,
+        conversation: usize,
+        first: u64,
+        last: u64,
+        removes: bool,
+    ) {
         if self.ledger.reports_messages && first <= last {
             let (conversation, _) = self.conversation(conversation);
             self.emit(Effect::MessagesChanged { conversation, first, last, removes });
@@ -476,7 +469,12 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn set_membership(&mut self, conversation: usize, user: usize, new: Option<MembershipRecord>) {
+    pub(crate) fn set_membership(
+        &mut self,
+        conversation: usize,
+        user: usize,
+        new: Option<MembershipRecord>,
+    ) {
         let (id, hash) = self.conversation(conversation);
         let user_hash = self.active.users[user].hash;
         let known = self.active.membership_slot(user, &id);

@@ -5,6 +5,7 @@
 //! does not build without a vector.
 
 mod files;
+mod imports;
 mod records;
 
 use std::fmt::Debug;
@@ -58,23 +59,11 @@ macro_rules! variants {
 
 mod application;
 
-fn send() -> Command {
-    Command::Send {
-        sender: user("alice"),
-        target: Target::Conversation(group()),
-        client_id: client_id(),
-        attempt: Attempt(0x0102_0304_0506_0708),
-        body: Bytes::from_static(b"hi \xff"),
-        content_type: Some("text/plain".into()),
-        ttl_ms: Some(60_000),
-    }
-}
-
 fn commands(vectors: &mut Vectors) {
     variants!(
         vectors,
         Command {
-            Send: send(),
+            Send: application::send(),
             CreateConversation: Command::CreateConversation {
                 owner: user("alice"),
                 kind: ConversationKind::Channel,
@@ -218,7 +207,7 @@ fn commands(vectors: &mut Vectors) {
                     cleared_to: Some(7),
                 },
             },
-            If: send().only_if(Condition::Settings(300)),
+            If: application::send().only_if(Condition::Settings(300)),
             SignOut: Command::SignOut { user: user("bob"), device: Some(device()), at_ms: 300 },
             Suspend: Command::Suspend { user: user("bob"), on: true },
             NotifyOfMentions: Command::NotifyOfMentions {
@@ -273,6 +262,7 @@ fn commands(vectors: &mut Vectors) {
             EndStreaming: application::end_streaming(),
             ReportMessage: application::report_message(),
             PostKeepingUnread: application::post_keeping_unread(),
+            Import: Command::Import(imports::cancel()),
         }
     );
     variants!(
@@ -366,7 +356,10 @@ fn commands(vectors: &mut Vectors) {
             Announcement: Target::Announcement(group()),
         }
     );
-    let batch = Batch { at_ms: 1_760_000_000_000, commands: vec![send(), send()] };
+    let batch = Batch {
+        at_ms: 1_760_000_000_000,
+        commands: vec![application::send(), application::send()],
+    };
     vectors.add("Batch", &batch);
 }
 
@@ -486,6 +479,7 @@ fn every_stored_or_sent_type_keeps_its_bytes() {
     records::records(&mut vectors);
     files::files(&mut vectors);
     application::records(&mut vectors);
+    imports::imports(&mut vectors);
     let found = concat!(env!("CARGO_TARGET_TMPDIR"), "/codec.hex");
     std::fs::write(found, &vectors.0).unwrap();
     for (found, golden) in vectors.0.lines().zip(GOLDEN.lines()) {

@@ -133,6 +133,35 @@ fn so_it_does_with_stops_and_reports_of_former_members() {
 }
 
 #[test]
+fn so_it_does_with_deletion_expiry_and_restores_during_imports() {
+    use Kind::{
+        AddMembers, BeginFile, DeleteConversation, Import, Leave, Post, React, Read, Revise,
+    };
+    let others = [AddMembers, BeginFile, DeleteConversation, Leave, Post, React, Read, Revise];
+    let kinds = [&[Import; 14][..], &others].concat();
+    cases(
+        12,
+        |case| if case % 10 < 2 { in_turn(1 + case % 2) } else { &[Medium::Memory] },
+        |plan| {
+            plan.upgrade();
+            plan.writes_of(&[Kind::Feed, Import], 2);
+            for job in [Job::Expiry, Job::Erasure, Job::Release] {
+                plan.take(Step::Backup);
+                plan.writes_of(&kinds, 12);
+                plan.take(Step::Restore);
+                plan.writes_of(&[Import, Import, Kind::DeleteUser, Kind::RestoreUser], 1);
+                plan.take(Step::Checkpoint);
+                plan.run(job);
+                plan.writes_of(&kinds, 12);
+                plan.take(Step::Check);
+                plan.mix(3);
+            }
+            plan.delete_all();
+        },
+    );
+}
+
+#[test]
 fn so_it_does_with_threads_reports_and_names() {
     use Kind::{
         Amend, Create, CreateConversation, Describe, Join, Leave, Note, Post, Report, Revise, Seen,

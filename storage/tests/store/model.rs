@@ -18,6 +18,7 @@ mod erasing;
 mod feed;
 mod files;
 mod file_lifecycle;
+mod imports;
 mod links;
 mod members;
 mod messages;
@@ -189,6 +190,7 @@ pub(crate) struct Model {
     reports: reports::Reports,
     directory: directory::Directory,
     links: links::Links,
+    pub(crate) imports: imports::Imports,
     batches: batches::Batches,
 }
 
@@ -306,6 +308,7 @@ impl Model {
             Command::Report { reporter, subject, reason } => {
                 self.open_report(reporter, subject, reason)
             }
+            Command::Import(import) => self.import(*import),
             Command::CloseReport(id) => self.close_report(id),
             Command::ExpireReports => self.expire_reports(),
             Command::Seen(users) => self.note_seen(users),
@@ -359,6 +362,7 @@ impl Model {
                 self.links.is_known |= version >= version::LINKS;
                 self.links.knows_media |= version >= version::LATE_MEDIA;
                 self.batches.is_known |= version >= version::FORWARDED_BATCHES;
+                self.imports.is_known |= version >= version::IMPORTS;
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);
                 if version >= version::EPOCHS { self.second_rules() } else { Ok(Reply::Done) }
@@ -462,12 +466,6 @@ impl Model {
                 (known.deleted, known.name) = (false, None);
             }
         }
-    }
-
-    /// Whether a direct conversation may begin: the first time, or anew.
-    fn is_free(&self, id: &ConversationId) -> bool {
-        let second = self.clocks.done().is_ok();
-        self.conversations.get(id).is_none_or(|known| known.deleted && second)
     }
 
     /// The place of the next event in the order of all, where that is noted.

@@ -101,7 +101,7 @@ impl Generator {
     }
 
     /// Often a key that was used before.
-    fn key(&mut self) -> String {
+    pub(crate) fn key(&mut self) -> String {
         let own = format!("{}{}", self.options.prefix, self.rng.pick(&["k", "k1", "k12", "K1"]));
         match self.text(MAX_CONVERSATION_KEY_BYTES) {
             key if self.rng.chance(50) && (self.options.invalid || !key.is_empty()) => key,

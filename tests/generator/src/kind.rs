@@ -124,6 +124,7 @@ kinds! {
     EndStreaming: User, 20;
     ReportMessage: User, 12;
     PostKeepingUnread: User, 20;
+    Import: BackEnd, 40;
 }
 
 impl Kind {

@@ -14,6 +14,7 @@ use roost_storage::note::About;
 use roost_storage::store::Store;
 
 use crate::files::KnownFiles;
+use crate::imports::KnownImports;
 
 /// Conversations that get most of the commands.
 const BUSY: usize = 6;
@@ -63,6 +64,7 @@ pub(crate) struct Known {
     pub(crate) webhooks: BTreeMap<WebhookId, Hook>,
     pub(crate) feed: Option<FeedKept>,
     pub(crate) files: KnownFiles,
+    pub(crate) imports: KnownImports,
     pub(crate) notes: BTreeMap<About, Bytes>,
     pub(crate) settings_version: u64,
     pub(crate) eviction_version: u64,
@@ -108,7 +110,7 @@ impl Known {
             let deletion = store.view(|view| view.deletion(user))?;
             *is_done = deletion.is_none_or(|(_, step)| step.is_none());
         }
-        Ok(())
+        self.observe_imports(store)
     }
 
     pub(crate) fn learn(&mut self, command: &Command, outcome: &Outcome) {
@@ -172,6 +174,7 @@ impl Known {
                     );
                 }
             }
+            (Command::Import(import), reply) => self.learn_import(import, reply),
             (Command::Restored(skip), _) => self.reports += MAX_SKIPPED_IDS.min(*skip),
             (Command::Report { .. } | Command::ReportMessage(_), _) => self.reports += 1,
             (Command::AddMembers { conversation, members, .. }, _) => {
@@ -281,7 +284,7 @@ impl Known {
     }
 
     /// A conversation that may be new. A new one replaces the newest busy one of its sort, so that the oldest grow long.
-    fn meet(&mut self, id: &ConversationId, is_direct: bool) -> &mut Chat {
+    pub(crate) fn meet(&mut self, id: &ConversationId, is_direct: bool) -> &mut Chat {
         if !self.chats.contains_key(id) {
             self.all.push(id.clone());
             let chats = &self.chats;

@@ -8,7 +8,7 @@
 //! there. `tests/coverage` then checks that it takes all of its values.
 //!
 //! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `reach`, `files`,
-//! `application`, `burst`.
+//! `application`, `imports`, `burst`.
 
 mod rng;
 mod kind;
@@ -19,6 +19,7 @@ mod commands;
 mod reach;
 mod files;
 mod application;
+mod imports;
 mod burst;
 
 use std::collections::VecDeque;
@@ -147,6 +148,7 @@ impl Generator {
                 | Kind::EndStreaming
                 | Kind::ReportMessage
                 | Kind::PostKeepingUnread
+                | Kind::Import
         ) {
             self.requests.truncate(31);
             self.requests.push_front(command.clone());

@@ -70,6 +70,13 @@ fn the_notes_of_the_tenth_rules_keep_their_keys() {
         ),
         (crate::messages::keys::stopped(&id, 258), "0d7805672d302d310000000000000102"),
         (crate::messages::keys::own_unread(&"bob".parse().unwrap(), &id), "0d7903626f62672d302d31"),
+        (crate::imports::record::keys::unfinished(id.as_str()), "0d7b00672d302d31"),
+        (crate::imports::record::keys::finished(&id), "0d7c00672d302d31"),
+        (crate::imports::record::keys::restart(&id), "0d7d00672d302d31"),
+        (
+            crate::imports::record::keys::fact(&"a".parse().unwrap(), &"b".parse().unwrap(), 4),
+            "0d7e22642d31373034303465303534343066343530363263343233303532643561646366620401",
+        ),
         (signals::keys::streaming(&id, 258), "0d4805672d302d310000000000000102"),
         (reports::keys::report(258), "0d49000000000000000102"),
         (reports::keys::last_report(), "0d4a00"),

@@ -72,7 +72,7 @@ impl<T> Journal<T> {
 pub(crate) struct Journals {
     /// Conversations that released messages, or in which a message ended otherwise than was noted.
     pub(crate) fewer_unread: Journal<ConversationId>,
-    /// The members of direct conversations that were created without a message.
+    /// The members of imported conversations, and of direct ones that were created without a message.
     pub(crate) untold_joins: Journal<(UserId, ConversationId)>,
     /// Replies in threads that lost their content before they were due.
     pub(crate) removed_replies: Journal<(ConversationId, u64)>,

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use roost_storage::command::{
-    Actor, Amendment, Attempt, Command, Creation, Details, Link, Linking, Relayed,
+    Actor, Amendment, Attempt, Command, Creation, Details, Link, Linking, Relayed, Target,
 };
 use roost_storage::messages::{PostRequest, StreamingEnd};
 use roost_storage::model::{
@@ -173,4 +173,16 @@ pub(super) fn post_keeping_unread() -> Command {
     let wanted = PostRequest::Edit { conversation: group(), seq: 7, body: "ho".into() };
     let (client_id, attempt) = (client_id(), Attempt(300));
     Command::PostKeepingUnread { user: user("bob"), client_id, attempt, asked: None, wanted }
+}
+
+pub(super) fn send() -> Command {
+    Command::Send {
+        sender: user("alice"),
+        target: Target::Conversation(group()),
+        client_id: client_id(),
+        attempt: Attempt(0x0102_0304_0506_0708),
+        body: Bytes::from_static(b"hi \xff"),
+        content_type: Some("text/plain".into()),
+        ttl_ms: Some(60_000),
+    }
 }

@@ -30,6 +30,8 @@ pub(super) fn all(
             let shown = &history[history.partition_point(|message| message.seq <= past)..];
             threads(store, model, (id, reader), shown, now_ms);
         }
+        let import = store.view(|view| view.import(id)).unwrap();
+        assert_eq!(import.as_ref(), model.imports.all.get(*id), "import: of {id}");
         let due = model.keys().iter().find(|(_, known)| known == id).map(|(key, _)| key);
         assert_eq!(store.view(|view| view.key_of(id)).unwrap().as_ref(), due, "key: of {id}");
     }

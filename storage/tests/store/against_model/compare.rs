@@ -372,9 +372,17 @@ fn activity(store: &Store, model: &Model, who: &UserId, due: &[ConversationId], 
         }
     }
     assert!(listed.is_sorted());
+    for place in &listed {
+        let due_ms = model.imported_activity_ms(who, &place.id);
+        assert!(
+            due_ms.is_none_or(|ms| ms == place.at_ms.0),
+            "imported activity: {place:?} of {who}"
+        );
+    }
+    let by_queue: Vec<_> = listed.iter().filter(|place| !model.is_as_imported(&place.id)).collect();
     // What was active later comes first, but for what came at one time; then what nothing was ever said in.
     let newest: BTreeMap<_, _> = model.newest_activity(who);
-    for two in listed.windows(2) {
+    for two in by_queue.windows(2) {
         let (first, second) = (newest.get(&two[0].id), newest.get(&two[1].id));
         let in_order =
             two[0].at_ms == two[1].at_ms || first > second || (first, second) == (None, None);

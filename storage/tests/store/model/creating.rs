@@ -60,6 +60,7 @@ impl Model {
             if self.is_free(&id) || self.was_left(&id, &owner, peer) {
                 self.check_there(&all)?;
                 self.check_welcome(&owner, &all)?;
+                self.check_not_held(&id)?;
                 drop(self.delete_conversation(&id));
                 self.make(&id, new.kind, new.retention, &all, None);
                 self.live(&id)?.name = new.name;
@@ -107,6 +108,7 @@ impl Model {
             return outcome;
         }
         if let Some(id) = key.as_ref().and_then(|key| self.keys().get(key)) {
+            self.check_not_held(id)?;
             let reply = Reply::Created { conversation: id.clone(), duplicate: true };
             return self.remember(owner, client_id, request, attempt, reply);
         }
@@ -124,6 +126,12 @@ impl Model {
         known.card.picture = picture.filter(|picture| !picture.is_empty());
         let reply = Reply::Created { conversation: id, duplicate: false };
         self.remember(owner, client_id, request, attempt, reply)
+    }
+
+    /// Whether a direct conversation may begin: the first time, or anew.
+    pub(super) fn is_free(&self, id: &ConversationId) -> bool {
+        let second = self.clocks.done().is_ok();
+        self.conversations.get(id).is_none_or(|known| known.deleted && second)
     }
 
     fn make_group(&mut self, new: New, all: &BTreeSet<UserId>) -> ConversationId {

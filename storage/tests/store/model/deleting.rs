@@ -29,6 +29,7 @@ impl Model {
     pub(super) fn delete_conversation(&mut self, id: &ConversationId) -> Outcome {
         let members = std::mem::take(&mut self.live(id)?.members);
         self.uploads.pictures.remove(id);
+        self.imports.all.remove(id);
         self.directory.keys.retain(|_, known| known != id);
         let gone = self.live(id)?;
         (gone.deleted, gone.gone) = (true, gone.messages.len());

@@ -191,7 +191,10 @@ impl Model {
     fn sent_by_ms(&self, id: &ConversationId, place: usize) -> u64 {
         let known = &self.conversations[id];
         let mark = self.due.marks.get(id).into_iter().flatten().find(|(to, _)| place <= *to);
-        mark.map_or(known.messages[place.max(known.released)].at_ms, |(_, at_ms)| *at_ms)
+        let at_ms =
+            mark.map_or(known.messages[place.max(known.released)].at_ms, |(_, at_ms)| *at_ms);
+        let restarted_ms = self.imports.restarted_ms.get(id).filter(|_| place < known.released);
+        at_ms.max(restarted_ms.copied().unwrap_or(0))
     }
 }
 

@@ -100,6 +100,7 @@ impl Model {
     pub(super) fn direct(&self, user: &UserId, other: &UserId) -> ConversationId {
         let first = ConversationId::direct(user, other);
         let known = self.conversations.get(&first).filter(|_| self.deletions.are_thorough);
+        let known = known.filter(|_| self.check_not_held(&first).is_ok());
         let Some(known) = known.filter(|_| !self.are_in(&first, [user, other])) else {
             return first;
         };

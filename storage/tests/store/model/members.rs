@@ -209,7 +209,7 @@ impl Model {
     ) -> Result<Role, Rejection> {
         let kind = self.live(id)?.kind;
         let role = match actor {
-            Actor::Admin => Role::Owner,
+            Actor::Admin => self.check_not_held(id).map(|()| Role::Owner)?,
             Actor::User(user) => self.role(user, id)?,
         };
         if kind == ConversationKind::Direct { Err(forbidden()) } else { Ok(role) }

@@ -81,6 +81,7 @@ impl Model {
             let members = BTreeSet::from([sender.clone(), peer.clone()]);
             self.check_there(&members)?;
             self.check_welcome(&sender, &members)?;
+            self.check_not_held(&id)?;
             drop(self.delete_conversation(&id));
             self.make(&id, ConversationKind::Direct, Retention::Forever, &members, None);
         }
@@ -88,6 +89,7 @@ impl Model {
         let (is_noted, lets_go) = (self.clocks.done().is_ok(), self.lets_go);
         let is_member = self.live(&id)?.members.contains_key(&sender);
         if !is_member && matches!(target, Target::Announcement(_)) {
+            self.check_not_held(&id)?;
             self.check_there([&sender])?;
         } else {
             let role = self.live(&id)?.members.get(&sender).ok_or(Rejection::NotAMember)?.0;

@@ -181,6 +181,7 @@ impl Model {
             }
             self.check_visible(user, id, seq)?;
         }
+        self.check_not_held(id)?;
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
         let is_there = |seq: u64| {

@@ -55,6 +55,7 @@ impl Model {
                 return Err(forbidden());
             }
         }
+        self.check_not_held(id)?;
         let waits = matches!(retention, Retention::UntilDelivered { .. });
         if waits && self.live(id)?.members.len() > MAX_MEMBERS_TOLD_OF_CHANGES {
             return Err(too_large());

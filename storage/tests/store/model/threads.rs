@@ -26,7 +26,7 @@ pub(super) struct Threads {
     pub(super) knows_stops: bool,
     pub(super) stopped: BTreeSet<(ConversationId, u64)>,
     /// What members sent without moving their read positions.
-    own_unread: BTreeMap<(UserId, ConversationId), Vec<u64>>,
+    pub(super) own_unread: BTreeMap<(UserId, ConversationId), Vec<u64>>,
     /// The replies and streamed messages whose content is still stored, by their places.
     pub(super) stored: BTreeSet<(ConversationId, usize)>,
     /// The newest reply to each message that has any, both by their sequences.
@@ -226,6 +226,7 @@ impl Model {
                 self.check_muted(user, &id)?;
             }
         }
+        self.check_not_held(&id)?;
         let message = self.visible(user, &id, seq)?;
         if user.is_some_and(|user| {
             *user != message.sender && !(only_stops && self.may_stop(user, &id, message))

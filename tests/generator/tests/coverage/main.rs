@@ -73,7 +73,12 @@ fn every_field_of_every_command_takes_all_its_values() {
     for _ in 0..2_000 {
         let mut run = Run::new(seeds.number(), Options::default());
         // In the usual mix, a user rarely has enough files for the longest list.
-        let phases = [(None, 500), (Some(Kind::BeginFile), 50), (Some(Kind::Post), 50)];
+        let phases = [
+            (None, 500),
+            (Some(Kind::BeginFile), 50),
+            (Some(Kind::Post), 50),
+            (Some(Kind::Import), 100),
+        ];
         for kind in phases.into_iter().flat_map(|(kind, count)| std::iter::repeat_n(kind, count)) {
             let (command, outcome) = run.next_of(kind);
             seen.command(&command, &outcome);

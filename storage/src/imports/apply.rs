@@ -1,0 +1,121 @@
+//! Begins, continues and cancels a conversation's import.
+
+use super::model::{Import, Position, Source, Step};
+use super::record::{ImportLookup as _, ImportRecord, Stage, keys};
+use super::{members, messages, record, users};
+use crate::command::{Rejection, Reply};
+use crate::conversations::create::{self, NewConversation};
+use crate::conversations::delete::delete;
+use crate::conversations::direct::Direct as _;
+use crate::conversations::{MAX_CONVERSATION_KEY_BYTES, index};
+use crate::model::{ConversationId, UserId};
+use crate::store::apply::check_size;
+use crate::store::metadata;
+use crate::store::tx::{Refusal, Tx};
+use crate::users::query::DeletionLookup as _;
+
+pub(crate) fn import(tx: &mut Tx<'_>, import: Import) -> Result<Reply, Refusal> {
+    // The shared handlers report to the feed only if there is one.
+    let feed = tx.write(|to| to.active.feed.take());
+    let outcome = match import {
+        Import::User { user, profile, picture } => users::user(tx, &user, profile, picture),
+        Import::Relation { user, other, relation } => users::relation(tx, &user, &other, relation),
+        Import::Begin(source) => begin(tx, &source),
+        Import::Continue { source, at, step } => take_step(tx, &source, at, step),
+        Import::Cancel(id) => cancel(tx, &id),
+    };
+    tx.write(|to| to.active.feed = feed);
+    outcome
+}
+
+fn find(tx: &Tx<'_>, source: &Source) -> Result<Option<ConversationId>, Refusal> {
+    if let Source::Group(key) | Source::Channel(key) = source {
+        check_size("bytes of `key`", key.len(), MAX_CONVERSATION_KEY_BYTES)?;
+        require(!key.is_empty(), "`key` is empty")?;
+    }
+    Ok(tx.named_by(source)?)
+}
+
+fn begin(tx: &mut Tx<'_>, source: &Source) -> Result<Reply, Refusal> {
+    if let Some(id) = find(tx, source)? {
+        require(tx.import_record(&id)?.is_some(), "this conversation exists already")?;
+        return Ok(Reply::Created { conversation: id, duplicate: true });
+    }
+    let (new, began_ms) = (NewConversation::empty(source.kind()), tx.now_ms());
+    let id = match source {
+        Source::Direct([a, b]) => {
+            check_users(tx, [a, b], u64::MAX)?;
+            let id = create::direct_id(tx, ConversationId::direct(a, b), [a, b])?;
+            if tx.head(&id)?.is_some() {
+                create::renew(tx, &id, new)?;
+                metadata::put_value(tx, keys::restart(&id), Some(&began_ms))?;
+            } else {
+                create::make(tx, &id, new)?;
+            }
+            id
+        }
+        Source::Group(key) | Source::Channel(key) => {
+            let id = create::assigned(tx, new)?;
+            index::set_key(tx, &id, key)?;
+            id
+        }
+    };
+    let base = tx.live(&id)?.tail;
+    record::put(tx, &id, ImportRecord { base, began_ms, ..ImportRecord::default() })?;
+    Ok(Reply::Created { conversation: id, duplicate: false })
+}
+
+fn take_step(tx: &mut Tx<'_>, source: &Source, at: Position, step: Step) -> Result<Reply, Refusal> {
+    let id = find(tx, source)?.ok_or(Rejection::Changed)?;
+    let stage = if matches!(step, Step::Members { .. }) { Stage::Opening } else { Stage::Held };
+    let record = tx.import_record(&id)?.filter(|it| (it.stage, it.position) == (stage, at));
+    let mut record = record.ok_or(Rejection::Changed)?;
+    let next = |is_last| if is_last { Stage::Done } else { Stage::Opening };
+    match step {
+        Step::Messages { messages, hash } => {
+            let position = Position::new(at.messages + messages.len() as u64, hash);
+            record.newest_ms = messages::append(tx, (&id, &record), messages)?;
+            record.position = position;
+        }
+        Step::Open { description, members, is_last } => {
+            if let Source::Direct(users) = source {
+                members::check_direct(users, &description, &members, is_last)?;
+            }
+            members::open(tx, (&id, &record), description, &members)?;
+            record.stage = next(is_last);
+        }
+        Step::Members { members, is_last } => {
+            members::add(tx, (&id, &record), &members)?;
+            record.stage = next(is_last);
+        }
+    }
+    record::put(tx, &id, record)?;
+    Ok(Reply::Done)
+}
+
+fn cancel(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
+    tx.live(id)?;
+    require(tx.is_held(id)?, "this conversation is in use; only a held import can be cancelled")?;
+    delete(tx, id)
+}
+
+pub(super) fn require(holds: bool, otherwise: &str) -> Result<(), Rejection> {
+    if holds { Ok(()) } else { Err(Rejection::BadRequest(otherwise.to_owned())) }
+}
+
+/// Refuses deleted users, and names that went to somebody new after the import began. A deleted user's stand-in is accepted,
+/// since another cluster's export may have the same one.
+pub(super) fn check_users<'a>(
+    tx: &Tx<'_>,
+    users: impl IntoIterator<Item = &'a UserId>,
+    began_ms: u64,
+) -> Result<(), Refusal> {
+    for user in users {
+        if tx.deletion(user)?.is_some_and(|it| it.successor != *user)
+            || tx.reuse(user)?.is_some_and(|it| it.deleted_at_ms >= began_ms)
+        {
+            return Err(Rejection::BadRequest(format!("user {user} was deleted")).into());
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,163 @@
+//! Appends imported messages to a held conversation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::apply::{check_users, require};
+use super::model::ImportedMessage;
+use super::record::ImportRecord;
+use super::{MAX_STEP_MESSAGES, MAX_STEP_REACTIONS};
+use crate::command::Rejection;
+use crate::files::holders;
+use crate::messages::endings::never_counted;
+use crate::messages::revise::shown;
+use crate::messages::send::{check_content, record_outsider};
+use crate::messages::{Message, MessageDetails, Progress};
+use crate::model::{ConversationId, UserId};
+use crate::reactions::{MAX_REACTION_BYTES, MAX_REACTIONS, Reacted, Reaction};
+use crate::store::apply::check_size;
+use crate::store::tx::{Head, Refusal, Tx};
+use crate::store::{digest, metadata};
+use crate::threads::IndexEntries;
+use crate::{Fault, reactions};
+
+/// Returns the time of the newest message.
+pub(super) fn append(
+    tx: &mut Tx<'_>,
+    (id, record): (&ConversationId, &ImportRecord),
+    mut messages: Vec<ImportedMessage>,
+) -> Result<u64, Refusal> {
+    check_size("messages in one step", messages.len(), MAX_STEP_MESSAGES)?;
+    let reactions = messages.iter().flat_map(ImportedMessage::reacting).count();
+    check_size("reactions in one step", reactions, MAX_STEP_REACTIONS)?;
+    require(!messages.is_empty(), "no messages")?;
+    let (mut newest_ms, mut users) = (record.newest_ms, BTreeSet::new());
+    for (number, message) in (record.position.messages + 1..).zip(&mut messages) {
+        check(message, number, newest_ms, tx.now_ms())?;
+        newest_ms = message.at_ms;
+        message.extras.files = holders::attached(tx, &message.sender, &message.extras.files)?;
+        users.extend(message.reacting().chain([&message.sender]).cloned());
+    }
+    check_users(tx, &users, record.began_ms)?;
+    let head = tx.live(id)?;
+
+    let place = tx.conversation_slot(id)?;
+    for user in &users {
+        record_outsider(tx, user, (id, place))?;
+    }
+    let mut new = Vec::with_capacity(messages.len());
+    for (seq, mut message) in (head.tail + 1..).zip(messages) {
+        let extras = &mut message.extras;
+        extras.reply_to = extras.reply_to.map(|number| record.base + number);
+        if let Some(root) = extras.thread.map(|number| record.base + number) {
+            extras.thread = starts_thread(tx, (id, &head), &new, root)?.then_some(root);
+        }
+        new.push(prepare(tx, (id, place), seq, message)?);
+    }
+    let replies: Vec<_> = new.iter().filter_map(IndexEntries::of).collect();
+    let tail = head.tail + new.len() as u64;
+    tx.write(|to| {
+        to.change_conversation(place, |record| record.tail = tail);
+        to.note_messages(place, head.tail + 1, tail, false);
+        let (_, hash) = to.conversation(place);
+        for message in new {
+            to.ledger.state.digest.add(digest::message(hash, &message));
+            to.ledger.state.counts.messages += 1;
+            to.active.push_message(place, message);
+        }
+    });
+    for reply in replies {
+        reply.set(tx, id, true)?;
+    }
+    Ok(newest_ms)
+}
+
+fn check(
+    message: &ImportedMessage,
+    number: u64,
+    previous_ms: u64,
+    now_ms: u64,
+) -> Result<(), Rejection> {
+    let ImportedMessage { at_ms, body, content_type, ttl_ms, extras, reactions, .. } = message;
+    check_content(body, content_type.as_deref(), *ttl_ms, extras)?;
+    check_size("different reactions", reactions.len(), MAX_REACTIONS)?;
+    for (place, (text, users)) in reactions.iter().enumerate() {
+        check_size("bytes of the reaction", text.len(), MAX_REACTION_BYTES)?;
+        let is_new = reactions[..place].iter().all(|(earlier, _)| earlier != text);
+        require(
+            is_new && !text.is_empty() && !users.is_empty(),
+            "a reaction is empty or repeated",
+        )?;
+    }
+    require(extras.progress == Progress::Whole, "an imported message is not streaming")?;
+    require(previous_ms <= *at_ms, "a message is older than the one before it")?;
+    require(message.edited_at_ms.unwrap_or(0).max(*at_ms) <= now_ms, "a time is in the future")?;
+    let mut named = extras.reply_to.iter().chain(&extras.thread);
+    require(named.all(|it| (1..number).contains(it)), "a reply names no earlier message")
+}
+
+/// Whether a message is shown and in no thread. It is stored, or among the `new` ones.
+fn starts_thread(
+    tx: &Tx<'_>,
+    (id, head): (&ConversationId, &Head),
+    new: &[Message],
+    seq: u64,
+) -> Result<bool, Fault> {
+    if let Some(place) = seq.checked_sub(head.tail + 1) {
+        let root = &new[place as usize];
+        return Ok(root.thread().is_none() && root.is_shown(tx.ledger.state.shown_ms()));
+    }
+    match shown(tx, id, head, seq) {
+        Ok(root) => Ok(root.thread().is_none()),
+        Err(Refusal::Rejected(_)) => Ok(false),
+        Err(Refusal::Fault(fault)) => Err(fault),
+    }
+}
+
+/// Writes the records of a message's files, reactions and end, and returns its stored form.
+fn prepare(
+    tx: &mut Tx<'_>,
+    (id, place): (&ConversationId, usize),
+    seq: u64,
+    message: ImportedMessage,
+) -> Result<Message, Fault> {
+    let ImportedMessage {
+        sender,
+        client_id,
+        at_ms,
+        body,
+        content_type,
+        ttl_ms,
+        extras,
+        edited_at_ms,
+        reactions,
+    } = message;
+    holders::hold_all(tx, id, seq, &extras.files)?;
+    let mut more = MessageDetails { extras, edited_at_ms, reactions: Vec::new() };
+    let mut reacted = BTreeMap::<UserId, Reacted>::new();
+    for (bit, (text, users)) in reactions.into_iter().enumerate() {
+        more.reactions.push(Reaction { text, count: users.len() as u32 });
+        users.into_iter().for_each(|user| *reacted.entry(user).or_default() |= 1 << bit);
+    }
+    for (user, bits) in reacted {
+        metadata::put_value(tx, reactions::keys::reaction(id, seq, &user), Some(&bits))?;
+    }
+    let more = (more != MessageDetails::default()).then(|| Box::new(more));
+    let expires_at_ms = ttl_ms.map(|ttl_ms| at_ms.saturating_add(ttl_ms));
+    let message = Message {
+        seq,
+        sender,
+        at_ms,
+        body,
+        content_type,
+        client_id,
+        expires_at_ms,
+        changed: None,
+        more,
+    };
+    let ending = if message.counts() { expires_at_ms } else { Some(never_counted(expires_at_ms)) };
+    if let Some(ending) = ending {
+        tx.load_endings(id, seq)?;
+        tx.write(|to| to.set_ending(place, seq, ending));
+    }
+    Ok(message)
+}

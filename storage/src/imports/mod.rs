@@ -1,0 +1,23 @@
+//! Imports: history from another system, with its own times and read positions.
+//!
+//! A conversation is filled while it is [held](Stage::Held) and has no members, so a message costs no queue item. Each step names
+//! the [`Position`] that it continues, which makes a retry harmless at any later time. The feed hears of nothing.
+
+mod model;
+pub(crate) mod record;
+pub(crate) mod apply;
+mod messages;
+mod members;
+mod users;
+
+pub use self::model::{
+    Description, Import, ImportedMember, ImportedMessage, ImportedRelation, Position, Source, Step,
+};
+pub use self::record::{ImportRecord, Stage};
+
+/// Most messages in one step.
+pub const MAX_STEP_MESSAGES: usize = 500;
+/// Most members in one step.
+pub const MAX_STEP_MEMBERS: usize = 250;
+/// Most reactions in one step, counting each user's.
+pub const MAX_STEP_REACTIONS: usize = 5_000;

@@ -1,0 +1,218 @@
+//! The commands of an import. The order of variants and fields is the log's format.
+//!
+//! They name a message by its number in the import, from 1. Its sequence is higher in a direct conversation that was deleted before.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use compact_str::CompactString;
+use serde::{Deserialize, Serialize};
+
+use crate::command::{copied, maybe_copied};
+use crate::conversations::{ConversationKind, Terms};
+use crate::files::FileId;
+use crate::members::Role;
+use crate::messages::Extras;
+use crate::model::{ClientId, ConversationId, UserId};
+use crate::retention::Retention;
+
+/// What a `Command::Import` does.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Import {
+    /// Creates a user. It gets the profile unless it has one, or an import has offered it one before.
+    User {
+        user: UserId,
+        #[serde(deserialize_with = "maybe_copied")]
+        profile: Option<Bytes>,
+        picture: Option<FileId>,
+    },
+    /// Adds to a relation, unless an import has added this kind before.
+    Relation { user: UserId, other: UserId, relation: ImportedRelation },
+    /// Creates a held conversation, at the default position.
+    Begin(Source),
+    /// Continues an import. It is rejected as `Changed` at any other position, or in the wrong stage.
+    Continue { source: Source, at: Position, step: Step },
+    /// Deletes a conversation, if it is still held.
+    Cancel(ConversationId),
+}
+
+/// Names a conversation before it has an ID, so that its steps need not wait for each other.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Source {
+    Direct([UserId; 2]),
+    /// By its key.
+    Group(CompactString),
+    /// By its key, which no group may have either.
+    Channel(CompactString),
+}
+
+impl Source {
+    /// The kind of conversation that it creates.
+    pub fn kind(&self) -> ConversationKind {
+        match self {
+            Self::Direct(_) => ConversationKind::Direct,
+            Self::Group(_) => ConversationKind::Group,
+            Self::Channel(_) => ConversationKind::Channel,
+        }
+    }
+}
+
+/// How far an import is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Position {
+    pub messages: u64,
+    /// The importer's hash of these messages. The store only compares it.
+    pub hash: u128,
+}
+
+impl Position {
+    pub fn new(messages: u64, hash: u128) -> Self {
+        Self { messages, hash }
+    }
+}
+
+/// One step of a conversation's import.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Step {
+    /// Appends to a held conversation; `hash` is that of the new position.
+    Messages { messages: Vec<ImportedMessage>, hash: u128 },
+    /// Ends the hold, and adds the first members: in a direct conversation, all.
+    Open { description: Description, members: Vec<ImportedMember>, is_last: bool },
+    /// Adds further members. It skips who is a member, has left or is banned.
+    Members { members: Vec<ImportedMember>, is_last: bool },
+}
+
+/// A message. Times are in milliseconds since the Unix epoch, and none is in the future.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ImportedMessage {
+    pub sender: UserId,
+    pub client_id: ClientId,
+    /// Not before the previous message's.
+    pub at_ms: u64,
+    #[serde(deserialize_with = "copied")]
+    pub body: Bytes,
+    pub content_type: Option<CompactString>,
+    /// Its own lifetime, from `at_ms`.
+    pub ttl_ms: Option<u64>,
+    /// Its `thread` is dropped if that message is no longer shown, or is in a thread itself.
+    pub extras: Extras,
+    pub edited_at_ms: Option<u64>,
+    /// Each different reaction, with its users.
+    pub reactions: Vec<(CompactString, BTreeSet<UserId>)>,
+}
+
+impl ImportedMessage {
+    /// One without optional fields.
+    pub fn new(sender: UserId, client_id: ClientId, at_ms: u64, body: Bytes) -> Self {
+        let (content_type, ttl_ms, extras, edited_at_ms, reactions) = Default::default();
+        Self {
+            sender,
+            client_id,
+            at_ms,
+            body,
+            content_type,
+            ttl_ms,
+            extras,
+            edited_at_ms,
+            reactions,
+        }
+    }
+
+    pub(super) fn reacting(&self) -> impl Iterator<Item = &UserId> {
+        self.reactions.iter().flat_map(|(_, users)| users)
+    }
+}
+
+/// What a conversation gets when it is opened. A direct one has no picture, data, terms or bans.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Description {
+    pub created_at_ms: u64,
+    pub name: Option<String>,
+    pub picture: Option<CompactString>,
+    pub data: BTreeMap<CompactString, CompactString>,
+    pub terms: Terms,
+    /// Never `UntilDelivered`: no queue waits for imported messages.
+    pub retention: Retention,
+    pub pinned: Vec<u64>,
+    pub banned: BTreeSet<UserId>,
+}
+
+/// A member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ImportedMember {
+    pub user: UserId,
+    /// An owner becomes an admin, unless it is the first member of [`Step::Open`]. A direct conversation ignores it.
+    pub role: Role,
+    pub joined_at_ms: u64,
+    /// The newest message from before it joined; at most `read`.
+    pub joined_after: u64,
+    pub read: u64,
+    /// At most `read`.
+    pub cleared_to: u64,
+    /// Its own messages above `read`, which do not count as unread.
+    pub own: BTreeSet<u64>,
+    /// The messages above `read` that mention it.
+    pub mentions: BTreeSet<u64>,
+    /// Only a plain member of a group or channel can be muted.
+    pub muted_until_ms: u64,
+    pub is_quiet: bool,
+    /// Whether it is quiet except for mentions.
+    pub mentions_only: bool,
+    pub is_pinned: bool,
+    pub is_hidden: bool,
+}
+
+impl ImportedMember {
+    /// A plain member who has read nothing.
+    pub fn new(user: UserId, joined_at_ms: u64) -> Self {
+        Self {
+            user,
+            role: Role::Member,
+            joined_at_ms,
+            joined_after: 0,
+            read: 0,
+            cleared_to: 0,
+            own: BTreeSet::new(),
+            mentions: BTreeSet::new(),
+            muted_until_ms: 0,
+            is_quiet: false,
+            mentions_only: false,
+            is_pinned: false,
+            is_hidden: false,
+        }
+    }
+}
+
+/// One fact about two users. A block by either prevents the first two.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum ImportedRelation {
+    /// They are each other's contacts.
+    Contact,
+    /// The user has asked for that, with this text.
+    Request(CompactString),
+    /// The user's name for the other, unless it has one.
+    Remark(CompactString),
+    Block,
+}
+
+impl Import {
+    /// About how many records it writes.
+    pub(crate) fn work(&self) -> usize {
+        let Self::Continue { step, .. } = self else { return 2 };
+        match step {
+            Step::Messages { messages, .. } => {
+                messages.iter().map(|it| 1 + it.reacting().count()).sum()
+            }
+            Step::Open { description, members, .. } => description.banned.len() + members.len(),
+            Step::Members { members, .. } => members.len(),
+        }
+    }
+}

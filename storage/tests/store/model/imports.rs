@@ -1,0 +1,391 @@
+//! The model's imports.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::mem::{Discriminant, discriminant};
+
+use roost_storage::command::{Outcome, Rejection, Relating, Reply};
+use roost_storage::imports::*;
+use roost_storage::limits::*;
+use roost_storage::messages::MAX_OWN_UNREAD;
+use roost_storage::model::{
+    ConversationId, ConversationKind, FileId, FileRef, Message, More, Progress, Reaction,
+    Retention, Role, ShardId, Terms, Trace, UserId, Wishes,
+};
+use roost_storage::note::About;
+
+use super::describe::check_data;
+use super::files::check_asked;
+use super::threads::check_new;
+use super::{Model, Reference, bad, forbidden, not_yet, too_large};
+
+#[derive(Debug, Default)]
+pub(crate) struct Imports {
+    pub(super) is_known: bool,
+    pub(crate) all: BTreeMap<ConversationId, ImportRecord>,
+    pub(super) restarted_ms: BTreeMap<ConversationId, u64>,
+    profiles: BTreeSet<UserId>,
+    relations: HashSet<(UserId, UserId, Discriminant<ImportedRelation>)>,
+    /// When each imported member joined, and the place of the item that told it.
+    joined: BTreeMap<(UserId, ConversationId), (u64, usize)>,
+}
+
+fn valid(holds: bool) -> Result<(), Rejection> {
+    holds.then_some(()).ok_or_else(bad)
+}
+
+fn fits(size: usize, most: usize) -> Result<(), Rejection> {
+    (size <= most).then_some(()).ok_or_else(too_large)
+}
+
+impl Model {
+    pub(super) fn import(&mut self, import: Import) -> Outcome {
+        if !self.imports.is_known {
+            return Err(not_yet());
+        }
+        let feed = self.feed.kept.take();
+        let outcome = self.import_step(import);
+        self.end_events();
+        self.feed.kept = feed;
+        outcome
+    }
+
+    pub(super) fn check_not_held(&self, id: &ConversationId) -> Result<(), Rejection> {
+        let is_held = self.imports.all.get(id).is_some_and(|it| it.stage == Stage::Held);
+        if is_held { Err(forbidden()) } else { Ok(()) }
+    }
+
+    /// Whether a conversation has no other messages than imported ones.
+    pub(crate) fn is_as_imported(&self, id: &ConversationId) -> bool {
+        self.imports
+            .all
+            .get(id)
+            .is_some_and(|it| it.base + it.position.messages == self.sent_to(id))
+    }
+
+    /// The time that such a conversation must have in the list of a member who was imported with it, and whose queue still says so.
+    pub(crate) fn imported_activity_ms(&self, user: &UserId, id: &ConversationId) -> Option<u64> {
+        let &(joined_ms, place) = self.imports.joined.get(&(user.clone(), id.clone()))?;
+        let record = self
+            .imports
+            .all
+            .get(id)
+            .filter(|it| self.is_as_imported(id) && joined_ms <= it.changed_ms)?;
+        let is_newest = self.newest_activity(user).get(id) < Some(&place);
+        let (queue, at_ms) = (&self.users[user], joined_ms.max(record.newest_ms));
+        let clock_came_back = queue.times[place..].iter().any(|later_ms| *later_ms < at_ms);
+        (is_newest && place >= queue.trimmed && !clock_came_back).then_some(at_ms)
+    }
+
+    fn import_step(&mut self, import: Import) -> Outcome {
+        match import {
+            Import::User { user, profile, picture } => {
+                fits(profile.as_ref().map_or(0, |it| it.len()), MAX_NOTE_BYTES)?;
+                self.check_there([&user])?;
+                let about = About::User(user.clone());
+                let is_new =
+                    !self.notes().contains_key(&about) && !self.imports.profiles.contains(&user);
+                match (profile.clone().filter(|_| is_new), picture) {
+                    (Some(profile), Some(picture)) => {
+                        self.set_profile(user.clone(), profile, picture)?
+                    }
+                    (Some(profile), None) => self.note(about, Some(profile))?,
+                    (None, _) => Reply::Done,
+                };
+                self.imports.profiles.extend(profile.map(|_| user.clone()));
+                self.users.entry(user).or_default();
+                Ok(Reply::Done)
+            }
+            Import::Relation { user, other, relation } => {
+                self.import_relation(&user, &other, &relation)
+            }
+            Import::Begin(source) => self.begin_import(&source),
+            Import::Continue { source, at, step } => self.continue_import(&source, at, step),
+            Import::Cancel(id) => {
+                self.live(&id)?;
+                valid(self.check_not_held(&id).is_err())?;
+                self.delete_conversation(&id)
+            }
+            _ => panic!("the model lacks {import:?}"),
+        }
+    }
+
+    fn import_relation(
+        &mut self,
+        user: &UserId,
+        other: &UserId,
+        fact: &ImportedRelation,
+    ) -> Outcome {
+        let (own, theirs) = (self.relation(user, other), self.relation(other, user));
+        let (mut wanted, mut applies) = (Relating::default(), !own.blocks && !theirs.blocks);
+        match fact {
+            ImportedRelation::Contact => wanted.contact = Some(true),
+            ImportedRelation::Request(text) => {
+                fits(text.len(), MAX_GREETING_BYTES)?;
+                (wanted.contact, wanted.text) = (Some(true), Some(text.clone()));
+            }
+            ImportedRelation::Remark(text) => {
+                fits(text.len(), MAX_NAME_BYTES)?;
+                (wanted.remark, applies) = (Some(text.clone()), own.remark.is_none());
+            }
+            _ => (wanted.blocks, applies) = (Some(true), true),
+        }
+        valid(user != other)?;
+        self.check_there([user, other])?;
+        if self.imports.relations.insert((user.clone(), other.clone(), discriminant(fact)))
+            && applies
+        {
+            self.relate(user, other, wanted.clone()).unwrap();
+            if *fact == ImportedRelation::Contact {
+                self.relate(other, user, wanted).unwrap();
+            }
+        }
+        Ok(Reply::Done)
+    }
+
+    fn named_by(&mut self, source: &Source) -> Result<Option<ConversationId>, Rejection> {
+        match source {
+            Source::Direct([a, b]) => {
+                Ok(Some(self.direct(a, b)).filter(|id| self.live(id).is_ok()))
+            }
+            Source::Group(key) | Source::Channel(key) => {
+                fits(key.len(), MAX_CONVERSATION_KEY_BYTES).and(valid(!key.is_empty()))?;
+                Ok(self.keys().get(key).cloned())
+            }
+            _ => panic!("the model lacks {source:?}"),
+        }
+    }
+
+    fn check_importable<'a>(
+        &self,
+        users: impl IntoIterator<Item = &'a UserId>,
+        began_ms: u64,
+    ) -> Result<(), Rejection> {
+        valid(users.into_iter().all(|user| {
+            (self.check_there([user]).is_ok() || user.as_str().starts_with("deleted-"))
+                && self.deletions.earlier_ms.get(user) < Some(&began_ms)
+        }))
+    }
+
+    fn begin_import(&mut self, source: &Source) -> Outcome {
+        if let Some(conversation) = self.named_by(source)? {
+            valid(self.imports.all.contains_key(&conversation))?;
+            return Ok(Reply::Created { conversation, duplicate: true });
+        }
+        let id = if let Source::Direct([a, b]) = source {
+            self.check_importable([a, b], u64::MAX)?;
+            self.direct(a, b)
+        } else {
+            self.assigned += 1;
+            ConversationId::assigned(source.kind(), ShardId(0), self.assigned)
+        };
+        if let Source::Group(key) | Source::Channel(key) = source {
+            self.directory.keys.insert(key.clone(), id.clone());
+        }
+        if self.conversations.contains_key(&id) {
+            self.imports.restarted_ms.insert(id.clone(), self.now_ms);
+        }
+        self.make(&id, source.kind(), Retention::Forever, &BTreeSet::new(), None);
+        let mut record = ImportRecord::default();
+        (record.base, record.began_ms, record.changed_ms) =
+            (self.sent_to(&id), self.now_ms, self.now_ms);
+        self.imports.all.insert(id.clone(), record);
+        Ok(Reply::Created { conversation: id, duplicate: false })
+    }
+
+    fn continue_import(&mut self, source: &Source, at: Position, step: Step) -> Outcome {
+        let id = self.named_by(source)?.ok_or(Rejection::Changed)?;
+        let mut record =
+            *self.imports.all.get(&id).filter(|it| it.position == at).ok_or(Rejection::Changed)?;
+        match (record.stage, step) {
+            (Stage::Held, Step::Messages { mut messages, hash }) => {
+                self.check_imported(&record, &mut messages)?;
+                record.position = Position::new(at.messages + messages.len() as u64, hash);
+                record.newest_ms = messages.last().unwrap().at_ms;
+                messages.into_iter().for_each(|it| self.import_message(&id, record.base, it));
+            }
+            (Stage::Held, Step::Open { description: it, members, is_last }) => {
+                if let Source::Direct(users) = source {
+                    valid(is_last && members.iter().all(|it| users.contains(&it.user)))?;
+                    valid(users.iter().all(|user| members.iter().any(|it| it.user == *user)))?;
+                    valid(it.picture.is_none() && it.terms == Terms::default())?;
+                    valid(it.data.is_empty() && it.banned.is_empty())?;
+                }
+                self.open_import(&id, &record, it, &members)?;
+                self.import_members(&id, &record, &members);
+                record.stage = if is_last { Stage::Done } else { Stage::Opening };
+            }
+            (Stage::Opening, Step::Members { members, is_last }) => {
+                self.check_imported_members(&record, &members)?;
+                self.import_members(&id, &record, &members);
+                record.stage = if is_last { Stage::Done } else { Stage::Opening };
+            }
+            _ => return Err(Rejection::Changed),
+        }
+        record.changed_ms = self.now_ms;
+        self.imports.all.insert(id, record);
+        Ok(Reply::Done)
+    }
+
+    fn check_imported(
+        &self,
+        record: &ImportRecord,
+        messages: &mut [ImportedMessage],
+    ) -> Result<(), Rejection> {
+        let reactions = messages.iter().flat_map(|it| &it.reactions);
+        let mut users: Vec<UserId> = reactions.flat_map(|(_, users)| users.clone()).collect();
+        fits(messages.len(), MAX_STEP_MESSAGES).and(fits(users.len(), MAX_STEP_REACTIONS))?;
+        valid(!messages.is_empty())?;
+        let mut previous_ms = record.newest_ms;
+        for (before, it) in (record.position.messages..).zip(messages) {
+            fits(it.body.len(), MAX_BODY_BYTES)?;
+            fits(it.content_type.as_deref().map_or(0, str::len), MAX_CONTENT_TYPE_BYTES)?;
+            check_asked(&it.extras.files).and(check_new(&it.extras))?;
+            fits(it.extras.mentions.len(), MAX_MENTIONS).and(check_data(&it.extras.data))?;
+            valid(it.ttl_ms.is_none_or(|ms| (1..=MAX_TTL_MS).contains(&ms)))?;
+            fits(it.reactions.len(), MAX_REACTIONS)?;
+            let mut texts = BTreeSet::from([""]);
+            for (text, users) in &it.reactions {
+                fits(text.len(), MAX_REACTION_BYTES)?;
+                valid(texts.insert(text) && !users.is_empty())?;
+            }
+            valid(it.extras.progress == Progress::Whole && it.edited_at_ms <= Some(self.now_ms))?;
+            valid((previous_ms..=self.now_ms).contains(&it.at_ms))?;
+            valid(
+                [it.extras.reply_to, it.extras.thread]
+                    .iter()
+                    .all(|n| *n != Some(0) && *n <= Some(before)),
+            )?;
+            it.extras.files = self.attached(&it.sender, &it.extras.files)?;
+            previous_ms = it.at_ms;
+            users.push(it.sender.clone());
+        }
+        self.check_importable(&users, record.began_ms)
+    }
+
+    fn import_message(&mut self, id: &ConversationId, base: u64, it: ImportedMessage) {
+        let (place, mut extras) = (self.sent_to(id) as usize, it.extras);
+        let is_root =
+            |seq: &u64| self.visible(None, id, *seq).is_ok_and(|it| it.thread().is_none());
+        extras.reply_to = extras.reply_to.map(|number| base + number);
+        extras.thread = extras.thread.map(|number| base + number).filter(is_root);
+        self.threads.sent(id, place as u64 + 1, &extras);
+        self.uploads.messages.extend(extras.files.attached().first().map(|_| (id.clone(), place)));
+        let known = self.conversations.get_mut(id).unwrap();
+        for user in it.reactions.iter().flat_map(|(_, users)| users).chain([&it.sender]) {
+            known.departures.entry(user.clone()).or_insert(0);
+            self.users.entry(user.clone()).or_default();
+        }
+        let mut more = More { extras, edited_at_ms: it.edited_at_ms, reactions: Vec::new() };
+        for (which, (text, users)) in it.reactions.into_iter().enumerate() {
+            more.reactions.push(Reaction { text, count: users.len() as u32 });
+            known.reacted.extend(users.into_iter().map(|user| (place, user, which)));
+        }
+        known.messages.push(Message {
+            seq: place as u64 + 1,
+            sender: it.sender,
+            at_ms: it.at_ms,
+            body: it.body,
+            content_type: it.content_type,
+            client_id: it.client_id,
+            expires_at_ms: it.ttl_ms.map(|ttl_ms| it.at_ms + ttl_ms),
+            changed: None,
+            more: (more != More::default()).then(|| Box::new(more)),
+        });
+    }
+
+    fn open_import(
+        &mut self,
+        id: &ConversationId,
+        record: &ImportRecord,
+        it: Description,
+        members: &[ImportedMember],
+    ) -> Result<(), Rejection> {
+        fits(it.name.as_deref().map_or(0, str::len), MAX_NAME_BYTES)?;
+        fits(it.picture.as_deref().map_or(0, str::len), MAX_PICTURE_BYTES)
+            .and(check_data(&it.data))?;
+        fits(it.pinned.len(), MAX_PINNED).and(fits(it.banned.len(), MAX_BANNED))?;
+        valid(matches!(
+            it.retention,
+            Retention::Forever | Retention::Ttl { ttl_ms: 1..=MAX_TTL_MS }
+        ))?;
+        let mut pins = BTreeSet::from([0]);
+        valid(it.pinned.iter().all(|pin| pins.insert(*pin) && *pin <= record.position.messages))?;
+        valid(it.created_at_ms <= self.now_ms)
+            .and(self.check_importable(&it.banned, record.began_ms))?;
+        let file = it.picture.as_deref().and_then(FileId::of_picture);
+        file.map(|id| self.usable(None, &FileRef { id, from: None })).transpose()?;
+        self.check_imported_members(record, members)?;
+        self.uploads.pictures.extend(file.map(|file| (id.clone(), file)));
+        it.banned.iter().for_each(|user| self.trace(user, Trace::Banned(id.clone()), true));
+        let known = self.live(id)?;
+        (known.name, known.terms, known.retention, known.banned) =
+            (it.name, it.terms, it.retention, it.banned);
+        (known.card.picture, known.card.data) = (it.picture.filter(|it| !it.is_empty()), it.data);
+        known.card.pinned = it.pinned.iter().map(|pin| record.base + pin).collect();
+        if let Retention::Ttl { ttl_ms } = it.retention {
+            known.former.get_or_insert((record.base, ttl_ms));
+        }
+        Ok(())
+    }
+
+    fn check_imported_members(
+        &self,
+        record: &ImportRecord,
+        members: &[ImportedMember],
+    ) -> Result<(), Rejection> {
+        fits(members.len(), MAX_STEP_MEMBERS)?;
+        members.iter().try_for_each(|it| {
+            fits(it.own.len(), MAX_OWN_UNREAD).and(fits(it.mentions.len(), MAX_MENTIONS_KEPT))?;
+            valid(it.joined_at_ms <= self.now_ms && it.read <= record.position.messages)?;
+            valid(it.joined_after <= it.read && it.cleared_to <= it.read)?;
+            valid(
+                it.own
+                    .union(&it.mentions)
+                    .all(|n| (it.read + 1..=record.position.messages).contains(n)),
+            )?;
+            self.check_importable([&it.user], record.began_ms)
+        })
+    }
+
+    fn import_members(
+        &mut self,
+        id: &ConversationId,
+        record: &ImportRecord,
+        members: &[ImportedMember],
+    ) {
+        let (base, is_held, now_ms) = (record.base, record.stage == Stage::Held, self.now_ms);
+        for (place, it) in members.iter().enumerate() {
+            let (user, own) = (&it.user, (it.user.clone(), id.clone()));
+            let is_blocked = self.check_welcome(user, members.iter().map(|it| &it.user)).is_err();
+            let known = self.live(id).unwrap();
+            let has_left = !is_held && known.former_members.contains(user);
+            if known.members.contains_key(user) || known.banned.contains(user) || has_left {
+                continue;
+            }
+            let role = if known.kind == ConversationKind::Direct {
+                if is_blocked { Role::Muted } else { Role::Member }
+            } else if it.role.runs() {
+                if is_held && place == 0 { it.role } else { Role::Admin }
+            } else if it.muted_until_ms > now_ms {
+                known.muted.insert(user.clone(), it.muted_until_ms);
+                Role::Muted
+            } else {
+                Role::Member
+            };
+            known.members.insert(user.clone(), (role, base + it.read));
+            known.joined.insert(user.clone(), base + it.joined_after);
+            let wishes = Wishes {
+                is_quiet: it.is_quiet || it.mentions_only,
+                is_pinned: it.is_pinned,
+                hidden_at: it.is_hidden.then_some(base + record.position.messages),
+                unread_at: None,
+                cleared_to: it.cleared_to + base * u64::from(it.cleared_to > 0),
+            };
+            known.wishes.insert(user.clone(), wishes);
+            self.reach.mentions_only.extend(it.mentions_only.then(|| own.clone()));
+            self.threads.own_unread.insert(own.clone(), it.own.iter().map(|n| base + n).collect());
+            self.imports.joined.insert(own, (it.joined_at_ms, self.tail(user) as usize));
+            self.tell(user, Reference::Changed(id.clone()));
+        }
+    }
+}
