@@ -16,6 +16,7 @@ pub mod accounts;
 pub mod access;
 pub mod events;
 pub mod files;
+pub mod imports;
 pub mod pages;
 
 pub mod health;

@@ -47,6 +47,7 @@ pub mod files;
 mod retention;
 pub mod users;
 mod directory;
+mod imports;
 pub mod webhooks;
 mod bots;
 pub mod wechat;

@@ -43,8 +43,17 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
 ];
 
 pub(super) fn all() -> Vec<Case> {
-    let groups =
-        [conversations, users, receivers, vendors, settings, files, applications, searches];
+    let groups = [
+        conversations,
+        users,
+        receivers,
+        vendors,
+        settings,
+        files,
+        applications,
+        searches,
+        imports,
+    ];
     groups.into_iter().flat_map(|cases| cases()).collect()
 }
 
@@ -221,6 +230,22 @@ fn applications() -> Vec<Case> {
         list().constant().given(report()).then(close()),
         http("GET /v1/reports/$report").constant().given(report()).given(list()).then(close()),
         close().constant().given(report()).given(list()),
+    ]
+}
+
+fn imports() -> Vec<Case> {
+    let source = json!({ "kind": "group", "key": "old-$n" });
+    let message = json!({ "sender": "ann", "client_id": "1", "at_ms": 1, "body": "hi" });
+    let part = json!({ "source": source, "messages": [message] });
+    let hold = || http_with("POST /v1/imports", json!({ "conversations": [part] }));
+    let cancel = || http("DELETE /v1/imports/$import");
+    let lookup = json!({ "users": ["ann"], "conversations": [source] });
+    vec![
+        hold().constant().then(cancel()),
+        cancel().constant().given(hold()),
+        http("GET /v1/imports").constant().given(hold()).then(cancel()),
+        http_with("POST /v1/import-lookup", lookup).constant(),
+        page("/v1/conversations/$archive/export"),
     ]
 }
 

@@ -194,6 +194,7 @@ impl World {
         }
         self.variables.extend(answer["file"].get("id").map(|id| ("file", id.clone())));
         self.variables.extend(answer["reports"][0].get("id").map(|id| ("report", id.clone())));
+        self.variables.extend(answer["imports"][0].get("id").map(|id| ("import", id.clone())));
         if let Some((_, grant)) =
             answer["urls"][0].as_str().and_then(|url| url.split_once("grant="))
         {

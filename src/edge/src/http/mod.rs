@@ -23,6 +23,7 @@ mod conversations;
 mod users;
 mod directory;
 mod reports;
+mod imports;
 mod search;
 mod accounts;
 mod access;
@@ -82,6 +83,7 @@ fn routes() -> Vec<Route> {
         reports::routes,
         feed::routes,
         // Operators.
+        imports::routes,
         webhooks::routes,
         push::routes,
         wechat::routes,

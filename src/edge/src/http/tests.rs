@@ -133,6 +133,7 @@ fn the_cluster_is_for_administrators_and_the_rest_of_v1_for_back_ends() {
             path if ["/v1/cluster", "/v1/token-keys"].iter().any(|own| path.starts_with(own)) => {
                 Some(Rights::Admin)
             }
+            path if path.starts_with("/v1/import") => Some(Rights::Admin),
             "/v1/push/{name}/key" => None,
             "/v1/wechat/{name}" if [Method::GET, Method::POST].contains(&route.method) => None,
             path if path.starts_with("/v1/wechat/{name}/followers") => Some(Rights::Backend),

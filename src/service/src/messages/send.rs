@@ -45,7 +45,7 @@ pub(crate) fn validate(send: &SendMessage) -> Result<FullAnswer, ErrorBody> {
         reply_to: send.reply_to,
         mentions: field("mentions", user_ids(&send.mentions))?,
         data: send.data.clone(),
-        tone: tone(send),
+        tone: tone(send.system, send.notify, send.silent),
         files,
         thread: send.thread,
         progress: if send.streaming { Progress::Streaming } else { Progress::Whole },
@@ -54,11 +54,11 @@ pub(crate) fn validate(send: &SendMessage) -> Result<FullAnswer, ErrorBody> {
     Ok(FullAnswer { answer, extras })
 }
 
-fn tone(send: &SendMessage) -> Tone {
-    match send.system {
-        true if send.notify => Tone::Notice,
+pub(crate) fn tone(system: bool, notify: bool, silent: bool) -> Tone {
+    match system {
+        true if notify => Tone::Notice,
         true => Tone::System,
-        false if send.silent => Tone::Silent,
+        false if silent => Tone::Silent,
         false => Tone::Normal,
     }
 }
@@ -117,7 +117,7 @@ impl Content for SendMessage {
             "mentions": (!self.mentions.is_empty()).then_some(&self.mentions),
             "data": (!self.data.is_empty()).then_some(&self.data),
             "streaming": self.streaming.then_some(true),
-            "silent": (tone(self) == Tone::Silent).then_some(true),
+            "silent": (self.silent && !self.system).then_some(true),
             "system": self.system.then_some(true),
         })
     }

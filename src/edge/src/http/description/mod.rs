@@ -26,7 +26,7 @@ const OVERVIEW: &str = "Any node takes any request, and forwards what must reach
     same request may succeed later. Unknown fields and parameters, such as misspelt ones, are ignored, and the response \
     names them in `warnings`. Clients use the protocol on `/v1/ws` or QUIC instead.";
 
-const TAGS: [(&str, &str); 13] = [
+const TAGS: [(&str, &str); 14] = [
     ("node", "Health and description of this node"),
     ("clients", "The client protocol"),
     ("tokens", "Tokens"),
@@ -36,6 +36,7 @@ const TAGS: [(&str, &str); 13] = [
     ("files", "Uploads and downloads"),
     ("search", "Searching messages, and each node's index"),
     ("reports", "What users have reported"),
+    ("imports", "Importing and exporting history"),
     ("events", "The event feed, webhooks and the message filter"),
     ("push", "Senders of push notifications"),
     ("wechat", "Bridges to WeChat official accounts"),
@@ -204,7 +205,7 @@ fn path_parameters(path: &str) -> Vec<Parameter> {
     let parameters = collections.filter_map(|(collection, part)| {
         let name = part.strip_prefix('{')?.strip_suffix('}')?;
         let (description, schema) = match collection {
-            "conversations" => ("The conversation", id()),
+            "conversations" | "imports" => ("The conversation", id()),
             "users" | "members" | "banned" => ("The user", id()),
             "devices" => ("The device", id()),
             "webhooks" => ("The webhook", id()),

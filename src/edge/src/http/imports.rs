@@ -1,0 +1,33 @@
+//! Imports and exports of history.
+
+use roost_api::imports::{CONVERSATION_EXPORT_PATH, IMPORT_LOOKUP_PATH, IMPORT_PATH, IMPORTS_PATH};
+
+use super::bind::bind;
+use super::route::{Route, delete, get, group, post};
+
+pub(super) fn routes() -> Vec<Route> {
+    let routes = vec![
+        post(IMPORTS_PATH, "importHistory", bind!(import(&by, body)))
+            .summary("Import users, relations and parts of conversations")
+            .details("`roost import` calls this. Messages are named by their numbers in the import, from 1. Compare the returned \
+                      states with what you sent: a part at another position is ignored. After an error, other entries may be stored.")
+            .ok(200, "The state of each conversation afterwards")
+            .errors(&[404, 429]),
+        get(IMPORTS_PATH, "listImports", bind!(unfinished_imports(&by, query)))
+            .summary("Read a page of the unfinished imports")
+            .ok(200, "The page"),
+        delete(IMPORT_PATH, "cancelImport", bind!(cancel_import(&by, &path)))
+            .summary("Delete a conversation that an import still holds")
+            .ok(200, "It is deleted")
+            .errors(&[404, 429]),
+        post(IMPORT_LOOKUP_PATH, "lookUpImport", bind!(look_up_import(&by, body)))
+            .summary("Read what the cluster has of an import's users and conversations")
+            .ok(200, "What it has"),
+        get(CONVERSATION_EXPORT_PATH, "exportConversation", bind!(export_conversation(&by, &path, query)))
+            .summary("Read a page of a conversation's messages and members")
+            .details("`roost export` calls this. Messages are named by their sequences.")
+            .ok(200, "The page")
+            .errors(&[404]),
+    ];
+    group("imports", routes)
+}

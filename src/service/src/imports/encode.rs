@@ -1,0 +1,133 @@
+//! An import's entries as the log has them. The store checks their limits.
+
+use roost_api::imports::{
+    ImportDescription, ImportMember, ImportMessage, ImportPart, ImportRelation, ImportSource,
+    ImportUser,
+};
+use roost_protocol::current::{ConversationKind, FileRef, Profile};
+use roost_protocol::limits::{MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
+use roost_protocol::{ErrorBody, build};
+use roost_storage::imports::{
+    Description, Import, ImportedMember, ImportedMessage, ImportedRelation, Position, Source, Step,
+};
+use roost_storage::model::{Extras, FileId, UserId};
+
+use crate::conversations::terms;
+use crate::convert::{client_id, user_id};
+use crate::errors::{bad_request, field};
+use crate::limits::{check_data, check_text};
+use crate::messages::message_body;
+use crate::messages::send::tone;
+use crate::profiles::stored::encode_profile;
+use crate::{files, members, retention};
+
+pub(super) fn users<T: FromIterator<UserId>>(name: &str, ids: &[String]) -> Result<T, ErrorBody> {
+    field(name, ids.iter().map(|id| user_id(id)).collect())
+}
+
+pub(super) fn user(ImportUser { id, profile, .. }: &ImportUser) -> Result<Import, ErrorBody> {
+    check_text("name", profile.name.as_deref(), MAX_NAME_BYTES)?;
+    check_text("picture", profile.picture.as_deref(), MAX_PICTURE_BYTES)?;
+    check_data(&profile.data)?;
+    Ok(Import::User {
+        user: user_id(id)?,
+        profile: (*profile != Profile::default()).then(|| encode_profile(profile)),
+        picture: profile.picture.as_deref().and_then(FileId::of_picture),
+    })
+}
+
+pub(super) fn relation(it: ImportRelation) -> Result<Vec<Import>, ErrorBody> {
+    let (user, other) = (user_id(&it.user)?, user_id(&it.other)?);
+    let facts = [
+        it.contact.then_some(ImportedRelation::Contact),
+        it.asked.then(|| ImportedRelation::Request(it.text.unwrap_or_default().into())),
+        it.remark.map(|remark| ImportedRelation::Remark(remark.into())),
+        it.blocked.then_some(ImportedRelation::Block),
+    ];
+    let step = |relation| Import::Relation { user: user.clone(), other: other.clone(), relation };
+    Ok(facts.into_iter().flatten().map(step).collect())
+}
+
+pub(super) fn source(it: &ImportSource) -> Result<Source, ErrorBody> {
+    check_text("key", it.key.as_deref(), MAX_CONVERSATION_KEY_BYTES)?;
+    match (it.kind, &it.key, &it.users[..]) {
+        (ConversationKind::Direct, None, [a, b]) => Ok(Source::Direct([user_id(a)?, user_id(b)?])),
+        (ConversationKind::Group, Some(key), []) => Ok(Source::Group(key.into())),
+        (ConversationKind::Channel, Some(key), []) => Ok(Source::Channel(key.into())),
+        _ => Err(bad_request("a direct conversation has two `users`, and any other a `key`")),
+    }
+}
+
+pub(super) fn part(source: &Source, part: ImportPart) -> Result<Vec<Import>, ErrorBody> {
+    let mut at = Position::new(part.after, field("after_hash", hash(&part.after_hash))?);
+    let mut steps = Vec::from_iter((part.after == 0).then(|| Import::Begin(source.clone())));
+    let mut take = |at, step| steps.push(Import::Continue { source: source.clone(), at, step });
+    if !part.messages.is_empty() {
+        let (count, hash) = (part.messages.len() as u64, field("hash", hash(&part.hash))?);
+        let messages = field("messages", part.messages.into_iter().map(message).collect())?;
+        take(at, Step::Messages { messages, hash });
+        at = Position::new(part.after.saturating_add(count), hash);
+    }
+    let members: Vec<_> = field("members", part.members.into_iter().map(member).collect())?;
+    let is_last = part.last;
+    match part.description.map(description).transpose()? {
+        Some(description) => take(at, Step::Open { description, members, is_last }),
+        None if is_last || !members.is_empty() => take(at, Step::Members { members, is_last }),
+        None => {}
+    }
+    Ok(steps)
+}
+
+fn hash(text: &str) -> Result<u128, ErrorBody> {
+    let digits = if text.is_empty() { "0" } else { text };
+    u128::from_str_radix(digits, 16).map_err(|_| bad_request("it has up to 32 hexadecimal digits"))
+}
+
+fn message(it: ImportMessage) -> Result<ImportedMessage, ErrorBody> {
+    let (sender, body) =
+        (field("sender", user_id(&it.sender))?, message_body(it.body, it.body_base64)?);
+    let mut message =
+        ImportedMessage::new(sender, client_id(&it.client_id)?, it.at_ms, body.into_bytes());
+    let files: Vec<_> = it.files.iter().map(FileRef::uploaded).collect();
+    message.content_type = it.content_type.map(Into::into);
+    message.ttl_ms = it.expires_at_ms.map(|ends_ms| ends_ms.saturating_sub(it.at_ms));
+    message.edited_at_ms = it.edited_at_ms;
+    message.extras = Extras {
+        reply_to: it.reply_to,
+        mentions: users("mentions", &it.mentions)?,
+        data: it.data,
+        tone: tone(it.system, it.notify, it.silent),
+        files: files::asked(&files)?,
+        thread: it.thread,
+        ..Extras::default()
+    };
+    for one in it.reactions {
+        message.reactions.push((one.reaction.into(), users("reactions", &one.users)?));
+    }
+    Ok(message)
+}
+
+fn description(it: ImportDescription) -> Result<Description, ErrorBody> {
+    Ok(build!(Description {
+        created_at_ms: it.created_at_ms,
+        name: it.name,
+        picture: it.picture.map(Into::into),
+        data: it.data,
+        terms: terms(it.terms),
+        retention: retention::retention(it.retention)?,
+        pinned: it.pins,
+        banned: users("banned", &it.banned)?,
+    }))
+}
+
+fn member(it: ImportMember) -> Result<ImportedMember, ErrorBody> {
+    let mut member = ImportedMember::new(user_id(&it.user)?, it.joined_at_ms);
+    (member.role, member.muted_until_ms) = (members::role(it.role), it.muted_until_ms.unwrap_or(0));
+    (member.joined_after, member.read, member.cleared_to) =
+        (it.joined_after, it.read, it.cleared_to);
+    (member.own, member.mentions) =
+        (it.own.into_iter().collect(), it.mentions.into_iter().collect());
+    (member.is_quiet, member.mentions_only) = (it.quiet, it.mentions_only);
+    (member.is_pinned, member.is_hidden) = (it.pinned, it.hidden);
+    Ok(member)
+}

@@ -1,0 +1,202 @@
+//! Pages of a conversation with everything that an import takes.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use roost_api::imports::{
+    ExportPage, ExportQuery, ExportedFile, ExportedMessage, ImportDescription, ImportMember,
+    ImportMessage, ImportReaction, ImportSource,
+};
+use roost_protocol::size::MAX_PAGE_BYTES;
+use roost_protocol::{ErrorBody, ErrorCode, build};
+use roost_storage::imports::Stage;
+use roost_storage::limits::{MAX_ID_BYTES, MAX_PAGE};
+use roost_storage::model::{
+    ConversationId, ConversationKind, ConversationRecord, FileId, Message, Role, UserId,
+};
+use roost_storage::store::{HistoryRange, View};
+use roost_storage::{Fault, codec};
+
+use crate::conversations::{conversation_kind_out, terms_out};
+use crate::convert::{conversation_id, user_id};
+use crate::errors::{error, field};
+use crate::files::attachment_out;
+use crate::members::role_out;
+use crate::messages::message_out;
+use crate::reads::{page_limit, shown_ms};
+use crate::retention::retention_out;
+use crate::{Backend, Service};
+
+/// Messages that are read at a time.
+const PIECE: usize = 50;
+
+impl Service {
+    /// A page of a conversation's messages, and after them of its members.
+    pub async fn export_conversation(
+        &self,
+        _: &Backend,
+        id: &str,
+        query: ExportQuery,
+    ) -> Result<ExportPage, ErrorBody> {
+        let (id, limit) = (conversation_id(id)?, page_limit(query.limit)?);
+        let after_member =
+            field("after_member", query.after_member.as_deref().map(user_id).transpose())?;
+        self.refreshed(false).await?;
+        let clock_ms = self.cluster.unix_ms();
+        let found = self.reads.view(move |view| {
+            let Some(record) = view.conversation(&id)? else { return Ok(None) };
+            let export = Export { view, id, record, limit, now_ms: shown_ms(view, clock_ms) };
+            let mut page = export.head()?;
+            page.more = after_member.is_none()
+                && export.messages(query.after.unwrap_or(0), &mut page.messages)?
+                || export.members(after_member.as_ref(), &mut page.members)?;
+            Ok(Some(page))
+        });
+        found.await?.ok_or_else(|| error(ErrorCode::NotFound, "conversation not found"))
+    }
+}
+
+struct Export<'a, 'b> {
+    view: &'a View<'b>,
+    id: ConversationId,
+    record: ConversationRecord,
+    limit: usize,
+    now_ms: u64,
+}
+
+impl Export<'_, '_> {
+    fn head(&self) -> Result<ExportPage, Fault> {
+        let Self { view, id, record, .. } = self;
+        let (card, mut users) = (view.card(id)?, Vec::new());
+        if record.kind == ConversationKind::Direct {
+            users.extend(view.members(id)?.keys().cycle().take(2).map(UserId::to_string));
+        }
+        let key = view.key_of(id)?.map(Into::into);
+        Ok(build!(ExportPage {
+            source: build!(ImportSource { kind: conversation_kind_out(record.kind), key, users }),
+            picture: picture(view, card.picture.as_deref())?,
+            description: build!(ImportDescription {
+                created_at_ms: record.created_at_ms,
+                name: record.name.clone().filter(|name| !name.is_empty()),
+                picture: card.picture.map(Into::into),
+                data: card.data,
+                terms: terms_out(record.terms),
+                retention: retention_out(record.retention),
+                pins: card.pinned,
+                banned: view.banned(id)?.iter().map(UserId::to_string).collect(),
+            }),
+            held: view.import(id)?.is_some_and(|import| import.stage == Stage::Held),
+        }))
+    }
+
+    /// Returns whether there are more.
+    fn messages(&self, mut after: u64, out: &mut Vec<ExportedMessage>) -> Result<bool, Fault> {
+        let mut bytes = 0;
+        while out.len() < self.limit {
+            let count = PIECE.min(self.limit - out.len());
+            let piece = self.view.history(
+                &self.id,
+                None,
+                HistoryRange::After(after),
+                count,
+                self.now_ms,
+            )?;
+            for message in piece.messages {
+                if bytes >= MAX_PAGE_BYTES {
+                    return Ok(true);
+                }
+                let reactions = message.more.iter().flat_map(|more| &more.reactions);
+                bytes += codec::encoded_len(&message)
+                    + reactions.map(|it| it.count as usize * MAX_ID_BYTES).sum::<usize>();
+                after = message.seq;
+                out.push(self.message(message)?);
+            }
+            if !piece.more {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn message(&self, stored: Message) -> Result<ExportedMessage, Fault> {
+        let files = stored.files().iter().filter_map(|it| file(self.view, it.id).transpose());
+        let (files, reactions) = (files.collect::<Result<_, _>>()?, self.reactions(&stored)?);
+        let it = message_out(stored);
+        let kept_until_ms =
+            self.record.retention.ttl_ms().map(|ttl_ms| it.at_ms.saturating_add(ttl_ms));
+        let message = build!(ImportMessage {
+            sender: it.sender.into(),
+            client_id: it.client_id.into(),
+            at_ms: it.at_ms,
+            body: it.body.text().map(str::to_owned),
+            body_base64: it.body.text().is_none().then(|| STANDARD.encode(it.body.as_bytes())),
+            content_type: it.content_type.filter(|text| !text.is_empty()).map(Into::into),
+            reply_to: it.reply_to,
+            thread: it.thread,
+            mentions: it.mentions.into_iter().map(Into::into).collect(),
+            data: it.data,
+            silent: it.silent,
+            system: it.system,
+            notify: it.notify,
+            edited_at_ms: it.edited_at_ms,
+            expires_at_ms: it.expires_at_ms.filter(|ends_ms| Some(*ends_ms) != kept_until_ms),
+            reactions,
+        });
+        Ok(build!(ExportedMessage { seq: it.seq, message, files }))
+    }
+
+    fn reactions(&self, message: &Message) -> Result<Vec<ImportReaction>, Fault> {
+        let texts = message.more.iter().flat_map(|more| &more.reactions);
+        let mut all: Vec<_> =
+            texts.map(|it| build!(ImportReaction { reaction: it.text.to_string() })).collect();
+        let (mut after, mut more) = (None, true);
+        while more {
+            let page;
+            (page, more) = self.view.reactions(&self.id, message, after.as_ref(), MAX_PAGE)?;
+            for (user, texts) in page {
+                let own = all.iter_mut().filter(|it| texts.iter().any(|text| *text == it.reaction));
+                own.for_each(|it| it.users.push(user.to_string()));
+                after = Some(user);
+            }
+        }
+        all.retain(|it| !it.users.is_empty());
+        Ok(all)
+    }
+
+    /// Returns whether there are more.
+    fn members(&self, after: Option<&UserId>, out: &mut Vec<ImportMember>) -> Result<bool, Fault> {
+        let Self { view, id, record, .. } = self;
+        let members = view.members_after(id, after, self.limit + 1)?;
+        for (user, member) in members.iter().take(self.limit) {
+            let preferences = view.preferences_of(id, user)?;
+            let is_direct = record.kind == ConversationKind::Direct;
+            out.push(build!(ImportMember {
+                user: user.to_string(),
+                role: role_out(if is_direct { Role::Member } else { member.role }),
+                joined_at_ms: member.joined_at_ms,
+                read: view.read_up_to(user, id)?.unwrap_or(0),
+                cleared_to: preferences.cleared_to,
+                muted_until_ms: view.shown_mute(id, (user, member.role), self.now_ms)?,
+                quiet: preferences.is_quiet,
+                mentions_only: view.mentions_only(id, user)?,
+                pinned: preferences.is_pinned,
+                hidden: preferences.hidden_at == Some(record.tail),
+            }));
+        }
+        Ok(members.len() > self.limit)
+    }
+}
+
+/// The file that a picture names, if it names one.
+pub(super) fn picture(
+    view: &View<'_>,
+    picture: Option<&str>,
+) -> Result<Option<ExportedFile>, Fault> {
+    picture.and_then(FileId::of_picture).map_or(Ok(None), |id| file(view, id))
+}
+
+fn file(view: &View<'_>, id: FileId) -> Result<Option<ExportedFile>, Fault> {
+    let Some(record) = view.file(id)? else { return Ok(None) };
+    let thumbnail = record.upload.file.thumbnail.map_or(Ok(None), |id| view.file(id))?;
+    let thumbnail = thumbnail.map(|it| attachment_out(&it.upload.file));
+    Ok(Some(build!(ExportedFile { file: attachment_out(&record.upload.file), thumbnail })))
+}
