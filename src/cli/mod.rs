@@ -13,9 +13,9 @@ use futures_util::future::LocalBoxFuture;
 use roost_config::quote::{abridge, escape_except};
 use roost_config::variables::without_empty;
 use roost_tools::{
-    bench, dev, disk, exit, file, filter, group, health, history, keys, node, open, output, policy,
-    prove, push, queue, replay, report, search, send, status, tail, token, upgrade, user, wait,
-    webhook, wechat,
+    bench, dev, disk, exit, file, filter, group, health, history, import, keys, node, open, output,
+    policy, prove, push, queue, replay, report, search, send, status, tail, token, upgrade, user,
+    wait, webhook, wechat,
 };
 
 mod owner;
@@ -61,6 +61,8 @@ enum Command {
     Check(check::Check),
     Backup(backup::Backup),
     Restore(restore::Restore),
+    Import(Box<import::Import>),
+    Export(import::Export),
     Token(token::Token),
     Send(send::Send),
     Tail(tail::Tail),
@@ -116,6 +118,8 @@ pub fn main() -> ExitCode {
         Command::Check(check) => run(check.run()),
         Command::Backup(backup) => run(backup.run()),
         Command::Restore(restore) => run(restore.run()),
+        Command::Import(import) => run(import.run()),
+        Command::Export(export) => run(export.run()),
         Command::Token(token) => token.run(),
         Command::Send(send) => run(send.run()),
         Command::Tail(tail) => run(tail.run()),

@@ -21,6 +21,7 @@ mod tail;
 mod user;
 mod applications;
 mod search;
+mod import;
 mod webhook;
 mod backup;
 mod chains;

@@ -235,6 +235,9 @@ fn files() -> String {
         ("Standard input of `roost send`", bytes(store::MAX_BODY_BYTES), ""),
         ("Trace for `roost replay`", bytes(tools::MAX_TRACE_BYTES), "Uncompressed, as UTF-8"),
         ("Line of a trace", bytes(tools::MAX_TRACE_LINE_BYTES), ""),
+        ("Line of an import", bytes(tools::MAX_IMPORT_LINE_BYTES), ""),
+        ("Reactions to an imported message", count(roost_storage::imports::MAX_STEP_REACTIONS), "Counting each user's"),
+        ("File in a Slack export", bytes(tools::MAX_SLACK_FILE_BYTES), "Uncompressed"),
         ("Response of a node to a command; line of an export", bytes(tools::MAX_RESPONSE_BYTES), ""),
     ]);
     format!("{rows}\n\nPast these limits, the command fails. Backups and exports are streamed, so only the disk limits their size.")

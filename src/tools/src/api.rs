@@ -67,6 +67,12 @@ pub enum ApiError {
     },
 }
 
+impl ApiError {
+    pub(crate) fn is_not_found(&self) -> bool {
+        matches!(self, Self::Refused { code, .. } if code == "not_found")
+    }
+}
+
 /// An answer's origin and bytes.
 #[derive(Debug)]
 pub(crate) struct Answer {

@@ -48,12 +48,23 @@ impl Outgoing {
 
     /// Uploads it by tus, and goes on at another node if one fails. The same `client_id` resumes an earlier attempt.
     pub(crate) async fn upload(&self, api: &Api, client_id: &str) -> anyhow::Result<FileId> {
-        let api = api.clone().waiting(REQUEST_TIMEOUT);
         let kind = mime_guess::from_path(&self.name).first_or_octet_stream();
         let metadata =
             [("filename", &*self.name), ("filetype", kind.as_ref()), ("client_id", client_id)];
-        let metadata =
-            metadata.map(|(name, value)| format!("{name} {}", BASE64.encode(value.as_bytes())));
+        self.upload_with(api, &metadata.map(|(name, value)| (name, value.to_owned()))).await
+    }
+
+    /// The same with this `Upload-Metadata`.
+    pub(crate) async fn upload_with(
+        &self,
+        api: &Api,
+        metadata: &[(&str, String)],
+    ) -> anyhow::Result<FileId> {
+        let api = api.clone().waiting(REQUEST_TIMEOUT);
+        let metadata: Vec<_> = metadata
+            .iter()
+            .map(|(name, value)| format!("{name} {}", BASE64.encode(value.as_bytes())))
+            .collect();
         let headers =
             [("upload-length", self.size.to_string()), ("upload-metadata", metadata.join(","))];
         let created = tus(&api.impatient(), Method::POST, UPLOADS_PATH, &headers, None).await?;
@@ -153,8 +164,8 @@ pub(crate) async fn save(
         .await;
     let Err(why) = written else { return Ok(true) };
     std::fs::remove_file(&path).with_context(unwritable)?;
-    match why.downcast_ref() {
-        Some(ApiError::Refused { code, .. }) if code == "not_found" => Ok(false),
+    match why.downcast_ref::<ApiError>() {
+        Some(why) if why.is_not_found() => Ok(false),
         _ => bail!("file {id} was not saved: {why:#}"),
     }
 }

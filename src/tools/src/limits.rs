@@ -11,6 +11,10 @@ pub const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 pub const MAX_TRACE_LINE_BYTES: usize = MAX_BODY_BYTES + 4_096;
 /// Longest trace, in bytes of uncompressed UTF-8. Its messages are held in memory.
 pub const MAX_TRACE_BYTES: usize = 1024 * 1024 * 1024;
+/// Longest line of an import, in bytes.
+pub const MAX_IMPORT_LINE_BYTES: usize = 16 * 1024 * 1024;
+/// Longest file in a Slack export, in uncompressed bytes. One at a time is held in memory.
+pub const MAX_SLACK_FILE_BYTES: usize = 128 * 1024 * 1024;
 
 /// Adds a piece to a response, within the limit.
 pub fn append_response(body: &mut Vec<u8>, piece: &[u8]) -> anyhow::Result<()> {

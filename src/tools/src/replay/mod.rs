@@ -1,6 +1,6 @@
 //! `roost replay`: real chat into a cluster, and proof of what became of it.
 //!
-//! [`trace`] is what is played, read by [`lines`] and enlarged by [`full_size`], [`play`] sends it, [`ledger`] keeps what was
+//! [`trace`] is what is played, read by [`lines`](crate::lines) and enlarged by [`full_size`], [`play`] sends it, [`ledger`] keeps what was
 //! acknowledged, [`verify`] reads every queue back, [`check`] says what is wrong with one, [`report`] says it all.
 
 use std::path::PathBuf;
@@ -18,7 +18,6 @@ use super::exit::{Cause, Failure};
 use super::output::pretty_json;
 use super::target::Target;
 
-mod lines;
 mod trace;
 mod text;
 mod full_size;
@@ -26,12 +25,11 @@ mod ledger;
 mod play;
 mod check;
 mod verify;
-mod progress;
 mod report;
 
+use crate::progress::Progress;
 use ledger::Ledger;
 use play::{Played, Player};
-use progress::Progress;
 use report::{PlayedReport, Report, percentile_ms};
 use trace::Trace;
 use verify::Reader;

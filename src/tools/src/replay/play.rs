@@ -28,9 +28,9 @@ use tokio::time::{Instant, sleep_until};
 
 use super::full_size::Added;
 use super::ledger::{Acknowledged, Page};
-use super::progress::Progress;
 use super::trace::{Day, Trace};
 use crate::api::Api;
+use crate::progress::Progress;
 
 /// Members named when a group is made; its owner counts as well.
 const FIRST_MEMBERS: usize = MAX_MEMBERS_PER_COMMAND - 1;

@@ -8,21 +8,18 @@
 //! the same group however much of it is played.
 
 use std::collections::{HashMap, HashSet};
-use std::fs::File;
-use std::io::{self, BufRead, BufReader};
+use std::io::BufRead;
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use data_encoding::HEXLOWER;
-use flate2::bufread::MultiGzDecoder;
 use roost_config::quote::excerpt;
 use roost_storage::limits::{MAX_BODY_BYTES, MAX_ID_BYTES, MAX_NAME_BYTES};
 use sha2::{Digest as _, Sha256};
 
-use super::lines::{Lines, begun};
 use crate::limits::{MAX_TRACE_BYTES, MAX_TRACE_LINE_BYTES};
+use crate::lines::{self, Lines};
 
-const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// Hours on a clock face: where a 12-hour clock starts again.
 const HALF_DAY_MINUTES: i64 = 12 * 60;
 
@@ -74,20 +71,8 @@ impl Trace {
     /// # Errors
     /// The file cannot be read, or a line is not in the format; the error names the line.
     pub(crate) fn read(path: &Path, limit: usize) -> anyhow::Result<Self> {
-        if path == Path::new("-") {
-            return Self::unpack(io::stdin().lock(), limit).context("stdin");
-        }
-        let file = File::open(path).with_context(|| format!("cannot open {}", path.display()))?;
-        Self::unpack(BufReader::new(file), limit).with_context(|| path.display().to_string())
-    }
-
-    fn unpack(input: impl BufRead, limit: usize) -> anyhow::Result<Self> {
-        let (head, input) = begun(input)?;
-        if head.starts_with(&GZIP_MAGIC) {
-            Self::parse(BufReader::new(MultiGzDecoder::new(input)), limit)
-        } else {
-            Self::parse(input, limit)
-        }
+        let name = if path == Path::new("-") { Path::new("stdin") } else { path };
+        Self::parse(lines::open(path)?, limit).with_context(|| name.display().to_string())
     }
 
     /// Parses lines.
@@ -266,7 +251,8 @@ fn is_event(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write as _;
+    use std::fs::File;
+    use std::io::{self, BufReader, Write as _};
 
     use super::*;
 

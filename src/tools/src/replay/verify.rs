@@ -18,11 +18,11 @@ use tokio::time::{Instant, sleep};
 use super::check::{Content, Faults, QueueCheck, Seen};
 use super::full_size::{Extras, Reaction};
 use super::ledger::Ledger;
-use super::progress::Progress;
 use super::text::Text;
 use super::trace::Trace;
 use crate::access::Access;
 use crate::api::{Api, ApiError};
+use crate::progress::Progress;
 use crate::survey::{NodeStatus, ask_node};
 
 /// Queues read at once.

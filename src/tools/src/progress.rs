@@ -24,10 +24,13 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// Begins to count `total` things, named `what`.
+    /// Begins to count `total` things, named `what`; 0 if their number is unknown.
     pub(crate) fn new(what: &'static str, total: u64) -> Self {
         let bar = std::io::stderr().is_terminal().then(|| {
-            let template = "{msg} {wide_bar} {human_pos}/{human_len} {per_sec:>12} ETA {eta}";
+            let template = match total {
+                0 => "{msg} {human_pos} {per_sec}",
+                _ => "{msg} {wide_bar} {human_pos}/{human_len} {per_sec:>12} ETA {eta}",
+            };
             let style = ProgressStyle::with_template(template)
                 .unwrap_or_else(|_| ProgressStyle::default_bar());
             ProgressBar::new(total).with_style(style).with_message(what)
@@ -65,12 +68,12 @@ impl Progress {
             return;
         }
         let rate = done as f64 / elapsed.as_secs_f64();
-        note!(
-            "{} {} of {} ({}/s)",
-            self.what,
-            number(done),
-            number(self.total),
-            number(rate as u64)
-        );
+        let left_s = (self.total.saturating_sub(done) as f64 / rate.max(0.001)).ceil() as u64;
+        let (what, left) = (self.what, humantime::format_duration(Duration::from_secs(left_s)));
+        let [done, total, rate] = [done, self.total, rate as u64].map(number);
+        match self.total {
+            0 => note!("{what} {done} ({rate}/s)"),
+            _ => note!("{what} {done} of {total} ({rate}/s), {left} left"),
+        }
     }
 }

@@ -1,17 +1,35 @@
 //! A text file's lines, as editors and spreadsheets save them: with a byte-order mark, in UTF-16,
 //! with the line ends of Windows or of old Macs. Whatever it was, it reads like the plain file.
 
-use std::io::{self, BufRead, Cursor, Read};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Cursor, Read};
+use std::path::Path;
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
+use flate2::bufread::MultiGzDecoder;
 
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// The most bytes that tell a file's kind.
 const HEAD_BYTES: u64 = 4;
 /// How much of a text in UTF-16 is decoded at a time.
 const UTF16_PIECE_BYTES: u64 = 256 * 1024;
 
+/// A file, or standard input for `-`. It is unpacked if it is gzipped.
+pub(crate) fn open(path: &Path) -> anyhow::Result<Box<dyn BufRead>> {
+    let opened = match path == Path::new("-") {
+        true => begun(io::stdin().lock()),
+        false => File::open(path).and_then(|file| begun(BufReader::new(file))),
+    };
+    let (head, input) = opened.with_context(|| format!("cannot open {}", path.display()))?;
+    Ok(if head.starts_with(&GZIP_MAGIC) {
+        Box::new(BufReader::new(MultiGzDecoder::new(input)))
+    } else {
+        input
+    })
+}
+
 /// What a file begins with, and the whole of it. Pipes can't be read twice.
-pub(super) fn begun<'a>(
+pub(crate) fn begun<'a>(
     mut input: impl BufRead + 'a,
 ) -> io::Result<(Vec<u8>, Box<dyn BufRead + 'a>)> {
     let mut head = Vec::new();
@@ -20,7 +38,7 @@ pub(super) fn begun<'a>(
 }
 
 /// The lines of a text.
-pub(super) struct Lines<'a> {
+pub(crate) struct Lines<'a> {
     input: Box<dyn BufRead + 'a>,
     /// What ends a line, unless it follows `\r`.
     end: u8,
@@ -28,7 +46,7 @@ pub(super) struct Lines<'a> {
 
 impl<'a> Lines<'a> {
     /// Finds out how a text is written.
-    pub(super) fn new(input: impl BufRead + 'a) -> anyhow::Result<Self> {
+    pub(crate) fn new(input: impl BufRead + 'a) -> anyhow::Result<Self> {
         let (head, mut input) = begun(input)?;
         match *head {
             [0xff, 0xfe, 0, 0] | [0, 0, 0xfe, 0xff] => bail!("it is UTF-32: save it as UTF-8"),
@@ -52,7 +70,7 @@ impl<'a> Lines<'a> {
 
     /// Reads the next line, of `most` bytes at most, with `\n` for its end if it has one; whether there
     /// was one.
-    pub(super) fn next(&mut self, line: &mut Vec<u8>, most: u64) -> anyhow::Result<bool> {
+    pub(crate) fn next(&mut self, line: &mut Vec<u8>, most: u64) -> anyhow::Result<bool> {
         line.clear();
         if self.input.by_ref().take(most).read_until(self.end, line)? == 0 {
             return Ok(false);

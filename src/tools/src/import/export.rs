@@ -1,0 +1,419 @@
+//! `roost export`. Its lines have nothing that only one cluster knows, so they are the same after an import into another.
+
+use std::collections::BTreeSet;
+use std::io::{self, BufWriter, Write};
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use clap::Args;
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use futures_util::stream::{self, StreamExt as _};
+use roost_api::conversations::CONVERSATIONS_PATH;
+use roost_api::directory::{ConversationEntries, ConversationEntry, USERS_PATH, UserEntries};
+use roost_api::imports::{
+    ExportPage, ExportedFile, ExportedMessage, ImportMember, ImportRelation, MAX_IMPORT_ENTRIES,
+    export_key,
+};
+use roost_config::path_parser;
+use roost_protocol::build;
+use roost_protocol::current::{Contact, ConversationKind, Retention};
+use roost_storage::limits::MAX_ID_BYTES;
+use roost_storage::model::{ConversationId, FileId};
+use serde_json::{Value, json};
+
+use super::files::LocalFile;
+use super::findings::Findings;
+use super::folder_of;
+use super::nodes::Nodes;
+use super::plan::Counts;
+use super::spool::Sorter;
+use crate::exit::{Cause, Failure};
+use crate::output::{self, name, note};
+use crate::progress::Progress;
+use crate::target::Target;
+
+/// Small requests that are under way at once.
+const CONCURRENCY: usize = 8;
+/// What stands for `until_delivered`, which keeps nothing longer and cannot be imported.
+const UNDELIVERED: Retention = Retention::Ttl { ttl_ms: 30 * 24 * 60 * 60 * 1_000 };
+const UNWRITABLE: &str = "cannot write the output";
+
+/// Export conversations in the format of `roost import`
+///
+/// Writes JSON Lines with their members, messages and users, and for all conversations also relations. Attachments are saved in a
+/// directory `roost-files`. It is no snapshot: for that, stop the writers or take a backup.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost export --out history.jsonl.gz
+  roost export g-0-1 order-17 --no-files > two.jsonl")]
+pub struct Export {
+    /// The conversations' IDs or keys [default: all]
+    #[arg(value_name = "CONVERSATION")]
+    conversations: Vec<String>,
+    /// Write to this file once all is read, gzipped if it ends with .gz [default: standard output]
+    #[arg(long, short, value_name = "FILE", value_parser = path_parser())]
+    out: Option<PathBuf>,
+    /// Where to create `roost-files` [default: beside --out, else in the current directory]
+    #[arg(long, value_name = "DIR", value_parser = path_parser())]
+    files: Option<PathBuf>,
+    /// Leave out attachments and uploaded pictures
+    #[arg(long, conflicts_with = "files")]
+    no_files: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Export {
+    /// Does what is asked for.
+    pub async fn run(self) -> anyhow::Result<()> {
+        let Some(path) = self.out.as_deref().filter(|path| *path != Path::new("-")) else {
+            let written = self.write(&mut io::stdout().lock(), Path::new(".")).await;
+            let has_left = |why: &io::Error| why.kind() == io::ErrorKind::BrokenPipe;
+            return written.or_else(|why| {
+                if why.downcast_ref().is_some_and(has_left) { Ok(()) } else { Err(why) }
+            });
+        };
+        let (folder, unwritable) = (folder_of(path), || format!("cannot write {}", path.display()));
+        let is_replaceable = path.symlink_metadata().ok().is_none_or(|it| it.is_file());
+        anyhow::ensure!(is_replaceable, "{} is not a regular file", path.display());
+        let mut file = tempfile::NamedTempFile::new_in(folder).with_context(unwritable)?;
+        if path.extension().is_some_and(|it| it == "gz") {
+            let mut packed = GzEncoder::new(&mut file, Compression::fast());
+            self.write(&mut packed, folder).await?;
+            packed.finish().with_context(unwritable)?;
+        } else {
+            self.write(&mut file, folder).await?;
+        }
+        file.as_file().sync_all().with_context(unwritable)?;
+        file.persist(path).map(drop).with_context(unwritable)
+    }
+
+    async fn write(&self, out: &mut dyn Write, folder: &Path) -> anyhow::Result<()> {
+        let nodes = &Nodes::new(self.target.api()?);
+        // It fails if the nodes are too old, or the token is no administrator's.
+        nodes.space_for(0).await?;
+        let (mut sorter, messages) = self.list(nodes).await?;
+        let mut exporter = Exporter {
+            nodes,
+            out: BufWriter::new(out),
+            folder: (!self.no_files).then(|| self.files.as_deref().unwrap_or(folder)),
+            named: (!self.conversations.is_empty()).then(BTreeSet::new),
+            counts: Counts::default(),
+            findings: Findings::default(),
+            progress: Progress::new("exporting", messages),
+        };
+        let mut sorted = sorter.sorted()?;
+        while let Some((id, key)) = sorted.next::<(String, String)>(&[])? {
+            exporter.conversation(&id, &key).await.with_context(|| format!("conversation {id}"))?;
+        }
+        match exporter.named.take() {
+            Some(users) => exporter.profiles(&Vec::from_iter(users)).await?,
+            None => exporter.all_users().await?,
+        }
+        exporter.out.flush().context(UNWRITABLE)?;
+        exporter.progress.finish();
+        note!("exported {}", exporter.counts);
+        exporter.findings.remarks().for_each(|line| note!("{line}"));
+        Ok(())
+    }
+
+    /// The conversations by the IDs of their lines, and about how many messages they have.
+    async fn list(&self, nodes: &Nodes) -> anyhow::Result<(Sorter, u64)> {
+        let (mut sorter, mut messages, mut after) = (Sorter::new()?, 0, None);
+        loop {
+            let mut entries: Vec<ConversationEntry> = Vec::new();
+            for wanted in &self.conversations {
+                let entry = find(nodes, wanted).await?;
+                entries.retain(|known| known.id != entry.id);
+                entries.push(entry);
+            }
+            if self.conversations.is_empty() {
+                let page: ConversationEntries =
+                    nodes.page(CONVERSATIONS_PATH, &[("after", after.as_deref())]).await?;
+                (entries, after) = (page.conversations, page.next);
+            }
+            let mut keys = stream::iter(&entries)
+                .map(async |it| (it, exported_id(nodes, it).await))
+                .buffered(CONCURRENCY);
+            while let Some((entry, key)) = keys.next().await {
+                let key = key?;
+                sorter.push(&[key.as_bytes()], &(&entry.id, &key))?;
+                messages += entry.tail;
+            }
+            if after.is_none() {
+                return Ok((sorter, messages));
+            }
+        }
+    }
+}
+
+async fn find(nodes: &Nodes, wanted: &str) -> anyhow::Result<ConversationEntry> {
+    for filter in ["prefix", "key"].into_iter().skip(usize::from(wanted.len() > MAX_ID_BYTES)) {
+        let page: ConversationEntries =
+            nodes.page(CONVERSATIONS_PATH, &[(filter, Some(wanted))]).await?;
+        if let Some(entry) =
+            page.conversations.into_iter().find(|it| it.id == wanted || filter == "key")
+        {
+            return Ok(entry);
+        }
+    }
+    Err(Failure::new(Cause::Refused, format!("no conversation has the ID or key {}", name(wanted)))
+        .into())
+}
+
+/// A conversation's ID in the lines. A direct one's own ID may stem from users who were deleted since.
+async fn exported_id(nodes: &Nodes, entry: &ConversationEntry) -> anyhow::Result<String> {
+    if entry.kind != ConversationKind::Direct {
+        return Ok(entry
+            .key
+            .as_deref()
+            .map_or_else(|| export_key(&entry.id, entry.created_at_ms), str::to_owned));
+    }
+    match nodes.source(&entry.id).await?.as_ref().map(|source| &source.users[..]) {
+        Some([a, b]) => Ok(ConversationId::direct(&a.parse()?, &b.parse()?).to_string()),
+        _ => Ok(entry.id.to_string()),
+    }
+}
+
+/// Numbers a conversation's messages without gaps. Each entry is the last sequence of a run, and its number.
+#[derive(Default)]
+struct Numbers(Vec<(u64, u64)>);
+
+impl Numbers {
+    fn add(&mut self, seq: u64) -> u64 {
+        let number = self.0.last().map_or(1, |(_, number)| number + 1);
+        self.0.pop_if(|(last, _)| *last + 1 == seq);
+        self.0.push((seq, number));
+        number
+    }
+
+    /// The number of the last message up to a sequence; 0 for none.
+    fn up_to(&self, seq: u64) -> u64 {
+        let (before, rest) = self.0.split_at(self.0.partition_point(|(last, _)| *last < seq));
+        let within = rest.first().map_or(0, |(last, number)| number.saturating_sub(last - seq));
+        within.max(before.last().map_or(0, |(_, number)| *number))
+    }
+
+    fn of(&self, seq: u64) -> Option<u64> {
+        Some(self.up_to(seq)).filter(|number| *number > self.up_to(seq.saturating_sub(1)))
+    }
+}
+
+struct Exporter<'a> {
+    nodes: &'a Nodes,
+    out: BufWriter<&'a mut dyn Write>,
+    folder: Option<&'a Path>,
+    /// The users of chosen conversations; `None` if everything is exported.
+    named: Option<BTreeSet<String>>,
+    counts: Counts,
+    findings: Findings,
+    progress: Progress,
+}
+
+impl Exporter<'_> {
+    /// Writes the fields of these objects as one line. Later ones win, and `null` removes a field.
+    fn line<const N: usize>(&mut self, kind: &str, objects: [Value; N]) -> anyhow::Result<()> {
+        let mut fields = serde_json::Map::new();
+        for object in objects {
+            if let Value::Object(object) = object {
+                fields.extend(object);
+            }
+        }
+        fields.retain(|_, value| !value.is_null());
+        writeln!(self.out, "{{\"{kind}\":{}}}", output::json(&fields)?).context(UNWRITABLE)
+    }
+
+    async fn save(&mut self, files: &[ExportedFile]) -> anyhow::Result<Vec<LocalFile>> {
+        let mut saved = Vec::new();
+        for file in files {
+            match self.folder {
+                Some(folder) => saved.extend(LocalFile::save(&self.nodes.api, folder, file).await?),
+                None => self.findings.count("files left out"),
+            }
+        }
+        Ok(saved)
+    }
+
+    async fn picture(
+        &mut self,
+        address: Option<&str>,
+        file: &[ExportedFile],
+    ) -> anyhow::Result<Value> {
+        let address = address.filter(|it| !it.is_empty() && FileId::of_picture(it).is_none());
+        Ok(self.save(file).await?.pop().map_or_else(|| json!(address), |file| json!(file)))
+    }
+
+    async fn conversation(&mut self, id: &str, key: &str) -> anyhow::Result<()> {
+        let mut page = match self.nodes.export(id, None).await {
+            Err(why) if why.is_not_found() => return Ok(()),
+            page => page?,
+        };
+        if page.held || page.source.kind == ConversationKind::Direct && page.source.users.is_empty()
+        {
+            self.findings.count(
+                "conversations left out, since an import holds them or their only user was deleted",
+            );
+            return Ok(());
+        }
+        self.head(key, &page).await?;
+        let mut numbers = Numbers::default();
+        loop {
+            for message in &page.messages {
+                self.message(key, message, &mut numbers, &page.description.pins).await?;
+            }
+            for member in &page.members {
+                self.member(key, member, &numbers)?;
+            }
+            if !page.more {
+                return Ok(());
+            }
+            page = self.nodes.export(id, Some(&page)).await?;
+        }
+    }
+
+    async fn head(&mut self, key: &str, page: &ExportPage) -> anyhow::Result<()> {
+        let mut description = page.description.clone();
+        if description.retention == Retention::UntilDelivered {
+            description.retention = UNDELIVERED;
+            self.findings
+                .count("conversations whose `until_delivered` became a retention of 30 days");
+        }
+        let picture = self.picture(description.picture.as_deref(), page.picture.as_slice()).await?;
+        self.counts.conversations += 1;
+        let own = json!({ "id": key, "key": null, "pins": null, "picture": picture });
+        self.line("conversation", [json!(page.source), json!(description), own])
+    }
+
+    async fn message(
+        &mut self,
+        key: &str,
+        it: &ExportedMessage,
+        numbers: &mut Numbers,
+        pins: &[u64],
+    ) -> anyhow::Result<()> {
+        let (message, files) = (&it.message, self.save(&it.files).await?);
+        if let Some(named) = &mut self.named {
+            named.extend(
+                message.reactions.iter().flat_map(|it| &it.users).chain([&message.sender]).cloned(),
+            );
+        }
+        self.counts.messages += 1;
+        self.counts.files += files.len() as u64;
+        self.progress.add(1);
+        let own = json!({
+            "conversation": key,
+            "id": numbers.add(it.seq),
+            "reply_to": message.reply_to.and_then(|seq| numbers.of(seq)),
+            "thread": message.thread.and_then(|seq| numbers.of(seq)),
+            "files": (!files.is_empty()).then_some(files),
+            "pinned": pins.contains(&it.seq).then_some(true),
+        });
+        self.line("message", [json!(message), own])
+    }
+
+    fn member(
+        &mut self,
+        key: &str,
+        member: &ImportMember,
+        numbers: &Numbers,
+    ) -> anyhow::Result<()> {
+        if let Some(named) = &mut self.named {
+            named.insert(member.user.clone());
+        }
+        self.counts.members += 1;
+        let cleared_to = Some(numbers.up_to(member.cleared_to)).filter(|number| *number > 0);
+        let own = json!({ "conversation": key, "read": numbers.up_to(member.read), "cleared_to": cleared_to });
+        self.line("member", [json!(member), own])
+    }
+
+    /// A user without a profile needs no line: it exists once it is named.
+    async fn profiles(&mut self, users: &[String]) -> anyhow::Result<()> {
+        for users in users.chunks(MAX_IMPORT_ENTRIES) {
+            for (id, mut it) in users.iter().zip(self.nodes.users(users).await?) {
+                let picture =
+                    self.picture(it.profile.picture.as_deref(), it.picture.as_slice()).await?;
+                it.profile.name.take_if(|name| name.is_empty());
+                if !it.deleted
+                    && (it.profile.name.is_some()
+                        || !it.profile.data.is_empty()
+                        || !picture.is_null())
+                {
+                    self.counts.users += 1;
+                    self.line(
+                        "user",
+                        [json!(it.profile), json!({ "id": id, "picture": picture })],
+                    )?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// All profiles and then all relations, so that the order does not depend on where pages end.
+    async fn all_users(&mut self) -> anyhow::Result<()> {
+        for are_profiles in [true, false] {
+            let mut after: Option<String> = None;
+            loop {
+                let page: UserEntries =
+                    self.nodes.page(USERS_PATH, &[("after", after.as_deref())]).await?;
+                let users: Vec<String> = page.users.into_iter().map(|it| it.id.into()).collect();
+                if are_profiles {
+                    self.profiles(&users).await?;
+                } else {
+                    self.relations(&users).await?;
+                }
+                after = page.next;
+                if after.is_none() {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn relations(&mut self, users: &[String]) -> anyhow::Result<()> {
+        let nodes = self.nodes;
+        let mut all = stream::iter(users)
+            .map(async |user| (user, nodes.relations(user).await))
+            .buffered(CONCURRENCY);
+        while let Some((user, relations)) = all.next().await {
+            for it in relations? {
+                let asked = it.contact == Some(Contact::Asked);
+                let it = build!(ImportRelation {
+                    user: user.clone(),
+                    other: it.user.into(),
+                    contact: it.contact == Some(Contact::Yes),
+                    asked,
+                    text: it.text.filter(|_| asked).map(Into::into),
+                    remark: it.remark.map(Into::into),
+                    blocked: it.blocked,
+                });
+                if it.contact || asked || it.blocked || it.remark.is_some() {
+                    self.counts.relations += 1;
+                    self.line("relation", [json!(it)])?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_close_the_gaps_between_sequences() {
+        let (mut numbers, seqs) = (Numbers::default(), [3, 4, 5, 9, 11, 12]);
+        assert_eq!(seqs.map(|seq| numbers.add(seq)), [1, 2, 3, 4, 5, 6]);
+        for seq in 0..15 {
+            let count = seqs.iter().filter(|it| **it <= seq).count() as u64;
+            assert_eq!(
+                (numbers.up_to(seq), numbers.of(seq)),
+                (count, seqs.contains(&seq).then_some(count))
+            );
+        }
+    }
+}

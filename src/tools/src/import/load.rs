@@ -1,0 +1,205 @@
+//! Sends what is pending, one small request at a time, so that live writes never wait long. Small conversations share a request.
+
+use std::path::Path;
+use std::time::Duration;
+
+use roost_api::imports::{
+    IMPORTS_PATH, ImportMember, ImportPart, ImportRelation, ImportRequest, ImportStage,
+    ImportStates, MAX_IMPORT_ENTRIES,
+};
+use roost_protocol::build;
+use roost_storage::imports::{MAX_STEP_MEMBERS, MAX_STEP_MESSAGES, MAX_STEP_REACTIONS};
+use tokio::time::{Instant, sleep_until};
+
+use super::Options;
+use super::format::UserLine;
+use super::nodes::Nodes;
+use super::pending::{Pending, Start};
+use super::plan::{Head, Plan, PlannedMessage};
+use crate::progress::Progress;
+
+/// The JSON of a request, unless one record alone is longer.
+const REQUEST_BYTES: u64 = 256 * 1024;
+/// A request weighs at most [`MAX_STEP_MESSAGES`], which keeps it within the other limits of a step too.
+const MEMBER_WEIGHT: usize = MAX_STEP_MESSAGES / MAX_STEP_MEMBERS;
+const REACTIONS_PER_WEIGHT: usize = MAX_STEP_REACTIONS / MAX_STEP_MESSAGES;
+/// How long a request gathers records at most. Its files expire unless they are sent.
+const GATHERING: Duration = Duration::from_secs(5);
+
+/// A conversation is not where this import left it.
+#[derive(Debug, thiserror::Error)]
+#[error("another import has changed a conversation")]
+struct Moved;
+
+/// Returns `false` if something else has changed a conversation's import meanwhile.
+pub(super) async fn all(
+    nodes: &Nodes,
+    (plan, pending): (&Plan, &Pending),
+    folder: &Path,
+    options: &Options,
+) -> anyhow::Result<bool> {
+    let (progress, request) =
+        (Progress::new("importing", pending.records), ImportRequest::default());
+    let mut loader = Loader {
+        nodes,
+        folder,
+        options,
+        progress,
+        request,
+        weight: 0,
+        bytes: 0,
+        began: Instant::now(),
+    };
+    let loaded = loader.load(plan, pending).await;
+    loader.progress.finish();
+    loaded.map(|()| true).or_else(|why| if why.is::<Moved>() { Ok(false) } else { Err(why) })
+}
+
+struct Loader<'a> {
+    nodes: &'a Nodes,
+    folder: &'a Path,
+    options: &'a Options,
+    progress: Progress,
+    request: ImportRequest,
+    weight: usize,
+    bytes: u64,
+    began: Instant,
+}
+
+impl Loader<'_> {
+    async fn load(&mut self, plan: &Plan, pending: &Pending) -> anyhow::Result<()> {
+        let (mut users, mut relations, mut tasks) =
+            (pending.users.read(0), plan.relations.read(0), pending.tasks.read(0));
+        while let (offset, Some(UserLine { mut user, picture })) = (users.offset, users.next()?) {
+            if let Some(picture) = picture {
+                user.profile.picture = Some(
+                    picture.upload_picture(&self.nodes.api, self.folder, &user.id).await?.into(),
+                );
+            }
+            self.reserve(MEMBER_WEIGHT, users.offset - offset).await?;
+            self.request.users.push(user);
+            self.progress.add(1);
+        }
+        while !self.options.hold
+            && let (offset, Some((_, it))) =
+                (relations.offset, relations.next::<(u64, ImportRelation)>()?)
+        {
+            self.reserve(MEMBER_WEIGHT, relations.offset - offset).await?;
+            self.progress.add(u64::from(!it.blocked));
+            self.request.relations.push(it);
+        }
+        while let Some((head, mut at)) = tasks.next::<(Head, Start)>()? {
+            if let Some(id) = &at.replaces {
+                self.nodes.cancel(id).await?;
+            }
+            self.messages(plan, &head, &mut at).await?;
+            if self.options.hold {
+                self.part(&head, &at, 0, 0).await?;
+            } else {
+                self.members(plan, &head, &at).await?;
+            }
+        }
+        self.send().await
+    }
+
+    async fn messages(&mut self, plan: &Plan, head: &Head, at: &mut Start) -> anyhow::Result<()> {
+        let mut body = plan.bodies.read(at.offset);
+        while at.messages < head.messages {
+            let PlannedMessage { hash, mut message, files, .. } = body.expect()?;
+            for (place, file) in files.iter().enumerate() {
+                let id = file.upload(&self.nodes.api, self.folder, &message.sender, place).await?;
+                message.files.push(id.to_string());
+            }
+            let reactions: usize = message.reactions.iter().map(|it| it.users.len()).sum();
+            let weight = 1 + reactions / REACTIONS_PER_WEIGHT;
+            let part = self.part(head, at, weight, body.offset - at.offset).await?;
+            part.messages.push(message);
+            part.hash = format!("{hash:x}");
+            (at.messages, at.hash, at.offset) = (at.messages + 1, hash, body.offset);
+            self.progress.add(1);
+        }
+        Ok(())
+    }
+
+    async fn members(&mut self, plan: &Plan, head: &Head, at: &Start) -> anyhow::Result<()> {
+        let mut description = (!at.is_open).then(|| head.conversation.description.clone());
+        if let Some((description, picture)) =
+            description.as_mut().zip(head.conversation.picture.as_ref())
+        {
+            description.picture =
+                Some(picture.upload_picture(&self.nodes.api, self.folder, &head.uploader).await?);
+        }
+        let (mut body, mut left) = (plan.bodies.read(head.members_offset), head.members);
+        loop {
+            // In pairs, so that a direct conversation gets both with its description.
+            let (offset, count) = (body.offset, left.min(2));
+            let pair = body.chunk::<(u64, ImportMember)>(count as usize)?.unwrap_or_default();
+            let bytes = body.offset - offset + serde_json::to_vec(&description)?.len() as u64;
+            let part = self.part(head, at, 2 * MEMBER_WEIGHT, bytes).await?;
+            part.members.extend(pair.into_iter().map(|(_, member)| member));
+            part.description = part.description.take().or(description.take());
+            left -= count;
+            part.last = left == 0;
+            self.progress.add(count);
+            if left == 0 {
+                return Ok(());
+            }
+        }
+    }
+
+    /// A conversation's part in a request that has room for so much more.
+    async fn part(
+        &mut self,
+        head: &Head,
+        at: &Start,
+        weight: usize,
+        bytes: u64,
+    ) -> anyhow::Result<&mut ImportPart> {
+        self.reserve(weight, bytes).await?;
+        let (parts, source) = (&mut self.request.conversations, &head.conversation.source);
+        if parts.last().is_none_or(|part| part.source != *source) {
+            let hash = format!("{:x}", at.hash);
+            parts.push(build!(ImportPart {
+                source: source.clone(),
+                after: at.messages,
+                after_hash: hash.clone(),
+                hash
+            }));
+        }
+        Ok(parts.last_mut().expect("there is one now"))
+    }
+
+    async fn reserve(&mut self, weight: usize, bytes: u64) -> anyhow::Result<()> {
+        let ImportRequest { users, relations, conversations, .. } = &self.request;
+        if users.len() + relations.len() + conversations.len() == MAX_IMPORT_ENTRIES
+            || self.weight + weight > MAX_STEP_MESSAGES
+            || self.bytes + bytes > REQUEST_BYTES
+            || self.began.elapsed() > GATHERING
+        {
+            self.send().await?;
+        }
+        (self.weight, self.bytes) = (self.weight + weight, self.bytes + bytes);
+        Ok(())
+    }
+
+    async fn send(&mut self) -> anyhow::Result<()> {
+        let request = std::mem::take(&mut self.request);
+        let states: ImportStates = self.nodes.post(IMPORTS_PATH, &request).await?;
+        let reached = request.conversations.iter().zip(&states.imports).filter(|(part, state)| {
+            (state.messages, &state.hash) == (part.after + part.messages.len() as u64, &part.hash)
+                && match state.stage {
+                    ImportStage::Held => part.members.is_empty() && !part.last,
+                    ImportStage::Opening => !part.last,
+                    stage => stage == ImportStage::Done,
+                }
+        });
+        if reached.count() < request.conversations.len() {
+            return Err(Moved.into());
+        }
+        if let Some(time) = Duration::from_secs(self.weight as u64).checked_div(self.options.rate) {
+            sleep_until(self.began + time).await;
+        }
+        (self.weight, self.bytes, self.began) = (0, 0, Instant::now());
+        Ok(())
+    }
+}

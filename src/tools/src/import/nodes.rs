@@ -1,0 +1,153 @@
+//! The calls of imports and exports. All can be repeated, and each begins at the node that answered last.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use anyhow::ensure;
+use bytes::Bytes;
+use reqwest::Method;
+use roost_api::escape;
+use roost_api::imports::{
+    CONVERSATION_EXPORT_PATH, ExportPage, IMPORT_LOOKUP_PATH, IMPORT_PATH, ImportFacts,
+    ImportLookup, ImportSource, ImportState, ImportUserFacts, MAX_IMPORT_ENTRIES,
+};
+use roost_protocol::build;
+use roost_protocol::current::{Relation, RelationsPage};
+use roost_storage::limits::MAX_PAGE;
+use serde::Serialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::json;
+use tokio::time::Instant;
+
+use super::plan::Head;
+use super::spool::Reader;
+use crate::api::{Api, ApiError};
+
+/// How long one node may take, and how long the cluster may be unavailable.
+const ATTEMPT: Duration = Duration::from_secs(20);
+const OUTAGE: Duration = Duration::from_secs(120);
+
+pub(super) struct Nodes {
+    pub(super) api: Api,
+    node: Cell<usize>,
+}
+
+impl Nodes {
+    pub(super) fn new(api: Api) -> Self {
+        Self { api: api.waiting(ATTEMPT), node: Cell::new(0) }
+    }
+
+    async fn call<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<Bytes>,
+    ) -> Result<T, ApiError> {
+        let answer =
+            self.api.call(self.node.get(), method, path, body, Instant::now() + OUTAGE).await?;
+        self.node.set(answer.node);
+        self.api.decode(&answer)
+    }
+
+    pub(super) async fn post<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> anyhow::Result<T> {
+        Ok(self.call(Method::POST, path, Some(serde_json::to_vec(body)?.into())).await?)
+    }
+
+    /// A full page of a list.
+    pub(super) async fn page<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        query: &[(&str, Option<&str>)],
+    ) -> Result<T, ApiError> {
+        let given =
+            query.iter().filter_map(|(name, text)| Some(format!("&{name}={}", escape((*text)?))));
+        self.call(
+            Method::GET,
+            &format!("{path}?limit={MAX_PAGE}{}", String::from_iter(given)),
+            None,
+        )
+        .await
+    }
+
+    async fn look_up(&self, lookup: ImportLookup) -> anyhow::Result<ImportFacts> {
+        let facts: ImportFacts = self.post(IMPORT_LOOKUP_PATH, &lookup).await.map_err(|why| {
+            let is_older = why.downcast_ref().is_some_and(ApiError::is_not_found);
+            if is_older { why.context("upgrade all nodes to this version first") } else { why }
+        })?;
+        let is_whole = facts.users.len() == lookup.users.len()
+            && facts.conversations.len() == lookup.conversations.len();
+        ensure!(is_whole, "invalid response from the node");
+        Ok(facts)
+    }
+
+    pub(super) async fn space_for(&self, bytes: u64) -> anyhow::Result<ImportFacts> {
+        self.look_up(build!(ImportLookup { bytes })).await
+    }
+
+    /// What the cluster has of at most [`MAX_IMPORT_ENTRIES`] users.
+    pub(super) async fn users(&self, users: &[String]) -> anyhow::Result<Vec<ImportUserFacts>> {
+        Ok(self.look_up(build!(ImportLookup { users: users.to_vec() })).await?.users)
+    }
+
+    /// The next conversations of a plan, with their states.
+    pub(super) async fn next_states(
+        &self,
+        heads: &mut Reader<'_>,
+    ) -> anyhow::Result<Option<Vec<(Head, ImportState)>>> {
+        let Some(heads) = heads.chunk::<Head>(MAX_IMPORT_ENTRIES)? else { return Ok(None) };
+        let conversations = heads.iter().map(|head| head.conversation.source.clone()).collect();
+        let states = self.look_up(build!(ImportLookup { conversations })).await?.conversations;
+        Ok(Some(heads.into_iter().zip(states).collect()))
+    }
+
+    pub(super) async fn cancel(&self, id: &str) -> anyhow::Result<()> {
+        match self.call::<IgnoredAny>(Method::DELETE, &IMPORT_PATH.fill([&id]), None).await {
+            Err(why) if !why.is_not_found() => Err(why.into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// The first page of a conversation, or the one after a page that has more.
+    pub(super) async fn export(
+        &self,
+        id: &str,
+        previous: Option<&ExportPage>,
+    ) -> Result<ExportPage, ApiError> {
+        let after = previous.and_then(|page| Some(page.messages.last()?.seq.to_string()));
+        let member = previous.and_then(|page| Some(&*page.members.last()?.user));
+        self.page(
+            &CONVERSATION_EXPORT_PATH.fill([&id]),
+            &[("after", after.as_deref()), ("after_member", member)],
+        )
+        .await
+    }
+
+    /// What names a conversation, unless it was deleted.
+    pub(super) async fn source(&self, id: &str) -> Result<Option<ImportSource>, ApiError> {
+        let path = CONVERSATION_EXPORT_PATH.fill([&id]) + "?limit=1";
+        match self.call::<ExportPage>(Method::GET, &path, None).await {
+            Err(why) if why.is_not_found() => Ok(None),
+            page => Ok(Some(page?.source)),
+        }
+    }
+
+    /// All of a user's relations, in the order of the others' IDs.
+    pub(super) async fn relations(&self, user: &str) -> anyhow::Result<Vec<Relation>> {
+        let (path, mut all, mut after) =
+            (roost_api::users::REQUESTS_PATH.fill([&user]), Vec::new(), None);
+        loop {
+            let page: RelationsPage = self
+                .post(&path, &json!({ "relations": { "after": after, "limit": MAX_PAGE } }))
+                .await?;
+            all.extend(page.relations);
+            after = page.next;
+            if after.is_none() {
+                return Ok(all);
+            }
+        }
+    }
+}

@@ -1,0 +1,278 @@
+//! The valid part of an input, in temporary files and in the form in which it is sent.
+
+use std::collections::{HashMap, HashSet};
+use std::fmt;
+
+use roost_api::imports::{
+    ImportMessage, ImportRelation, ImportStage, ImportState, MAX_IMPORT_ENTRIES,
+};
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+
+use super::files::LocalFile;
+use super::findings::Findings;
+use super::format::{ConversationLine, UserLine};
+use super::input::{Input, Part, Section, conversation_in, prefix};
+use super::nodes::Nodes;
+use super::resolve::Resolver;
+use super::spool::{Merge, Spool};
+use crate::output::{name, number};
+use crate::progress::Progress;
+
+pub(super) struct Plan {
+    /// These two with their lines' numbers.
+    pub(super) users: Spool,
+    pub(super) relations: Spool,
+    pub(super) heads: Spool,
+    /// Each conversation's messages, and then its members with their lines' numbers.
+    pub(super) bodies: Spool,
+    pub(super) counts: Counts,
+}
+
+/// A conversation.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Head {
+    pub(super) line: u64,
+    pub(super) id: String,
+    pub(super) conversation: ConversationLine,
+    /// Where its messages and its members begin among the bodies.
+    pub(super) offset: u64,
+    pub(super) members_offset: u64,
+    pub(super) messages: u64,
+    pub(super) members: u64,
+    /// That of its last message.
+    pub(super) hash: u128,
+    /// How many messages are older than its retention.
+    pub(super) expired: u64,
+    pub(super) has_files: bool,
+    /// Whether the input says how old it is.
+    pub(super) is_dated: bool,
+    /// Whose file its picture is.
+    pub(super) uploader: String,
+}
+
+impl Head {
+    /// Whether the cluster has imported exactly its messages.
+    pub(super) fn is_loaded(&self, state: &ImportState) -> bool {
+        !matches!(state.stage, ImportStage::Absent | ImportStage::Exists)
+            && (state.kind, state.messages) == (self.conversation.source.kind, self.messages)
+            && state.hash == format!("{:x}", self.hash)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct PlannedMessage {
+    pub(super) line: u64,
+    pub(super) id: String,
+    /// Of this message and all before it.
+    pub(super) hash: u128,
+    pub(super) message: ImportMessage,
+    pub(super) files: Vec<LocalFile>,
+}
+
+#[derive(Default)]
+pub(super) struct Counts {
+    pub(super) users: u64,
+    pub(super) relations: u64,
+    pub(super) conversations: u64,
+    pub(super) members: u64,
+    pub(super) messages: u64,
+    pub(super) files: u64,
+}
+
+impl fmt::Display for Counts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [users, relations, conversations, members, messages, files] = [
+            self.users,
+            self.relations,
+            self.conversations,
+            self.members,
+            self.messages,
+            self.files,
+        ]
+        .map(number);
+        write!(f, "{users} users, {relations} relations, {conversations} conversations, ")?;
+        write!(f, "{members} members, {messages} messages, {files} files")
+    }
+}
+
+/// Makes a plan from sorted lines.
+pub(super) struct Planner<'a> {
+    pub(super) plan: Plan,
+    pub(super) sorted: Merge<'a>,
+    pub(super) findings: &'a mut Findings,
+    pub(super) deleted: HashSet<String>,
+    pub(super) now_ms: u64,
+    pub(super) progress: Progress,
+}
+
+impl Plan {
+    pub(super) async fn of(
+        mut input: Input,
+        nodes: Option<&Nodes>,
+        now_ms: u64,
+        findings: &mut Findings,
+    ) -> anyhow::Result<Self> {
+        let mut sorted = input.sorter.sorted()?;
+        input.progress.finish();
+        let deleted = deleted_users(&mut sorted, nodes).await?;
+        let plan = Self {
+            users: Spool::new()?,
+            relations: Spool::new()?,
+            heads: Spool::new()?,
+            bodies: Spool::new()?,
+            counts: Counts::default(),
+        };
+        let progress = Progress::new("checking", input.messages);
+        let mut planner = Planner { plan, sorted, findings, deleted, now_ms, progress };
+        let pairs = planner.repeated::<[String; 2]>(&[Section::Pairs as u8])?;
+        planner.users()?;
+        planner.relations()?;
+        while let Some(id) = planner.sorted.peek().map(conversation_in) {
+            planner.conversation(id, &pairs)?;
+        }
+        planner.progress.finish();
+        let mut plan = planner.plan;
+        [&mut plan.users, &mut plan.relations, &mut plan.heads, &mut plan.bodies]
+            .into_iter()
+            .try_for_each(Spool::flush)?;
+        Ok(plan)
+    }
+}
+
+async fn deleted_users(
+    sorted: &mut Merge<'_>,
+    nodes: Option<&Nodes>,
+) -> anyhow::Result<HashSet<String>> {
+    let mut deleted = HashSet::new();
+    loop {
+        let mut users = Vec::new();
+        while users.len() < MAX_IMPORT_ENTRIES
+            && let Some(user) = sorted.next(&[Section::Named as u8])?
+        {
+            if users.last() != Some(&user) {
+                users.push(user);
+            }
+        }
+        if users.is_empty() {
+            return Ok(deleted);
+        }
+        if let Some(nodes) = nodes {
+            let facts = nodes.users(&users).await?;
+            deleted.extend(
+                users.into_iter().zip(facts).filter_map(|(user, it)| it.deleted.then_some(user)),
+            );
+        }
+    }
+}
+
+impl Planner<'_> {
+    /// The lines that repeat a value, each with the line that had it first.
+    pub(super) fn repeated<T: PartialEq + for<'de> Deserialize<'de>>(
+        &mut self,
+        prefix: &[u8],
+    ) -> anyhow::Result<HashMap<u64, u64>> {
+        let (mut repeated, mut previous) = (HashMap::new(), None);
+        while let Some((line, value)) = self.sorted.next::<(u64, T)>(prefix)? {
+            match &previous {
+                Some((first, known)) if *known == value => drop(repeated.insert(line, *first)),
+                _ => previous = Some((line, value)),
+            }
+        }
+        Ok(repeated)
+    }
+
+    /// Refuses a line whose field is the same as in an earlier one. Returns whether it is accepted.
+    pub(super) fn is_first(&mut self, line: u64, field: &str, first: Option<u64>) -> bool {
+        let Some(first) = first else { return true };
+        self.findings
+            .problem(line, format!("`{field}` is a duplicate of {}", self.findings.place(first)));
+        false
+    }
+
+    /// Refuses a line that names a deleted user. Returns whether it is accepted.
+    pub(super) fn is_there(&mut self, line: u64, field: &str, user: &str) -> bool {
+        let is_deleted = self.deleted.contains(user);
+        if is_deleted {
+            self.findings
+                .problem(line, format_args!("`{field}` names the deleted user {}", name(user)));
+        }
+        !is_deleted
+    }
+
+    fn users(&mut self) -> anyhow::Result<()> {
+        let mut previous = (0, String::new());
+        while let Some((line, it)) = self.sorted.next::<(u64, UserLine)>(&[Section::Users as u8])? {
+            let id = &it.user.id;
+            if self.is_first(line, "id", (previous.1 == *id).then_some(previous.0))
+                && self.is_there(line, "id", id)
+            {
+                previous = (line, id.clone());
+                self.plan.counts.users += 1;
+                self.plan.users.push(&(line, it))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn relations(&mut self) -> anyhow::Result<()> {
+        while let Some((line, it)) =
+            self.sorted.next::<(u64, ImportRelation)>(&[Section::Relations as u8])?
+        {
+            // A block is the second record of its line.
+            let is_valid = match it.blocked {
+                true => !self.deleted.contains(&it.user) && !self.deleted.contains(&it.other),
+                false => {
+                    self.is_there(line, "user", &it.user) & self.is_there(line, "other", &it.other)
+                }
+            };
+            if is_valid {
+                self.plan.counts.relations += u64::from(!it.blocked);
+                self.plan.relations.push(&(line, it))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn conversation(&mut self, id: String, pairs: &HashMap<u64, u64>) -> anyhow::Result<()> {
+        let mut head: Option<(u64, ConversationLine)> = None;
+        while let Some((line, it)) =
+            self.sorted.next::<(u64, ConversationLine)>(&prefix(&id, Part::Head))?
+        {
+            if self.is_first(line, "id", head.as_ref().map(|(first, _)| *first))
+                && self.is_first(line, "users", pairs.get(&line).copied())
+                && it.source.users.iter().all(|user| self.is_there(line, "users", user))
+            {
+                head = Some((line, it));
+            }
+        }
+        let Some((line, conversation)) = head else { return self.refuse_all(&id) };
+        let head = Resolver::resolve(self, line, id, conversation)?;
+        let counts = &mut self.plan.counts;
+        counts.conversations += 1;
+        counts.members += head.members;
+        counts.messages += head.messages;
+        self.plan.heads.push(&head)
+    }
+
+    /// Refuses all lines of a conversation as one problem.
+    fn refuse_all(&mut self, id: &str) -> anyhow::Result<()> {
+        let (mut first, mut count) = (u64::MAX, 0);
+        for part in [Part::Members, Part::References, Part::Ids, Part::Messages] {
+            while let Some((line, IgnoredAny)) = self.sorted.next(&prefix(id, part))? {
+                first = first.min(line);
+                count += u64::from(matches!(part, Part::Members | Part::Messages));
+            }
+        }
+        if count > 0 {
+            let (id, count) = (name(id), number(count));
+            self.findings.problem(
+                first,
+                format_args!(
+                    "`conversation` {id} has no valid line of its own; lines that name it: {count}"
+                ),
+            );
+        }
+        Ok(())
+    }
+}

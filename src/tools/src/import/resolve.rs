@@ -1,0 +1,362 @@
+//! Numbers one conversation's messages, and turns the old IDs and times that refer to them into these numbers.
+//!
+//! Messages pass through once. Memory holds only the members, and the IDs that some line refers to.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use roost_api::imports::{ImportMember, ImportMessage};
+use roost_protocol::current::{Past, Retention, Role};
+use roost_protocol::{CompactString, build};
+use roost_storage::limits::{MAX_MEMBERS, MAX_MENTIONS_KEPT, MAX_PINNED};
+use roost_storage::messages::MAX_OWN_UNREAD;
+use sha2::{Digest as _, Sha256};
+
+use super::files::LocalFile;
+use super::format::{ConversationLine, MemberLine, MessageLine};
+use super::input::{Part, prefix};
+use super::plan::{Head, PlannedMessage, Planner};
+
+/// For each of some bounds, the last message whose time or ID is at most that.
+#[derive(Default)]
+struct Watermarks(BTreeMap<u64, u64>);
+
+impl Watermarks {
+    fn want(&mut self, bounds: impl IntoIterator<Item = u64>) {
+        self.0.extend(bounds.into_iter().map(|bound| (bound, 0)));
+    }
+
+    fn pass(&mut self, value: u64, number: u64) {
+        if let Some((_, last)) = self.0.range_mut(value..).next() {
+            *last = number;
+        }
+    }
+
+    /// After the last message: what is below one bound is below all higher ones.
+    fn settle(&mut self) {
+        let mut highest = 0;
+        for last in self.0.values_mut() {
+            highest = highest.max(*last);
+            *last = highest;
+        }
+    }
+}
+
+#[derive(Default)]
+struct Member {
+    line: u64,
+    given: MemberLine,
+    /// The newest messages that it sent, and that mention it.
+    own: VecDeque<u32>,
+    mentions: VecDeque<u32>,
+}
+
+fn keep_newest(numbers: &mut VecDeque<u32>, number: u32, most: usize) {
+    if numbers.back() != Some(&number) {
+        numbers.drain(..usize::from(numbers.len() == most));
+        numbers.push_back(number);
+    }
+}
+
+/// The hash of a message and all before it. Clusters store it, so a later build must give the same.
+fn chained(previous: u128, message: &ImportMessage, files: &[LocalFile]) -> anyhow::Result<u128> {
+    let hash = Sha256::new().chain_update(previous.to_be_bytes());
+    let hash = hash.chain_update(serde_json::to_vec(&(message, files))?).finalize();
+    Ok(u128::from_be_bytes(hash[..16].try_into()?))
+}
+
+pub(super) struct Resolver<'a, 'b> {
+    planner: &'a mut Planner<'b>,
+    head: Head,
+    members: BTreeMap<CompactString, Box<Member>>,
+    owner: Option<CompactString>,
+    /// The number of each message that is referred to, and that of its thread's first message; 0 until it has passed.
+    referred: BTreeMap<CompactString, (u32, u32)>,
+    times: Watermarks,
+    ids: Watermarks,
+    are_ids_numeric: bool,
+    /// The earliest time that any line gives.
+    earliest_ms: u64,
+}
+
+impl<'a, 'b> Resolver<'a, 'b> {
+    /// Takes a conversation's members and messages, and adds them to the plan.
+    pub(super) fn resolve(
+        planner: &'a mut Planner<'b>,
+        line: u64,
+        id: String,
+        mut conversation: ConversationLine,
+    ) -> anyhow::Result<Head> {
+        conversation.description.banned.retain(|user| !planner.deleted.contains(user));
+        let earliest_ms =
+            Some(conversation.description.created_at_ms).filter(|ms| *ms > 0).unwrap_or(u64::MAX);
+        let head = Head {
+            line,
+            id,
+            conversation,
+            offset: planner.plan.bodies.end,
+            members_offset: 0,
+            messages: 0,
+            members: 0,
+            hash: 0,
+            expired: 0,
+            has_files: false,
+            is_dated: true,
+            uploader: "system".to_owned(),
+        };
+        let (members, owner, referred, times, ids) = Default::default();
+        let mut this = Self {
+            planner,
+            head,
+            members,
+            owner,
+            referred,
+            times,
+            ids,
+            are_ids_numeric: true,
+            earliest_ms,
+        };
+        let [members, references, ids, messages] =
+            [Part::Members, Part::References, Part::Ids, Part::Messages]
+                .map(|part| prefix(&this.head.id, part));
+        while let Some((line, given)) = this.planner.sorted.next(&members)? {
+            this.member(line, given);
+        }
+        while let Some((_, id)) = this.planner.sorted.next::<(u64, _)>(&references)? {
+            this.referred.insert(id, (0, 0));
+        }
+        let repeated = this.planner.repeated::<CompactString>(&ids)?;
+        while let Some((line, it)) = this.planner.sorted.next::<(u64, MessageLine)>(&messages)? {
+            this.planner.progress.add(1);
+            if this.planner.is_first(line, "id", repeated.get(&line).copied())
+                & this.planner.is_there(line, "sender", &it.message.sender)
+                & (it.message.system || this.belongs(line, "sender", &it.message.sender))
+            {
+                this.message(line, it)?;
+            }
+        }
+        this.finish()
+    }
+
+    /// Refuses a third user in a direct conversation. Returns whether the line is accepted.
+    fn belongs(&mut self, line: u64, field: &str, user: &String) -> bool {
+        let users = &self.head.conversation.source.users;
+        let belongs = users.is_empty() || users.contains(user);
+        if !belongs {
+            self.planner.findings.problem(
+                line,
+                format_args!("`{field}` is not one of this direct conversation's `users`"),
+            );
+        }
+        belongs
+    }
+
+    fn member(&mut self, line: u64, mut given: MemberLine) {
+        let (it, is_direct) = (&mut given.member, !self.head.conversation.source.users.is_empty());
+        let first = self.members.get(it.user.as_str()).map(|known| known.line);
+        if !(self.planner.is_first(line, "user", first)
+            && self.planner.is_there(line, "user", &it.user)
+            && self.belongs(line, "user", &it.user))
+        {
+            return;
+        }
+        if self.head.conversation.description.banned.binary_search(&it.user).is_ok() {
+            return self.planner.findings.problem(line, "`user` is banned from this conversation");
+        }
+        if self.members.len() == MAX_MEMBERS {
+            return self
+                .planner
+                .findings
+                .problem(line, format_args!("`conversation` has more than {MAX_MEMBERS} members"));
+        }
+        it.muted_until_ms = it.muted_until_ms.filter(|_| !is_direct && it.role == Role::Member);
+        match it.role {
+            _ if is_direct => it.role = Role::Member,
+            Role::Owner if self.owner.is_some() => {
+                return self
+                    .planner
+                    .findings
+                    .problem(line, "`role` names a second owner; make it `admin`");
+            }
+            Role::Owner => self.owner = Some(it.user.as_str().into()),
+            _ => {}
+        }
+        if it.joined_at_ms > 0 {
+            self.earliest_ms = self.earliest_ms.min(it.joined_at_ms);
+        }
+        self.times.want(it.joined_at_ms.checked_sub(1).into_iter().chain(given.read_at_ms));
+        self.ids.want(given.read.iter().chain(&given.cleared_to).filter_map(|id| id.parse().ok()));
+        self.members.insert(
+            given.member.user.as_str().into(),
+            Box::new(Member { line, given, ..Member::default() }),
+        );
+    }
+
+    fn earlier(&self, id: &str) -> Option<(u32, u32)> {
+        self.referred.get(id).copied().filter(|(number, _)| *number > 0)
+    }
+
+    fn message(&mut self, line: u64, given: MessageLine) -> anyhow::Result<()> {
+        let MessageLine { id, mut message, reply_to, thread, files, pinned } = given;
+        self.head.messages += 1;
+        let number = u32::try_from(self.head.messages)?;
+        let [quoted, root] = [reply_to, thread].map(|id| {
+            let found = self.earlier(id.as_ref()?);
+            // Tables often have 0 for none.
+            if found.is_none() && id? != "0" {
+                self.planner
+                    .findings
+                    .count("replies to unknown or later messages, stored without the link");
+            }
+            found
+        });
+        let root = root.map(|(_, root)| root);
+        (message.reply_to, message.thread) =
+            (quoted.map(|(number, _)| number.into()), root.map(Into::into));
+        if let Some(known) = self.referred.get_mut(id.as_str()) {
+            *known = (number, root.unwrap_or(number));
+        }
+        self.follow_positions(&id, &message, number);
+
+        let (Planner { plan, findings, deleted, now_ms, .. }, head) =
+            (&mut *self.planner, &mut self.head);
+        for reaction in &mut message.reactions {
+            let gone = reaction.users.extract_if(.., |user| deleted.contains(user));
+            gone.for_each(|_| findings.count("reactions of deleted users, left out"));
+        }
+        message.reactions.retain(|it| !it.users.is_empty());
+        let description = &mut head.conversation.description;
+        description.pins.extend(pinned.then_some(head.messages));
+        if description.pins.len() > MAX_PINNED {
+            description.pins.remove(0);
+            findings.count("older pins past the limit, left out");
+        }
+        if let Retention::Ttl { ttl_ms } = description.retention {
+            head.expired += u64::from(message.at_ms + ttl_ms <= *now_ms);
+        }
+        if message.expires_at_ms.is_some_and(|ends_ms| ends_ms <= *now_ms) {
+            findings.count("messages whose own lifetime has ended");
+        }
+        head.hash = chained(head.hash, &message, &files)?;
+        head.has_files |= !files.is_empty();
+        plan.counts.files += files.len() as u64;
+        plan.bodies.push(&PlannedMessage { line, id, hash: head.hash, message, files })
+    }
+
+    /// Keeps what members' positions need of a message.
+    fn follow_positions(&mut self, id: &str, message: &ImportMessage, number: u32) {
+        self.earliest_ms = self.earliest_ms.min(message.at_ms);
+        self.times.pass(message.at_ms, number.into());
+        match id.parse() {
+            Ok(id) => self.ids.pass(id, number.into()),
+            Err(_) => self.are_ids_numeric = false,
+        }
+        if let Some(sender) = self.members.get_mut(message.sender.as_str()) {
+            keep_newest(&mut sender.own, number, MAX_OWN_UNREAD);
+        }
+        for user in message.mentions.iter().filter(|user| **user != message.sender) {
+            if let Some(member) = self.members.get_mut(user.as_str()) {
+                keep_newest(&mut member.mentions, number, MAX_MENTIONS_KEPT);
+            }
+        }
+    }
+
+    /// The message that a member's position names. A deleted one's numeric ID stands for the last one before it.
+    fn position(&mut self, line: u64, field: &str, id: &str) -> Option<u64> {
+        match (self.earlier(id), id.parse::<u64>()) {
+            (Some((number, _)), _) => Some(number.into()),
+            (None, Ok(0)) => Some(0),
+            (None, Ok(id)) if self.are_ids_numeric => {
+                self.planner
+                    .findings
+                    .count("positions at unknown messages, moved to the next lower ID");
+                Some(self.ids.0[&id])
+            }
+            _ => {
+                self.planner
+                    .findings
+                    .problem(line, format_args!("`{field}` names no message of this conversation"));
+                None
+            }
+        }
+    }
+
+    fn resolved(&mut self, Member { line, given, own, mentions }: Member) -> Option<ImportMember> {
+        let read = match (&given.read, given.read_at_ms) {
+            (Some(id), _) => self.position(line, "read", id),
+            (None, Some(at_ms)) => Some(self.times.0[&at_ms]),
+            (None, None) => Some(self.head.messages),
+        };
+        let mut it = given.member;
+        it.cleared_to =
+            given.cleared_to.map_or(Some(0), |id| self.position(line, "cleared_to", &id))?;
+        let before = it.joined_at_ms.checked_sub(1).map_or(0, |at_ms| self.times.0[&at_ms]);
+        let hides_past = self.head.conversation.description.terms.history == Some(Past::Joined);
+        it.read = read?.max(it.cleared_to).max(if hides_past { before } else { 0 });
+        it.joined_after = before.min(it.read);
+        it.joined_at_ms = it.joined_at_ms.max(self.earliest_ms);
+        [it.own, it.mentions] = [own, mentions]
+            .map(|all| all.into_iter().map(u64::from).filter(|n| *n > it.read).collect());
+        Some(it)
+    }
+
+    fn finish(mut self) -> anyhow::Result<Head> {
+        self.times.settle();
+        self.ids.settle();
+        self.head.is_dated = self.earliest_ms < u64::MAX;
+        if !self.head.is_dated {
+            // The leader's clock may be a little behind.
+            self.earliest_ms = self.planner.now_ms - roost_storage::limits::CLOCK_SKEW_MS;
+        }
+        let created_at_ms = &mut self.head.conversation.description.created_at_ms;
+        *created_at_ms = self.earliest_ms.max(*created_at_ms);
+        self.head.members_offset = self.planner.plan.bodies.end;
+        let mut lacking = self.head.conversation.source.users.clone();
+        lacking.dedup();
+        let owner = self.owner.take().and_then(|owner| self.members.remove(&owner));
+        for member in owner.into_iter().chain(std::mem::take(&mut self.members).into_values()) {
+            let line = member.line;
+            if let Some(member) = self.resolved(*member) {
+                lacking.retain(|user| *user != member.user);
+                self.add_member(line, &member)?;
+            }
+        }
+        for user in lacking {
+            let member = build!(ImportMember {
+                user,
+                joined_at_ms: self.earliest_ms,
+                read: self.head.messages
+            });
+            self.add_member(self.head.line, &member)?;
+        }
+        if self.head.members == 0 {
+            self.planner.findings.count("conversations without members");
+        }
+        Ok(self.head)
+    }
+
+    fn add_member(&mut self, line: u64, member: &ImportMember) -> anyhow::Result<()> {
+        if self.head.members == 0 {
+            self.head.uploader.clone_from(&member.user);
+        }
+        self.head.members += 1;
+        self.planner.plan.bodies.push(&(line, member))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hash_that_clusters_store_stays_the_same() {
+        let json = concat!(
+            r#"[{"sender":"a","client_id":"1","at_ms":1,"body":"b","body_base64":"c","content_type":"d","reply_to":2,"thread":3,"#,
+            r#""mentions":["e"],"data":{"f":"g"},"silent":true,"system":true,"notify":true,"edited_at_ms":4,"expires_at_ms":5,"#,
+            r#""reactions":[{"reaction":"h","users":["i"]}]},[{"path":"j","name":"k","content_type":"l","size":6,"width":7,"#,
+            r#""height":8,"duration_ms":9,"thumbnail":{"path":"m","name":"n","content_type":"o","size":0}}]]"#,
+        );
+        let (message, files): (ImportMessage, Vec<LocalFile>) = serde_json::from_str(json).unwrap();
+        let due = Sha256::digest([&[0; 15][..], &[7], json.as_bytes()].concat());
+        assert_eq!(chained(7, &message, &files).unwrap().to_be_bytes(), due[..16]);
+    }
+}

@@ -1,0 +1,255 @@
+//! Reads everything back, and reports each field that differs from the plan. Later messages and members are no differences.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use roost_api::imports::{
+    ExportPage, ExportedFile, ExportedMessage, ImportMember, ImportRelation, ImportStage,
+    ImportState, MAX_IMPORT_ENTRIES,
+};
+use roost_protocol::current::{Contact, Profile, Relation, Retention};
+use serde::Serialize;
+use serde_json::json;
+
+use super::files::LocalFile;
+use super::findings::Findings;
+use super::format::{Context, UserLine};
+use super::nodes::Nodes;
+use super::plan::{Head, Plan, PlannedMessage};
+use crate::exit::{Cause, Failure};
+use crate::output::{name, number, say};
+use crate::progress::Progress;
+
+/// With `holds`, only messages are compared.
+pub(super) async fn all(
+    nodes: &Nodes,
+    plan: &Plan,
+    context: &Context,
+    holds: bool,
+    findings: &mut Findings,
+) -> anyhow::Result<()> {
+    let (skipped, progress) = (findings.problems, Progress::new("verifying", plan.counts.messages));
+    let mut verifier = Verifier { nodes, plan, context, holds, findings, progress };
+    if !holds {
+        verifier.users().await?;
+        verifier.relations().await?;
+    }
+    let mut heads = plan.heads.read(0);
+    while let Some(chunk) = nodes.next_states(&mut heads).await? {
+        for (head, state) in chunk {
+            verifier.conversation(&head, &state).await?;
+        }
+    }
+    verifier.progress.finish();
+    if let count @ 1.. = findings.problems - skipped {
+        return Err(Failure::new(
+            Cause::Other,
+            format!("differences from the input: {}", number(count)),
+        )
+        .into());
+    }
+    say!("verified: 0 differences");
+    Ok(())
+}
+
+struct Verifier<'a> {
+    nodes: &'a Nodes,
+    plan: &'a Plan,
+    context: &'a Context,
+    holds: bool,
+    findings: &'a mut Findings,
+    progress: Progress,
+}
+
+impl Verifier<'_> {
+    fn expect(&mut self, is_same: bool, line: u64, field: &str) {
+        if !is_same {
+            self.findings.problem(line, format_args!("`{field}` differs in the cluster"));
+        }
+    }
+
+    fn compare<T: Serialize + PartialEq>(&mut self, line: u64, due: &T, found: &T) {
+        if due != found {
+            let both = [json!(due), json!(found)];
+            for field in BTreeSet::from_iter(
+                both.iter().filter_map(|it| it.as_object()).flat_map(|it| it.keys()),
+            ) {
+                self.expect(both[0][field] == both[1][field], line, field);
+            }
+        }
+    }
+
+    async fn files(
+        &mut self,
+        line: u64,
+        field: &str,
+        due: &[LocalFile],
+        found: &[ExportedFile],
+    ) -> anyhow::Result<()> {
+        let mut are_same = due.len() == found.len();
+        for (due, found) in due.iter().zip(found) {
+            are_same &= due.equals(&self.nodes.api, &self.context.folder, found).await?;
+        }
+        self.expect(are_same, line, field);
+        Ok(())
+    }
+
+    async fn users(&mut self) -> anyhow::Result<()> {
+        let mut users = self.plan.users.read(0);
+        while let Some(mut chunk) = users.chunk::<(u64, UserLine)>(MAX_IMPORT_ENTRIES)? {
+            chunk.retain(|(_, it)| it.picture.is_some() || it.user.profile != Profile::default());
+            let ids: Vec<_> = chunk.iter().map(|(_, it)| it.user.id.clone()).collect();
+            for ((line, due), mut found) in chunk.into_iter().zip(self.nodes.users(&ids).await?) {
+                found.profile.picture.take_if(|_| found.picture.is_some());
+                self.compare(line, &due.user.profile, &found.profile);
+                self.files(line, "picture", due.picture.as_slice(), found.picture.as_slice())
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn relations(&mut self) -> anyhow::Result<()> {
+        let (mut relations, mut user, mut all) =
+            (self.plan.relations.read(0), String::new(), Vec::new());
+        while let Some((line, due)) = relations.next::<(u64, ImportRelation)>()? {
+            if user != due.user {
+                (all, user) = (self.nodes.relations(&due.user).await?, due.user);
+            }
+            let found = all.binary_search_by(|it| it.user.as_str().cmp(&due.other));
+            let found = found.map_or_else(|_| Relation::default(), |place| all[place].clone());
+            let are_contacts = found.contact == Some(Contact::Yes);
+            let has_asked = found.contact == Some(Contact::Asked)
+                && found.text.as_deref() == due.text.as_deref();
+            self.expect(!due.contact || are_contacts, line, "contact");
+            self.expect(!due.asked || are_contacts || has_asked, line, "asked");
+            self.expect(
+                due.remark.is_none() || due.remark.as_deref() == found.remark.as_deref(),
+                line,
+                "remark",
+            );
+            self.expect(!due.blocked || found.blocked, line, "blocked");
+        }
+        Ok(())
+    }
+
+    async fn conversation(&mut self, head: &Head, state: &ImportState) -> anyhow::Result<()> {
+        let mut differs = |why| {
+            self.findings.problem(head.line, format_args!("conversation {} {why}", name(&head.id)));
+        };
+        if matches!(state.stage, ImportStage::Absent | ImportStage::Exists) {
+            differs("was not imported");
+            return Ok(());
+        }
+        if state.messages > head.messages {
+            differs("was imported with more messages");
+        }
+        if !self.holds && state.stage != ImportStage::Done {
+            differs("is unfinished; to verify only its messages, add --hold");
+        }
+        self.expect(state.kind == head.conversation.source.kind, head.line, "kind");
+        let (mut page, mut place) = (self.nodes.export(&state.id, None).await?, 0);
+        let (mut body, mut expired) = (self.plan.bodies.read(head.offset), BTreeSet::new());
+        for number in 1..=head.messages {
+            if place == page.messages.len() && page.more && page.members.is_empty() {
+                (page, place) = (self.nodes.export(&state.id, Some(&page)).await?, 0);
+            }
+            let mut due: PlannedMessage = body.expect()?;
+            let has_passed = |ends_ms| ends_ms <= self.context.now_ms();
+            let is_old = matches!(page.description.retention, Retention::Ttl { ttl_ms } if has_passed(due.message.at_ms + ttl_ms));
+            match page.messages.get(place).filter(|it| it.seq == state.base + number) {
+                Some(found) => {
+                    // A reply is in no thread if the first message had expired.
+                    due.message
+                        .thread
+                        .take_if(|root| found.message.thread.is_none() && expired.contains(root));
+                    self.message(due, found, state.base, page.description.retention).await?;
+                    place += 1;
+                }
+                None if due.message.expires_at_ms.is_some_and(has_passed) => {
+                    expired.insert(number);
+                }
+                None if is_old => {}
+                None => self.findings.problem(due.line, "this message is missing in the cluster"),
+            }
+            self.progress.add(1);
+        }
+        if !self.holds && state.stage == ImportStage::Done {
+            self.description(head, &page, state.base).await?;
+            self.members(head, state, page).await?;
+        }
+        Ok(())
+    }
+
+    async fn message(
+        &mut self,
+        due: PlannedMessage,
+        found: &ExportedMessage,
+        base: u64,
+        retention: Retention,
+    ) -> anyhow::Result<()> {
+        let PlannedMessage { line, mut message, files, .. } = due;
+        message.reply_to.iter_mut().chain(&mut message.thread).for_each(|number| *number += base);
+        if let Retention::Ttl { ttl_ms } = retention {
+            message.expires_at_ms.take_if(|ends_ms| *ends_ms >= message.at_ms + ttl_ms);
+        }
+        self.compare(line, &message, &found.message);
+        self.files(line, "files", &files, &found.files).await
+    }
+
+    async fn description(
+        &mut self,
+        head: &Head,
+        page: &ExportPage,
+        base: u64,
+    ) -> anyhow::Result<()> {
+        let (mut due, mut found) =
+            (head.conversation.description.clone(), page.description.clone());
+        due.pins.iter_mut().for_each(|number| *number += base);
+        found.picture.take_if(|_| page.picture.is_some());
+        if !head.is_dated {
+            due.created_at_ms = found.created_at_ms;
+        }
+        self.compare(head.line, &due, &found);
+        self.files(
+            head.line,
+            "picture",
+            head.conversation.picture.as_slice(),
+            page.picture.as_slice(),
+        )
+        .await
+    }
+
+    async fn members(
+        &mut self,
+        head: &Head,
+        state: &ImportState,
+        mut page: ExportPage,
+    ) -> anyhow::Result<()> {
+        let mut all = BTreeMap::new();
+        loop {
+            all.extend(page.members.iter().map(|it| (it.user.clone(), it.clone())));
+            if !page.more {
+                break;
+            }
+            page = self.nodes.export(&state.id, Some(&page)).await?;
+        }
+        let (mut body, now_ms) =
+            (self.plan.bodies.read(head.members_offset), self.context.now_ms());
+        for _ in 0..head.members {
+            let (line, mut due): (u64, ImportMember) = body.expect()?;
+            let Some(mut found) = all.remove(&due.user) else {
+                self.findings.problem(line, "this member is missing in the cluster");
+                continue;
+            };
+            (due.joined_after, due.own, due.mentions) = Default::default();
+            [found.read, found.cleared_to] =
+                [found.read, found.cleared_to].map(|seq| seq.saturating_sub(state.base));
+            for it in [&mut due, &mut found] {
+                it.muted_until_ms.take_if(|until_ms| *until_ms <= now_ms);
+                it.joined_at_ms *= u64::from(head.is_dated);
+            }
+            self.compare(line, &due, &found);
+        }
+        Ok(())
+    }
+}

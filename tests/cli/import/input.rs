@@ -1,0 +1,104 @@
+//! Input as people have it: other spellings read the same, and mistakes are refused by line and field.
+
+use std::fs::File;
+
+use serde_json::json;
+
+use super::{HISTORY, has, import, list, start};
+use crate::process::roost;
+
+#[test]
+fn other_spellings_and_orders_read_like_the_clean_form() {
+    let node = start(&[]);
+    import(&node, HISTORY, &[]).unwrap();
+    let mut text =
+        HISTORY.lines().rev().fold("\u{feff}".to_owned(), |text, line| text + line + " \r\n\r\n");
+    for (clean, other) in [
+        (r#""7""#, "7"),
+        (r#""9""#, "9"),
+        ("true", "1"),
+        ("a/cat", r"a\\cat"),
+        ("1500000060000", r#""2017-07-14T10:41:00+08:00""#),
+        (r#""sender""#, r#""silent":0,"expires_at_ms":null,"sender""#),
+        (r#"["bob"]"#, r#""[\"bob\"]""#),
+        (r#""users":["bob","gone"]"#, r#""user":"gone"},{"reaction":"👍","user":"bob""#),
+    ] {
+        has(&text, clean);
+        text = text.replace(clean, other);
+    }
+    let utf16 = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect();
+    for bytes in [text.clone().into_bytes(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
+        has(&import(&node, bytes, &["--verify"]).unwrap(), "5 members, 5 messages");
+    }
+    let piped = File::open(node.folder.path().join("in.jsonl")).unwrap();
+    let output = roost(node.folder.path()).arg("import").stdin(piped).output().unwrap();
+    has(&String::from_utf8_lossy(&output.stdout), "2 conversations were there already");
+}
+
+#[test]
+fn every_problem_is_reported_and_nothing_is_imported() {
+    let (node, outside) = (start(&[]), tempfile::NamedTempFile::new().unwrap());
+    std::os::unix::fs::symlink(outside.path(), node.folder.path().join("link")).unwrap();
+    let message = |field: &str, value| {
+        let mut it = json!({ "conversation": 7, "id": 99, "sender": "cy", "at_ms": 1_500_000_099_000_u64, "body": "" });
+        it[field] = value;
+        json!({ "message": it }).to_string()
+    };
+    let file = |path: &str| message("files", json!([{ "path": path }]));
+    let cases = [
+        (message("at_ms", json!(1_500_000_099)), "`at_ms` looks like seconds"),
+        (message("at_ms", json!("2017-07-14 02:40:00")), "`at_ms` has no time zone"),
+        (message("at_ms", json!("2999-01-01T00:00:00Z")), "`at_ms` is in the future"),
+        (message("text", json!("hi")), "`text` is an unknown field"),
+        (message("sender", json!(null)), "`sender` is missing"),
+        (message("silent", json!(2)), "`silent` is not true"),
+        (message("body", json!("x".repeat(65_537))), "`body` has 65537 bytes"),
+        (message("id", json!(9)), "`id` is a duplicate of line 6"),
+        (message("conversation", json!(8)), "`conversation` 8 has no valid line"),
+        (message("conversation", json!("dm")), "`sender` is not one of"),
+        (file("../cat.png"), "`path` leads outside"),
+        (file("link"), "`path` leads outside"),
+        (file(&format!("http://{}/cat.png", node.address())), "`path` is a URL"),
+        (r#"{"user":{"id":1,"id":2}}"#.into(), "`id` is given twice"),
+        (
+            r#"{"member":{"conversation":7,"user":"x","read":"y"}}"#.into(),
+            "`read` names no message",
+        ),
+        (r#"{"member":{"conversation":7,"user":"y","role":"owner"}}"#.into(), "second owner"),
+        (
+            r#"{"conversation":{"id":2,"kind":"direct","users":["ann","bob"]}}"#.into(),
+            "`users` is a duplicate of line 13",
+        ),
+        (
+            r#"{"conversation":{"id":3,"kind":"group","retention":"until_delivered"}}"#.into(),
+            "`retention` cannot",
+        ),
+        (r#"{"message":{"conv"#.into(), "invalid JSON"),
+    ];
+    let input = cases.iter().fold(HISTORY.to_owned(), |text, (line, _)| text + line + "\n");
+    let said = import(&node, &input, &[]).unwrap_err();
+    for (number, (_, cause)) in (HISTORY.lines().count() + 1..).zip(&cases) {
+        has(
+            said.lines()
+                .find(|line| line.starts_with(&format!("line {number}: ")))
+                .unwrap_or_default(),
+            cause,
+        );
+    }
+    has(&said, &format!("found {} problems", cases.len()));
+    assert_eq!(list(&node, "bob"), json!([]));
+    import(&node, &input, &["--skip-invalid"]).unwrap();
+    import(&node, HISTORY, &["--verify"]).unwrap();
+}
+
+#[test]
+fn the_documented_lines_pass_a_check_without_a_cluster() {
+    let lines = include_str!("../../../docs/import-format.md").split_inclusive('\n');
+    let folder = tempfile::TempDir::new().unwrap();
+    std::fs::write(
+        folder.path().join("in"),
+        String::from_iter(lines.filter(|line| line.starts_with('{'))),
+    )
+    .unwrap();
+    has(&crate::process::stdout(folder.path(), &["import", "in", "--check"]), "2 conversations");
+}
