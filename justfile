@@ -75,6 +75,11 @@ search-check *ARGS:
     cargo build --release --locked
     python3 -B tests/search_check.py target/release/roost {{ ARGS }}
 
+# Both traces from MariaDB and Redis into three nodes, with ten kills. DATA has the traces; `--help` lists the options and packages.
+import-check DATA *ARGS:
+    cargo build --release --locked
+    python3 -B tests/import_check.py target/release/roost {{ DATA }} {{ ARGS }}
+
 # A web page's way through the real nginx, with the lines of `docs/operations/proxy.md`. Needs Debian's package.
 proxy:
     cargo test --workspace --locked --test processes -- --ignored nginx
@@ -205,6 +210,11 @@ counts *ARGS:
 search-bench *ARGS:
     cargo build --release --locked
     python3 -B tests/search_bench.py target/release/roost {{ ARGS }}
+
+# An import of a million messages: the nodes' CPU time, live sends, and the tool's memory. `--help` lists the options.
+import-bench *ARGS:
+    cargo build --release --locked
+    python3 -B tests/import_bench.py target/release/roost {{ ARGS }}
 
 # For a night of HOURS hours, as root: real processes through every fault, alone and several at a time, on
 # both engines and with three and five nodes; then the fuzzer, then fresh seeds of the simulation.

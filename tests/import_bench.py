@@ -1,0 +1,179 @@
+"""Measures `roost import` on three nodes against its targets.
+
+- CPU: the nodes' time for each message, beside that of a backend's sends over HTTP.
+- Latency: the p99 of live sends while messages are loaded, beside that before.
+- Memory: the tool's peak, also for a larger input that comes through a pipe.
+"""
+
+from __future__ import annotations
+
+import argparse
+import itertools
+import json
+import os
+import random
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+
+from search.nodes import Cluster
+from search.wire import Api, Json
+
+LIVE_PER_S = 200
+BACKEND_CONNECTIONS = 32
+
+
+def body(n: int) -> str:
+    """A text of about the median length of real chat."""
+    return f"message {n} says {random.getrandbits(96):x}"
+
+
+def history(options: argparse.Namespace, messages: int) -> Iterator[Json]:
+    """Interleaved groups, with the newest message first. Every twentieth is a reply."""
+    rooms = options.conversations
+    for n in reversed(range(messages)):
+        room, place = n % rooms, n // rooms
+        yield {
+            "message": {
+                "conversation": room,
+                "id": n + 1,
+                "sender": f"u{room + place % 10}",
+                "at_ms": 1_500_000_000_000 + n,
+                "body": body(n),
+                "reply_to": n + 1 - rooms if place % 20 == 19 else None,
+            }
+        }
+    for room in range(rooms):
+        yield {"conversation": {"id": room, "kind": "group"}}
+        for user in range(room, room + options.members):
+            yield {"member": {"conversation": room, "user": f"u{user}"}}
+
+
+@contextmanager
+def new_cluster(binary: Path) -> Iterator[Cluster]:
+    """Three new nodes."""
+    with tempfile.TemporaryDirectory() as folder, Cluster(binary, Path(folder), 3).running() as it:
+        it.bootstrap()
+        yield it
+
+
+def cpu_s(cluster: Cluster, work: Callable[[], object]) -> float:
+    """What all nodes spend on some work, and on the checkpoints of their shutdown."""
+    before = sum(node.api.metric("process_cpu_seconds_total") for node in cluster.nodes)
+    work()
+    others = os.times()
+    for node in cluster.nodes:
+        node.stop()
+    return sum(os.times()[2:4]) - sum(others[2:4]) - before
+
+
+def sender(cluster: Cluster, name: int) -> Callable[[int], object]:
+    """Sends to a new group of ten, on a connection of its own."""
+    api = Api(cluster.nodes[name % 3].port, cluster.token)
+    members = [f"live{name}-{n}" for n in range(10)]
+    created = api.call("POST", "/v1/conversations", {"kind": "group", "members": members})
+    path = f"/v1/conversations/{created['conversation']}/messages"
+    return lambda n: api.call(
+        "POST", path, {"sender": members[n % 10], "client_id": str(n), "body": body(n)}
+    )
+
+
+def live_p99_ms(cluster: Cluster, name: int, goes_on: Callable[[], bool]) -> float:
+    """Sends at a fixed rate. A send's time counts from when it was due."""
+
+    def run(lane: int) -> list[float]:
+        send, times = sender(cluster, name + lane), []
+        for due in itertools.count(time.monotonic() + lane / LIVE_PER_S, 6 / LIVE_PER_S):
+            time.sleep(max(0, due - time.monotonic()))
+            send(round(due * 1_000))
+            times.append(time.monotonic() - due)
+            if not goes_on():
+                break
+        return times
+
+    with ThreadPoolExecutor(6) as pool:
+        times = sorted(itertools.chain(*pool.map(run, range(6))))
+    return times[len(times) * 99 // 100] * 1_000
+
+
+def load(
+    cluster: Cluster,
+    lines: Iterator[Json],
+    *flags: str,
+    beside: Callable[[Callable[[], bool]], object] | None = None,
+) -> float:
+    """Imports lines, and returns the tool's peak memory in MiB."""
+    node = cluster.nodes[0]
+    command = [str(node.binary), "import", "-", *flags, f"--data={node.data}"]
+    with (
+        subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as tool,
+        ThreadPoolExecutor(1) as pool,
+    ):
+        assert tool.stdin
+        assert tool.stdout
+        tool.stdin.writelines(json.dumps(line) + "\n" for line in lines)
+        tool.stdin.close()
+        assert tool.stdout.readline().startswith("read "), "the input was refused"
+        began, ended = time.monotonic(), pool.submit(os.wait4, tool.pid, 0)
+        if beside:
+            beside(lambda: not ended.done())
+        _, tool.returncode, usage = ended.result()
+    assert tool.returncode == 0, "the import failed"
+    print(f"loaded in {time.monotonic() - began:.1f} s", *flags, flush=True)
+    return usage.ru_maxrss / 1_024
+
+
+def main() -> None:
+    """Runs the command line."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary", type=Path)
+    parser.add_argument("--messages", type=int, default=1_000_000)
+    parser.add_argument("--conversations", type=int, default=1_000)
+    parser.add_argument("--members", type=int, default=10, help="of each imported conversation")
+    parser.add_argument("--sends", type=int, default=64_000, help="by the backend")
+    parser.add_argument("--seconds", type=float, default=30, help="of live sends without an import")
+    parser.add_argument("--times", type=int, default=10, help="the larger input's size; 0 for none")
+    parser.add_argument("--rate", type=int, help="by default the tool's")
+    options = parser.parse_args()
+    count, each = options.messages, options.sends // BACKEND_CONNECTIONS
+    flags = [] if options.rate is None else [f"--rate={options.rate}"]
+
+    with new_cluster(options.binary) as cluster, ThreadPoolExecutor(BACKEND_CONNECTIONS) as pool:
+        senders = [sender(cluster, name) for name in range(BACKEND_CONNECTIONS)]
+        spent = cpu_s(
+            cluster, lambda: list(pool.map(lambda it: all(map(it, range(each))), senders))
+        )
+        send_us = spent / (each * BACKEND_CONNECTIONS) * 1e6
+    with new_cluster(options.binary) as cluster:
+        import_us = (
+            cpu_s(cluster, lambda: load(cluster, history(options, count), *flags)) / count * 1e6
+        )
+    with new_cluster(options.binary) as cluster:
+        ends = time.monotonic() + options.seconds
+        p99 = [live_p99_ms(cluster, 0, lambda: time.monotonic() < ends)]
+
+        def live(goes_on: Callable[[], bool]) -> None:
+            p99.append(live_p99_ms(cluster, 6, goes_on))
+
+        peaks = {count: load(cluster, history(options, count), *flags, beside=live)}
+    if larger := count * options.times:
+        with new_cluster(options.binary) as cluster:
+            peaks[larger] = load(cluster, history(options, larger), "--rate=0")
+
+    results = {
+        f"CPU of all nodes: {import_us:.1f} µs, a send {send_us:.1f} µs": 3 * import_us <= send_us,
+        f"live p99: {p99[1]:.1f} ms, usually {p99[0]:.1f} ms": p99[1] <= 3 * p99[0],
+        **{f"memory for {n:,} messages: {mib:.0f} MiB": mib < 200 for n, mib in peaks.items()},
+    }
+    for result, is_met in results.items():
+        print("met:   " if is_met else "MISSED:", result)
+    sys.exit(not all(results.values()))
+
+
+if __name__ == "__main__":
+    main()
