@@ -118,6 +118,13 @@ export class Device {
     this.#tell({ outbox: [{ ...entry, error: 'discarded' }], settled: [place] })
   }
 
+  /** The store, while the client is open. */
+  async store() {
+    await this.ready
+    if (this.#ended) throw closed()
+    return this.#store
+  }
+
   async close() {
     this.#end(closed())
     await this.#writing.catch(() => {})

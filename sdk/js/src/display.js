@@ -40,6 +40,10 @@ export class Display {
     return live
   }
 
+  forget() {
+    for (const live of this.#profiles.values()) live.set({})
+  }
+
   /** The list of conversations as it is shown. @param {Conversation[]} rows */
   list(rows) {
     for (const row of rows.slice(0, TITLED)) if (row.with) this.profile(row.with)

@@ -11,8 +11,8 @@ import { hasExpired } from './review.js'
  * @typedef {import('./types.js').Message} Message
  * @typedef {{ before?: number, after?: number, thread?: number, limit: number }} Range
  * @typedef {object} Part
- * @property {number} [around] begins with the messages on both sides of this `seq`
- * @property {number} [thread] only the replies in the thread that starts at this `seq`
+ * @property {number | undefined} [around] begins with the messages on both sides of this `seq`
+ * @property {number | undefined} [thread] only the replies in the thread that starts at this `seq`
  */
 
 /** Messages of the first page. */

@@ -16,6 +16,7 @@ import {
 } from 'react'
 import { Live } from './live.js'
 import { Roost } from './roost.js'
+import { userOf } from './token.js'
 
 /**
  * @typedef {import('./roost.js').Events} Events
@@ -23,12 +24,14 @@ import { Roost } from './roost.js'
  * @typedef {import('./roost.js').Target} Target
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Message} Message
- * @typedef {Partial<Options> & { client?: Roost | null, children?: import('react').ReactNode }} ProviderProps
+ * @typedef {import('./types.js').Optional<Options & { client: Roost | null, children: import('react').ReactNode }>} ProviderProps
+ * @typedef {import('./types.js').Status['error']} Failure
  *
  * @typedef {object} HistoryState
  * @property {Message[]} messages oldest first, with pending sends last
  * @property {Conversation | undefined} conversation none before the first message to somebody
  * @property {boolean} loading it is not known yet whether there are messages
+ * @property {Failure} error why messages could not be loaded
  * @property {boolean} more there are older messages
  * @property {boolean} moreNewer there are newer ones; only with `around`
  *
@@ -47,18 +50,31 @@ const NOTHING = {}
 /** @type {import('./types.js').Status} */
 const CONNECTING = { state: 'connecting' }
 /** @type {HistoryState} */
-const EMPTY = { messages: NONE, conversation: undefined, loading: false, more: false, moreNewer: false }
+const EMPTY = {
+  messages: NONE,
+  conversation: undefined,
+  loading: false,
+  error: undefined,
+  more: false,
+  moreNewer: false,
+}
 const LOADING = { ...EMPTY, loading: true }
 
 const ignore = () => {}
 const never = () => ignore
+
+/** Why a client cannot load anything. A lost connection is no failure while there is something stored to show. @param {import('./types.js').Status} status @param {unknown[]} shown */
+const failureOf = ({ state, error }, shown) =>
+  state === 'closed' || error?.code === 'unauthorized' || (state === 'connecting' && !shown.length)
+    ? error
+    : undefined
 
 /** A provider's client: the given one, or one that exists from the first effect until the provider is gone. */
 class Session {
   #create
   #isMounted = false
 
-  /** @param {Roost | undefined} given @param {(() => Roost) | undefined} create */
+  /** @param {Roost | undefined} given @param {((replace: () => void) => Roost) | undefined} create */
   constructor(given, create) {
     this.given = given
     this.client = new Live(given)
@@ -68,10 +84,19 @@ class Session {
   /** For effects and handlers, which may run before the provider's own effect. */
   get() {
     if (!this.client.value && this.#create) {
-      this.client.set(this.#create())
+      const client = this.#create(() => this.#replace(client))
+      this.client.set(client)
       this.#release()
     }
     return this.client.value
+  }
+
+  /** Another user has signed in to the site. @param {Roost} client */
+  #replace(client) {
+    if (client !== this.client.value) return
+    client.logout().catch(ignore)
+    this.client.set(undefined)
+    this.get()
   }
 
   mount() {
@@ -108,8 +133,17 @@ export function RoostProvider({ client, children, ...options }) {
   const [session, latest] = useMemo(() => {
     // Each session has its own, so that the previous user's client never gets the next user's token.
     const latest = { token }
-    const fresh = () => /** @type {() => string | Promise<string>} */ (latest.token)()
-    const create = () => new Roost({ ...options, token: typeof token === 'string' ? token : fresh })
+    const create = (/** @type {() => void} */ replace) => {
+      /** @type {string | undefined} */
+      let first
+      const fresh = async () => {
+        const next = await /** @type {() => string | Promise<string>} */ (latest.token)()
+        first ??= userOf(next)
+        if (!user && (userOf(next) ?? first) !== first) replace()
+        return next
+      }
+      return new Roost({ ...options, token: typeof token === 'string' ? token : fresh })
+    }
     return /** @type {const} */ ([
       new Session(client ?? undefined, client || !token ? undefined : create),
       latest,
@@ -153,6 +187,14 @@ export function useStatus() {
 /** The user's conversations, by latest activity. @returns {Conversation[]} */
 export function useConversations() {
   return useLive(useClient()?.conversations, NONE)
+}
+
+/** The same, with whether an empty list is still loading or has failed. @returns {{ conversations: Conversation[], loading: boolean, error: Failure }} */
+export function useConversationList() {
+  const [conversations, status] = [useConversations(), useStatus()]
+  const error = failureOf(status, conversations)
+  const loading = !error && !conversations.length && status.state === 'connecting'
+  return useMemo(() => ({ conversations, loading, error }), [conversations, loading, error])
 }
 
 /** A user's name, picture and data; empty until a node has answered. @param {string | null | undefined} user @returns {import('./types.js').Profile} */
@@ -223,23 +265,47 @@ function historyStore(session, client, target, part) {
   /** @type {import('./history.js').History | import('./excerpt.js').Excerpt | undefined} */
   let list = target && !isExcerpt ? client?.history(target) : undefined
 
+  /** Why the last page failed. @type {Failure} */
+  let failure
+  /** What a node says of a conversation that the list lacks. @type {{ refusal?: Failure } | undefined} */
+  let access
+
   const refresh = () => {
-    if (!list) return
+    if (!list || !client) return
     const { value: messages, conversation, more, moreNewer } = list
-    const loading = !messages.length && (conversation ? more : client?.status.value.state === 'connecting')
-    const next = { messages, conversation, loading, more, moreNewer }
+    const status = client.status.value
+    const error = failureOf(status, messages) ?? (conversation ? failure : access?.refusal)
+    const isExpected = conversation ? more : Boolean(target?.conversation) || status.state === 'connecting'
+    const loading = !error && !messages.length && isExpected
+    const next = { messages, conversation, loading, error, more, moreNewer }
     const names = /** @type {(keyof HistoryState)[]} */ (Object.keys(next))
     if (names.some((name) => next[name] !== state.value[name])) state.set(next)
   }
   /** A list does not tell its listeners of a page that is empty. @param {'older' | 'newer'} direction @param {unknown} [limit] */
   const load = (direction, limit) => {
     // As a click handler it is given an event.
-    const done =
-      list?.[direction](typeof limit === 'number' ? limit : undefined).then(refresh) ?? Promise.resolve()
-    done.catch(ignore)
-    return done
+    const page = list?.[direction](typeof limit === 'number' ? limit : undefined) ?? Promise.resolve()
+    const settle = (/** @type {Failure} */ error) => {
+      failure = error
+      refresh()
+    }
+    page.then(() => settle(undefined), settle)
+    return page
+  }
+  const checkAccess = () => {
+    if (list?.conversation) access = undefined
+    else if (!access && target?.conversation) {
+      /** @type {{ refusal?: Failure }} */
+      const asked = {}
+      access = asked
+      client?.conversation(target.conversation).catch((error) => {
+        asked.refusal = error
+        refresh()
+      })
+    }
   }
   const changed = () => {
+    checkAccess()
     refresh()
     if (state.value.loading && state.value.more) load('older')
   }
@@ -290,7 +356,7 @@ function historyStore(session, client, target, part) {
 /**
  * A file's signed URL, renewed before it expires: `undefined` until there is one, `null` if the user cannot read the file.
  * @param {import('./types.js').FileRef | null | undefined} file
- * @param {{ thumbnail?: boolean }} [options]
+ * @param {{ thumbnail?: boolean | undefined }} [options]
  * @returns {string | null | undefined}
  */
 export function useFileUrl(file, { thumbnail } = {}) {
@@ -307,6 +373,7 @@ export function useFileUrl(file, { thumbnail } = {}) {
     () => wanted?.client.files.watchUrl(wanted.file, (url) => setFound({ wanted, url }), wanted),
     [wanted],
   )
+  if (useStatus().error?.code === 'logged_out') return null
   return found?.wanted === wanted ? found?.url : undefined
 }
 

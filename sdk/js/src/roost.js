@@ -32,7 +32,7 @@ import { inBatches } from './watches.js'
  * @typedef {{ conversation: string, to?: undefined } | { to: string, conversation?: undefined }} Target
  *   a conversation, or the direct one with a user
  * @typedef {{ conversation: string, seq: number }} Place a message, or anything that names one
- * @typedef {Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, keep_unread?: boolean, files?: (FileRef | string)[] }} SendOptions
+ * @typedef {import('./types.js').Optional<Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, keep_unread?: boolean, files?: (FileRef | string)[] }>} SendOptions
  * @typedef {object} NewConversation
  * @property {'group' | 'channel'} [kind]
  * @property {string} [name]
@@ -104,6 +104,7 @@ export class Roost {
   #device
   #display
   #presence
+  #isLoggedOut = false
   /** @type {Map<string, History | Excerpt>} */
   #histories = new Map()
   /** Sends that nobody has answered yet, by `client_id`. @type {Map<string | undefined, { resolve: (message: Message) => void, reject: (error: Error) => void }>} */
@@ -116,8 +117,8 @@ export class Roost {
   /** @param {Options} options */
   constructor(options) {
     this.#device = new Device(options, {
-      changed: (changes) => this.#changed(allPlaced(changes)),
-      noticed: (notice) => this.#noticed(notice),
+      changed: (changes) => this.#isLoggedOut || this.#changed(allPlaced(changes)),
+      noticed: (notice) => this.#isLoggedOut || this.#noticed(notice),
     })
     this.#display = new Display(this.#device, (conversation) => {
       this.#showList()
@@ -197,6 +198,16 @@ export class Roost {
   /** Takes a message out of the outbox that was refused, or could not be sent yet. @param {Message} message */
   async discard({ place }) {
     if (place) await this.#device.discard(place)
+  }
+
+  /** What `setDraft` has stored. @param {string} key */
+  async draft(key) {
+    return (await this.#device.store()).draft?.(key)
+  }
+
+  /** Stores a draft in the browser until logout; `undefined` deletes it. @param {string} key @param {unknown} draft */
+  async setDraft(key, draft) {
+    await (await this.#device.store()).setDraft?.(key, draft)
   }
 
   /**
@@ -661,6 +672,12 @@ export class Roost {
   #end({ code = 'closed', message = '' } = { message: '' }) {
     for (const client_id of this.#sends.keys()) this.#settle({ client_id }, new RoostError(code, message))
     for (const timer of this.#typists.values()) clearTimeout(timer)
+    if (code === 'logged_out') {
+      this.#isLoggedOut = true
+      this.#changed({ reset: true, settled: [...this.#device.state.outbox.keys()] })
+      this.#display.forget()
+      this.online.set({})
+    }
     for (const history of this.#histories.values()) history.close()
   }
 

@@ -202,6 +202,21 @@ export class IndexedStore {
     })
   }
 
+  /** @param {string} key @returns {Promise<unknown>} */
+  draft(key) {
+    return this.#use(['state'], (state) => done(state.get(['draft', key])), 'readonly')
+  }
+
+  /** @param {string} key @param {unknown} draft */
+  setDraft(key, draft) {
+    return this.#use(['state'], (state) => {
+      if (draft === undefined) state.delete(['draft', key])
+      else state.put(draft, ['draft', key])
+      state.transaction.commit?.()
+      return finished(state.transaction)
+    })
+  }
+
   lead() {
     return this.#use(['state'], async (state) => {
       const term = ((await done(state.get('term'))) ?? 0) + 1

@@ -20,6 +20,16 @@ export function claims(token, platform) {
   }
 }
 
+/** Whose token it is; `undefined` if it is no token. @param {unknown} token */
+export function userOf(token) {
+  try {
+    const { sub } = claims(/** @type {string} */ (token), web)
+    return typeof sub === 'string' && sub ? sub : undefined
+  } catch {
+    return undefined
+  }
+}
+
 export class Tokens {
   #token = ''
   #renew_ms = 0

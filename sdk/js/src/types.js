@@ -12,6 +12,11 @@
  */
 
 /**
+ * @template Fields
+ * @typedef {{ [Name in keyof Fields]?: Fields[Name] | undefined }} Optional
+ */
+
+/**
  * A message. It has what `edit`, `recall`, `read` and `history` ask for, so it can be given to them.
  * @typedef {With<Wire['Message'], LocalMessageFields>} Message
  */
@@ -72,7 +77,7 @@
  * @property {number} [width] with `height`; a browser measures pictures and videos by default
  * @property {number} [height]
  * @property {number} [duration_ms] a browser measures recordings by default
- * @property {FileData | false} [thumbnail] a small picture of it, or none; a browser makes one of a picture by default
+ * @property {FileData | false | undefined} [thumbnail] a small picture of it, or none; a browser makes one of a picture by default
  */
 
 /**
@@ -85,7 +90,7 @@
 
 /**
  * @typedef {object} DownloadOptions
- * @property {boolean} [thumbnail] the file's thumbnail instead of the file
+ * @property {boolean | undefined} [thumbnail] the file's thumbnail instead of the file
  * @property {AbortSignal} [signal]
  */
 
@@ -206,6 +211,8 @@
  * @property {(changes: Changes, term?: number) => Promise<void>} commit with `term`, fails if
  *   another tab leads since
  * @property {(message: Omit<Outgoing, 'place'>) => Promise<Outgoing>} enqueue
+ * @property {(key: string) => Promise<unknown>} [draft]
+ * @property {(key: string, draft: unknown) => Promise<void>} [setDraft]
  * @property {() => Promise<number>} [lead] the next term; a store without it belongs to one client
  * @property {() => unknown} close may return a promise, which is awaited
  * @property {() => Promise<void>} clear
@@ -214,7 +221,7 @@
 /**
  * @typedef {object} Stored
  * @property {string} device
- * @property {Position} [position]
+ * @property {Position | undefined} [position]
  * @property {Conversation[]} conversations
  * @property {Outgoing[]} outbox
  */

@@ -59,6 +59,8 @@ export declare class Device {
     enqueue(message: Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>): Promise<void>;
     /** Takes a message out of the outbox. @param {number} place */
     discard(place: number): Promise<void>;
+    /** The store, while the client is open. */
+    store(): Promise<import("./types.js").Store>;
     close(): Promise<void>;
     /** Ends every tab's client, and removes all that is stored. */
     logout(): Promise<void>;

@@ -15,6 +15,7 @@ export declare class Display {
             [key: string]: string;
         };
     }>;
+    forget(): void;
     /** The list of conversations as it is shown. @param {Conversation[]} rows */
     list(rows: Conversation[]): import("./types.js").Conversation[];
     /** @param {Conversation} row @returns {Conversation} */

@@ -12,11 +12,11 @@ export type Part = {
     /**
      * begins with the messages on both sides of this `seq`
      */
-    around?: number;
+    around?: number | undefined;
     /**
      * only the replies in the thread that starts at this `seq`
      */
-    thread?: number;
+    thread?: number | undefined;
 };
 /** A thread, or the messages around one. The queue's items keep it up to date. */
 export declare class Excerpt extends MessageList {

@@ -4,10 +4,11 @@ export type Options = import('./roost.js').Options;
 export type Target = import('./roost.js').Target;
 export type Conversation = import('./types.js').Conversation;
 export type Message = import('./types.js').Message;
-export type ProviderProps = Partial<Options> & {
-    client?: Roost | null;
-    children?: import('react').ReactNode;
-};
+export type ProviderProps = import('./types.js').Optional<Options & {
+    client: Roost | null;
+    children: import('react').ReactNode;
+}>;
+export type Failure = import('./types.js').Status['error'];
 export type HistoryState = {
     /**
      * oldest first, with pending sends last
@@ -21,6 +22,10 @@ export type HistoryState = {
      * it is not known yet whether there are messages
      */
     loading: boolean;
+    /**
+     * why messages could not be loaded
+     */
+    error: Failure;
     /**
      * there are older messages
      */
@@ -59,6 +64,12 @@ export declare function useRoost(): Roost | undefined;
 export declare function useStatus(): import('./types.js').Status;
 /** The user's conversations, by latest activity. @returns {Conversation[]} */
 export declare function useConversations(): Conversation[];
+/** The same, with whether an empty list is still loading or has failed. @returns {{ conversations: Conversation[], loading: boolean, error: Failure }} */
+export declare function useConversationList(): {
+    conversations: Conversation[];
+    loading: boolean;
+    error: Failure;
+};
 /** A user's name, picture and data; empty until a node has answered. @param {string | null | undefined} user @returns {import('./types.js').Profile} */
 export declare function useProfile(user: string | null | undefined): import('./types.js').Profile;
 export declare function usePresence(user: string | null | undefined): boolean | undefined;
@@ -73,11 +84,11 @@ export declare function useHistory(target: Target | string | null | undefined, {
 /**
  * A file's signed URL, renewed before it expires: `undefined` until there is one, `null` if the user cannot read the file.
  * @param {import('./types.js').FileRef | null | undefined} file
- * @param {{ thumbnail?: boolean }} [options]
+ * @param {{ thumbnail?: boolean | undefined }} [options]
  * @returns {string | null | undefined}
  */
 export declare function useFileUrl(file: import('./types.js').FileRef | null | undefined, { thumbnail }?: {
-    thumbnail?: boolean;
+    thumbnail?: boolean | undefined;
 }): string | null | undefined;
 /**
  * Calls the newest `listener` for each of the client's events, as `roost.on` does.

@@ -24,11 +24,11 @@ export type Place = {
     conversation: string;
     seq: number;
 };
-export type SendOptions = Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & {
+export type SendOptions = import('./types.js').Optional<Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & {
     ttl_ms?: number;
     keep_unread?: boolean;
     files?: (FileRef | string)[];
-};
+}>;
 export type NewConversation = {
     kind?: 'group' | 'channel';
     name?: string;
@@ -165,6 +165,10 @@ export declare class Roost {
     stream(target: Target | string, pieces: import('./stream.js').Pieces, options?: SendOptions): Promise<Message>;
     /** Takes a message out of the outbox that was refused, or could not be sent yet. @param {Message} message */
     discard({ place }: Message): Promise<void>;
+    /** What `setDraft` has stored. @param {string} key */
+    draft(key: string): Promise<unknown>;
+    /** Stores a draft in the browser until logout; `undefined` deletes it. @param {string} key @param {unknown} draft */
+    setDraft(key: string, draft: unknown): Promise<void>;
     /**
      * The newest messages of a conversation, live; the same object each time.
      * @overload

@@ -78,6 +78,10 @@ export declare class IndexedStore implements Store {
     commit(changes: Changes, term?: number): Promise<void>;
     /** @param {Omit<Outgoing, 'place'>} message @returns {Promise<Outgoing>} */
     enqueue(message: Omit<Outgoing, 'place'>): Promise<Outgoing>;
+    /** @param {string} key @returns {Promise<unknown>} */
+    draft(key: string): Promise<unknown>;
+    /** @param {string} key @param {unknown} draft */
+    setDraft(key: string, draft: unknown): Promise<void>;
     lead(): Promise<number>;
     close(): void;
     /** Empties the database at once, and removes it when no tab has it open any more. */

@@ -8,6 +8,8 @@ export declare function claims(token: string, platform: import('./platform.js').
     exp: number;
     iat?: number;
 };
+/** Whose token it is; `undefined` if it is no token. @param {unknown} token */
+export declare function userOf(token: unknown): string | undefined;
 export declare class Tokens {
     #private;
     source: string | (() => string | Promise<string>);

@@ -6,6 +6,9 @@ export type ReadersOptions = {
     limit?: number;
 };
 export type With<Base, Fields> = Omit<Base, keyof Fields> & Fields;
+export type Optional<Fields> = {
+    [Name in keyof Fields]?: Fields[Name] | undefined;
+};
 export type Message = With<Wire['Message'], LocalMessageFields>;
 export type LocalMessageFields = {
     /**
@@ -98,7 +101,7 @@ export type UploadOptions = {
     /**
      * a small picture of it, or none; a browser makes one of a picture by default
      */
-    thumbnail?: FileData | false;
+    thumbnail?: FileData | false | undefined;
 };
 export type Progress = {
     /**
@@ -115,7 +118,7 @@ export type DownloadOptions = {
     /**
      * the file's thumbnail instead of the file
      */
-    thumbnail?: boolean;
+    thumbnail?: boolean | undefined;
     signal?: AbortSignal;
 };
 export type Reaction = Wire['Reaction'];
@@ -295,6 +298,8 @@ export type Store = {
      */
     commit: (changes: Changes, term?: number) => Promise<void>;
     enqueue: (message: Omit<Outgoing, 'place'>) => Promise<Outgoing>;
+    draft?: (key: string) => Promise<unknown>;
+    setDraft?: (key: string, draft: unknown) => Promise<void>;
     /**
      * the next term; a store without it belongs to one client
      */
@@ -307,7 +312,7 @@ export type Store = {
 };
 export type Stored = {
     device: string;
-    position?: Position;
+    position?: Position | undefined;
     conversations: Conversation[];
     outbox: Outgoing[];
 };
@@ -318,6 +323,10 @@ export type Stored = {
  * `Base` with further fields, which replace those of the same name.
  * @template Base, Fields
  * @typedef {Omit<Base, keyof Fields> & Fields} With
+ */
+/**
+ * @template Fields
+ * @typedef {{ [Name in keyof Fields]?: Fields[Name] | undefined }} Optional
  */
 /**
  * A message. It has what `edit`, `recall`, `read` and `history` ask for, so it can be given to them.
@@ -373,7 +382,7 @@ export type Stored = {
  * @property {number} [width] with `height`; a browser measures pictures and videos by default
  * @property {number} [height]
  * @property {number} [duration_ms] a browser measures recordings by default
- * @property {FileData | false} [thumbnail] a small picture of it, or none; a browser makes one of a picture by default
+ * @property {FileData | false | undefined} [thumbnail] a small picture of it, or none; a browser makes one of a picture by default
  */
 /**
  * How far an upload is.
@@ -384,7 +393,7 @@ export type Stored = {
  */
 /**
  * @typedef {object} DownloadOptions
- * @property {boolean} [thumbnail] the file's thumbnail instead of the file
+ * @property {boolean | undefined} [thumbnail] the file's thumbnail instead of the file
  * @property {AbortSignal} [signal]
  */
 /**
@@ -489,6 +498,8 @@ export type Stored = {
  * @property {(changes: Changes, term?: number) => Promise<void>} commit with `term`, fails if
  *   another tab leads since
  * @property {(message: Omit<Outgoing, 'place'>) => Promise<Outgoing>} enqueue
+ * @property {(key: string) => Promise<unknown>} [draft]
+ * @property {(key: string, draft: unknown) => Promise<void>} [setDraft]
  * @property {() => Promise<number>} [lead] the next term; a store without it belongs to one client
  * @property {() => unknown} close may return a promise, which is awaited
  * @property {() => Promise<void>} clear
@@ -496,7 +507,7 @@ export type Stored = {
 /**
  * @typedef {object} Stored
  * @property {string} device
- * @property {Position} [position]
+ * @property {Position | undefined} [position]
  * @property {Conversation[]} conversations
  * @property {Outgoing[]} outbox
  */
