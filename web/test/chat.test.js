@@ -84,6 +84,7 @@ test('two people talk, and each sees what the other does', async () => {
     .message(/I am there/)
     .getByRole('button', { name: 'Recall' })
     .click()
+  await page.getByRole('dialog').getByRole('button', { name: 'Recall' }).click()
   await ada.element.getByText('A message is no longer available').waitFor()
   await ada.message(/I am there/).waitFor({ state: 'detached' })
 })
@@ -119,6 +120,7 @@ nightly('people answer and react, by mouse and by keyboard', async () => {
 
   await ada.message(/^Ada: Lunch at noon/).hover()
   await original.getByRole('button', { name: 'Recall' }).click()
+  await page.getByRole('dialog').getByRole('button', { name: 'Recall' }).click()
   await ada
     .message(/^Bo: Yes/)
     .getByText('Message no longer available')
@@ -241,7 +243,7 @@ test('names and pictures change live, replies grow, and messages are reported', 
   assert.equal(await readTo(), 0)
   source.end()
   await done
-  await ada.sees(/Let me look [\d:]+$/)
+  await ada.sees(/Let me look [\d:]+\s[AP]M$/)
   await until('it is read', async () => (await readTo()) === 1)
 
   async function* failing() {
@@ -274,12 +276,14 @@ test('names and pictures change live, replies grow, and messages are reported', 
 })
 
 nightly('a quote leads to a message far back, and a thread has its own replies and draft', async (test) => {
-  const { ada, bot, conversation, show } = await withBot(test)
+  const { ada, bot, conversation, show, user } = await withBot(test)
   await bot.send({ conversation, body: 'old 1.' })
   const token = await nodes.run('token', 'shop', '--backend')
   const filler = () => ({ sender: bot.user, body: 'later', client_id: randomUUID() })
   const fill = () => nodes.ask('POST', `/v1/conversations/${conversation}/messages`, filler(), token)
   for (let round = 0; round < 6; round++) await Promise.all(Array.from({ length: 60 }, fill))
+  // Otherwise it would open at the first message.
+  await nodes.ask('POST', `/v1/users/${user}/requests`, { read: { conversation, seq: 361 } }, token)
   await bot.send({ conversation, body: 'As I said', reply_to: 1 })
   await ada.element.getByRole('option', { name: /As I said/ }).waitFor()
   await show()

@@ -135,6 +135,7 @@ test('a picture has its dimensions and a thumbnail, keeps its space, opens in fu
 
   await ada.message(/photo/).hover()
   await ada.message(/photo/).getByRole('button', { name: 'Recall' }).click()
+  await page.getByRole('dialog').getByRole('button', { name: 'Recall' }).click()
   await button.waitFor({ state: 'detached' })
   assert.equal((await fetch(url)).status, 404)
 })

@@ -1,7 +1,7 @@
 // Tells screen readers what arrives. The rows cannot: they come and go with scrolling.
 
 import { el } from './dom.js'
-import { textOf } from './message.js'
+import { textOf } from './facts.js'
 
 /** Of a burst, such as after being offline, only the newest are kept. */
 const MOST = 3
@@ -30,7 +30,7 @@ export function announcer(context, isWanted) {
   }
   const said = (/** @type {import('../types.js').Message} */ message) =>
     announce(message.conversation, () =>
-      say('said', { name: nameOf(message.sender), body: textOf(say, message) }),
+      say('said', { name: nameOf(message.sender), body: textOf(context, message) }),
     )
 
   context.own(

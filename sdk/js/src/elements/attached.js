@@ -1,11 +1,11 @@
-// The files in messages' rows: pictures, players and links. They outlast the redrawing of a row, so that a recording
-// plays on when a tick or a reaction changes.
+// The files in a message's row: pictures, players and links.
 
 import { el, icon } from './dom.js'
-import { size } from './file.js'
-import { fileName, kindOf } from './file-words.js'
+import { fileName, kindOf, sizeOf } from './file-words.js'
 import { picture } from './picture.js'
 import { player } from './player.js'
+import { durationOf } from './time.js'
+import { openViewer } from './viewer.js'
 
 /**
  * @typedef {import('../types.js').Attachment} Attachment
@@ -14,53 +14,91 @@ import { player } from './player.js'
  */
 
 export class Attached {
-  /** By row. @type {WeakMap<HTMLElement, { key: string, element: HTMLElement, stops: Set<() => void> }>} */
-  #shown = new WeakMap()
+  #key = ''
+  /** @type {HTMLElement | undefined} */
+  #element
+  /** @type {HTMLDialogElement | undefined} */
+  #viewer
+  /** @type {(() => void)[]} */
+  #stops = []
+  #context
 
   /** @param {Context} context */
   constructor(context) {
-    this.context = context
+    this.#context = context
   }
 
-  /** What shows the files of a row's message. @param {HTMLElement} row @param {import('../types.js').Message} message */
-  draw(row, { files = [], seq }) {
-    const { context } = this
-    const key = files.length ? JSON.stringify([seq, context.tag, files.map(({ id }) => id)]) : ''
-    if (this.#shown.get(row)?.key !== key) this.drop(row)
-    if (key && !this.#shown.has(row)) {
-      /** @type {Set<() => void>} */
-      const stops = new Set()
-      /** @type {(file: Attachment) => Watch} */
-      const watch = (file) => (show, thumbnail) => {
+  /** Whether one of its pictures is shown at full size. */
+  get isOpen() {
+    return Boolean(this.#viewer?.open)
+  }
+
+  /** The same element as long as the message has the same files. @param {import('../types.js').Message} message */
+  draw({ files = [], seq }) {
+    const { tag, say } = this.#context
+    const key = files.length
+      ? JSON.stringify([seq, tag, say('openPicture', { name: '' }), files.map(({ id }) => id)])
+      : ''
+    if (key !== this.#key) {
+      this.close()
+      this.#key = key
+      this.#element = key ? this.#create(files, seq > 0) : undefined
+    }
+    return this.#element
+  }
+
+  /** Stops renewing its URLs. */
+  close() {
+    this.#viewer?.close()
+    for (const stop of this.#stops.splice(0)) stop()
+  }
+
+  /** @param {Attachment[]} files @param {boolean} isSent */
+  #create(files, isSent) {
+    const context = this.#context
+    /** @type {import('./viewer.js').Picture[]} */
+    const pictures = []
+    const others = []
+    for (const file of files) {
+      /** @type {Watch} */
+      const watch = (show, thumbnail) => {
         // The URL of a file that is not sent yet would end as soon as it is.
-        const stop = seq ? context.client.files.watchUrl(file, show, { thumbnail }) : () => {}
-        stops.add(stop)
+        const stop = isSent ? context.client.files.watchUrl(file, show, { thumbnail }) : () => {}
+        this.#stops.push(stop)
         return stop
       }
-      const element = el('div', { class: 'files' }, ...files.map((file) => one(context, file, watch(file))))
-      this.#shown.set(row, { key, element, stops })
+      const kind = kindOf(file)
+      if (kind === 'picture')
+        pictures.push({
+          file,
+          watch,
+          small: el('img', { alt: '', draggable: false }),
+          link: (own) => link(context, file, own),
+        })
+      else
+        others.push(
+          el('div', {}, kind !== 'file' && player(context, kind, file, watch), link(context, file, watch)),
+        )
     }
-    return this.#shown.get(row)?.element
+    const isGallery = pictures.length > 1
+    const tiles = pictures.map((one, at) =>
+      picture(context, one, isGallery, () => {
+        this.#viewer = openViewer(context, pictures, at)
+      }),
+    )
+    const shown = isGallery
+      ? el('div', { class: 'gallery', part: 'gallery', 'data-rest': tiles.length % 3 }, ...tiles)
+      : tiles[0]
+    return el('div', { class: 'files' }, shown, ...others)
   }
-
-  /** Stops renewing a row's URLs. @param {HTMLElement} row */
-  drop(row) {
-    for (const stop of this.#shown.get(row)?.stops ?? []) stop()
-    this.#shown.delete(row)
-  }
-}
-
-/** @param {Context} context @param {Attachment} file @param {Watch} watch */
-function one(context, file, watch) {
-  const kind = kindOf(file)
-  if (kind === 'file') return link(context, file, watch)
-  if (kind === 'picture') return picture(context, file, watch, (own) => link(context, file, own))
-  return el('div', {}, player(context, kind, file, watch), link(context, file, watch))
 }
 
 /** @param {Context} context @param {Attachment} file @param {Watch} watch */
 function link(context, file, watch) {
-  const detail = el('span', { class: 'file-size' }, size(file.size))
+  const extent = [file.duration_ms && durationOf(context, file.duration_ms), sizeOf(context.say, file.size)]
+    .filter(Boolean)
+    .join(' · ')
+  const detail = el('span', { class: 'file-size' }, extent)
   // Browsers ignore `download` for another node's URL, and would leave the page for it.
   const node = el(
     'a',
@@ -73,7 +111,7 @@ function link(context, file, watch) {
   watch((url) => {
     if (url) node.href = url
     else node.removeAttribute('href')
-    detail.textContent = url ? size(file.size) : context.say('unavailable')
+    detail.textContent = url ? extent : context.say('unavailable')
   })
   return node
 }

@@ -52,19 +52,3 @@ export function avatar(url) {
   image.onerror = () => image.remove()
   return image
 }
-
-/** A place for a picture, which shows an initial while there is none. */
-export const portrait = () => el('span', { class: 'portrait', part: 'avatar', 'aria-hidden': 'true' })
-
-/**
- * Keeps a portrait up to date, without loading its picture again.
- * @param {HTMLElement} place @param {{ id: string, title: string, url: string }} subject `id` decides the colour
- */
-export function showPortrait(place, { id, title, url }) {
-  const hue = [...id].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0) * 47) % 360, 0)
-  place.style.setProperty('--_tint', `hsl(${hue} 75% 52%)`)
-  place.dataset.initial = /[\p{L}\p{N}]/u.exec(title)?.[0].toUpperCase() ?? '#'
-  if (place.dataset.url !== url) place.replaceChildren(avatar(url))
-  place.dataset.url = url
-  return place
-}

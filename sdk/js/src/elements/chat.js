@@ -2,8 +2,11 @@
 
 import { announcer } from './announcer.js'
 import { CHAT_STYLE } from './chat-style.js'
-import { el, icon, isComposing, isShown } from './dom.js'
-import { hostOf, RoostElement, reflect } from './element.js'
+import { COMPOSER_STYLE } from './composer-style.js'
+import { CONTENT_STYLE } from './content-style.js'
+import { el, hasFocus, icon, isComposing, isShown } from './dom.js'
+import { assign, hostOf, RoostElement, reflect } from './element.js'
+import { MESSAGE_STYLE } from './message-style.js'
 import { flush, schedule } from './page.js'
 import { SearchPanel } from './search-panel.js'
 import { SEARCH_STYLE } from './search-style.js'
@@ -12,36 +15,33 @@ import { Talk } from './talk.js'
 /**
  * @typedef {import('../roost.js').Target} Target
  * @typedef {import('../types.js').Message} Message
+ * @typedef {import('./extensions.js').Extensions} Extensions
  * @typedef {object} Annotation
  * @property {string} [label] a line above the message; consecutive messages with the same one share it
  * @property {string} [part] more part names for its bubble
  * @typedef {object} State what outlasts a view
  * @property {Target} [target]
  * @property {boolean} isPending `target` was set and is not shown yet
- * @property {string} user whose drafts these are
- * @property {import('./composer.js').Drafts} drafts
+ * @property {string} user who opened `target`
  * @property {(message: Message) => Annotation | undefined} [annotate]
  */
 
 /** The parts of the built-in list that the page can style through the chat. */
 const LIST_PARTS =
-  'list-header, search-button, new-chat, new-group, conversation, selected, avatar, unread, dialog'
+  'list-header, search-button, new-chat, new-group, conversation, selected, avatar, unread, dialog, people, person-avatar'
 
 export class RoostChat extends RoostElement {
   /** @override */
   static observedAttributes = [...RoostElement.observedAttributes, 'to', 'conversation']
 
   /** @type {State} */
-  #state = { isPending: false, user: '', drafts: new Map() }
+  #state = { isPending: false, user: '' }
 
   constructor() {
-    super(CHAT_STYLE + SEARCH_STYLE, (context) => {
+    super(CHAT_STYLE + MESSAGE_STYLE + CONTENT_STYLE + COMPOSER_STYLE + SEARCH_STYLE, (context) => {
       const state = this.#state
       const { user } = context.client
-      if (state.user && state.user !== user) {
-        state.drafts = new Map()
-        if (!state.isPending) state.target = this.#declared()
-      }
+      if (state.user && state.user !== user && !state.isPending) state.target = this.#declared()
       state.user = user
       return new ChatView(context, this, state)
     })
@@ -80,6 +80,51 @@ export class RoostChat extends RoostElement {
     schedule(hostOf(this))
   }
 
+  /** Draws the content of the page's own kinds of messages. @returns {Extensions['renderMessage']} */
+  get renderMessage() {
+    return hostOf(this).properties.renderMessage
+  }
+
+  set renderMessage(renderMessage) {
+    assign(this, { renderMessage })
+  }
+
+  /** Draws what stands in the header before its buttons. @returns {Extensions['renderHeader']} */
+  get renderHeader() {
+    return hostOf(this).properties.renderHeader
+  }
+
+  set renderHeader(renderHeader) {
+    assign(this, { renderHeader })
+  }
+
+  /** Adds entries to a message's menu. @returns {Extensions['messageActions']} */
+  get messageActions() {
+    return hostOf(this).properties.messageActions
+  }
+
+  set messageActions(messageActions) {
+    assign(this, { messageActions })
+  }
+
+  /** Changes or cancels a message before it is sent. @returns {Extensions['beforeSend']} */
+  get beforeSend() {
+    return hostOf(this).properties.beforeSend
+  }
+
+  set beforeSend(beforeSend) {
+    assign(this, { beforeSend })
+  }
+
+  /** The reactions to choose from. @returns {Extensions['reactions']} */
+  get reactions() {
+    return hostOf(this).properties.reactions
+  }
+
+  set reactions(reactions) {
+    assign(this, { reactions })
+  }
+
   /** Opens a conversation, or none. The attributes stay as they are. @param {Target | string} [target] a string is a conversation's ID */
   open(target) {
     const { conversation, to } =
@@ -103,7 +148,7 @@ export class RoostChat extends RoostElement {
     // The caller may be about to insert the element.
     await undefined
     await hostOf(this).settled()
-    return target === this.target && (this.#view?.talk.jumpTo(seq, focus) ?? false)
+    return target === this.target && (this.#view?.jumpTo(seq, focus) ?? false)
   }
 
   /** Returns to the newest messages. */
@@ -148,6 +193,7 @@ export class RoostChat extends RoostElement {
 export class ChatView {
   #slot = el('slot')
   #side = el('div', { class: 'side', part: 'sidebar' }, this.#slot)
+  #stage = el('div', { class: 'stage' })
   #choose = el('p')
   #nothing = el('div', { class: 'notice unchosen' }, icon('answer', 36), this.#choose)
   /** @type {HTMLElement | undefined} */
@@ -155,6 +201,8 @@ export class ChatView {
   #chat
   #state
   #search
+  /** The pane beside the conversation, which is in the page while a thread is open. */
+  #thread
   /** What a narrow chat returns to after a search. */
   #viewBefore = 'list'
 
@@ -164,11 +212,20 @@ export class ChatView {
     this.#chat = chat
     this.#state = state
     state.isPending = true
-    this.talk = new Talk(context, state, {
+    /** @type {import('./talk.js').Chat} */
+    const around = {
       back: () => this.#toList(),
-      hidden: () => this.#hidden(),
+      hidden: (conversation) => this.#hidden(conversation),
       search: () => this.search(this.talk.row?.id),
-    })
+      jump: (seq) => this.jumpTo(seq, true),
+      openThread: (root) => this.#openThread(root),
+      closeThread: () => this.#closeThread(),
+      annotate: (message) => state.annotate?.(message),
+    }
+    this.talk = new Talk(context, around)
+    this.#thread = new Talk(context, around)
+    this.#thread.element.part.add('thread-pane')
+    this.#stage.append(this.talk.element)
     this.#search = new SearchPanel(context, {
       jump: (message) => chat.jumpTo(message),
       leave: () => this.#leaveSearch(),
@@ -188,7 +245,7 @@ export class ChatView {
       { class: 'panes' },
       this.#side,
       this.#search.element,
-      this.talk.element,
+      this.#stage,
       this.#nothing,
       announcer(context, speaks),
     )
@@ -207,7 +264,7 @@ export class ChatView {
       this.#builtIn = undefined
     }
     this.#slot.hidden = !list?.isNested || needsList
-    this.talk.element.hidden = !target
+    this.#stage.hidden = !target
     this.#nothing.hidden = Boolean(target)
     this.#choose.textContent = say('choose')
     this.#state.isPending = false
@@ -218,7 +275,11 @@ export class ChatView {
     this.#side.hidden = isOpen || (!needsList && this.#slot.hidden)
     this.element.classList.toggle('split', isOpen || !this.#side.hidden)
     this.element.classList.toggle('searching', isOpen)
+    const hadFocus = hasFocus(this.#thread.element)
+    if (isNew || !this.talk.row) this.#removeThread()
     this.talk.draw(isOpen)
+    this.#thread.draw(isOpen)
+    if (hadFocus && !this.#thread.thread) this.talk.focus()
     this.#search.draw(this.talk.row?.id)
     if (isPending) list?.view?.context.changed()
     if (isNew) host.emit('roost-open', target ?? null)
@@ -236,18 +297,51 @@ export class ChatView {
     return true
   }
 
+  /** @param {number} seq @param {boolean} takesFocus */
+  jumpTo(seq, takesFocus) {
+    if (!isShown(this.talk.element)) this.#removeThread()
+    return this.talk.jumpTo(seq, takesFocus)
+  }
+
   focus() {
     if (isShown(this.talk.element)) this.talk.focus()
+    else if (isShown(this.#thread.element)) this.#thread.focus()
     else this.#toList()
   }
 
   moved() {
     this.talk.moved()
+    this.#thread.moved()
   }
 
   close() {
     this.#search.close()
     this.talk.close()
+    this.#thread.close()
+  }
+
+  /** @param {number} root */
+  #openThread(root) {
+    const pane = this.#thread
+    pane.open(this.#state.target, root)
+    if (!pane.element.parentNode) this.#stage.append(pane.element)
+    this.draw()
+    pane.focus()
+    return pane
+  }
+
+  /** Returns whether a thread was open. */
+  #closeThread() {
+    const root = this.#thread.thread
+    if (!root) return false
+    this.#removeThread()
+    this.talk.focusMessage(root)
+    return true
+  }
+
+  #removeThread() {
+    this.#thread.open(undefined)
+    this.#thread.element.remove()
   }
 
   #toList() {
@@ -263,8 +357,9 @@ export class ChatView {
     this.focus()
   }
 
-  #hidden() {
-    const hidden = this.talk.row?.id
+  /** @param {string} hidden */
+  #hidden(hidden) {
+    if (!this.context.host.partner) return this.focus()
     this.#chat.open(this.context.client.conversations.value.find(({ id }) => id !== hidden)?.id)
     flush()
     this.#toList()

@@ -3,7 +3,7 @@
 import { base } from '../connection.js'
 import { web } from '../platform.js'
 import { Roost } from '../roost.js'
-import { claims } from '../token.js'
+import { claims, userOf } from '../token.js'
 
 /**
  * @typedef {import('../roost.js').Options['token']} Token
@@ -26,16 +26,23 @@ class Shared {
   /** @type {Set<string>} */
   #refused = new Set()
   #given = ''
+  #replaced
   /** @type {Problem | undefined} */
   problem
 
-  /** @param {string} key @param {string[]} nodes @param {Settings} settings @param {string} [user] of a fixed token */
-  constructor(key, nodes, { cluster, token, url }, user) {
+  /**
+   * @param {string} key @param {string[]} nodes @param {Settings} settings @param {string | undefined} user of a fixed token
+   * @param {() => void} replaced its elements need another client
+   */
+  constructor(key, nodes, { cluster, token, url }, user, replaced) {
+    this.#replaced = replaced
     this.key = key
     this.source = typeof token === 'function' ? token : undefined
     const ask = this.source ?? (() => fetchToken(url ?? ''))
     const next = user ? () => this.#fixed() : () => this.#ask(ask)
     this.client = new Roost({ nodes, name: cluster ?? undefined, user, token: next })
+    /** Notices a sign-in as somebody else, without waiting until the token expires. */
+    this.recheck = async () => user || this.#checkUser(await ask())
   }
 
   /** Whether an element with this token belongs here. A new token starts a new client where this one has ended. @param {string} [token] */
@@ -63,11 +70,20 @@ class Shared {
     return token
   }
 
+  /** Another user's token means that this one has signed out of the site. @param {string} token */
+  #checkUser(token) {
+    const [before, now] = [this.client?.user, userOf(token)]
+    if (!before || !now || before === now || !open.delete(this)) return
+    this.client.logout().catch(() => {})
+    this.#replaced()
+  }
+
   /** @param {() => string | Promise<string>} ask */
   async #ask(ask) {
     try {
       const token = await ask()
       if (!userOf(token)) throw new Error('the answer is not a JWT')
+      this.#checkUser(token)
       this.problem = undefined
       return token
     } catch (error) {
@@ -86,22 +102,12 @@ async function fetchToken(url) {
   return answer.token ?? answer
 }
 
-/** Whose token it is; `undefined` if it is no token. @param {unknown} token */
-export function userOf(token) {
-  try {
-    const { sub } = claims(/** @type {string} */ (token), web)
-    return typeof sub === 'string' && sub ? sub : undefined
-  } catch {
-    return undefined
-  }
-}
-
 /** The node that served this module, or else the page's origin. */
 const defaultNode = () =>
-  /^(https?:.+)\/sdk\/elements\/clients\.js$/.exec(import.meta.url)?.[1] ?? location.host
+  /^(https?:.+)\/sdk\/elements(\/clients)?\.js(\?|$)/.exec(import.meta.url)?.[1] ?? location.host
 
-/** @param {Settings} settings @returns {Source} */
-function sourceFor(settings) {
+/** @param {Settings} settings @param {() => void} replaced @returns {Source} */
+function sourceFor(settings, replaced) {
   const { cluster, token, url } = settings
   if (!token && !url) return { problem: { code: 'missing_token' } }
   const fixed = token && typeof token !== 'function' ? String(token).trim() : undefined
@@ -115,7 +121,7 @@ function sourceFor(settings) {
   const source = typeof token === 'function' ? token : undefined
   const shared =
     [...open].find((one) => one.key === key && one.source === source && one.takes(fixed)) ??
-    new Shared(key, nodes, settings, user)
+    new Shared(key, nodes, settings, user, replaced)
   open.add(shared)
   if (fixed) shared.offered.add(fixed)
   return shared
@@ -130,10 +136,18 @@ function isAddress(node) {
   }
 }
 
-/** Finds or makes a client for each of these settings. @param {(Settings | undefined)[]} all those of every element in the page */
-export function sourcesFor(all) {
+/** The user may have signed in as somebody else in another tab. */
+export function recheckUsers() {
+  if (document.visibilityState === 'visible') for (const shared of open) shared.recheck().catch(() => {})
+}
+
+/**
+ * Finds or makes a client for each of these settings.
+ * @param {(Settings | undefined)[]} all those of every element in the page @param {() => void} replaced asks for another call
+ */
+export function sourcesFor(all, replaced) {
   for (const shared of open) shared.offered.clear()
-  return all.map((settings) => settings && sourceFor(settings))
+  return all.map((settings) => settings && sourceFor(settings, replaced))
 }
 
 /** Closes the clients that no element uses any more. @param {(Source | undefined)[]} used */

@@ -2,179 +2,368 @@
 //
 // Drawing never replaces what the user typed or moves the focus, since either would end an input method's composition.
 
-import { el, icon, isComposing, label } from './dom.js'
-import { fileButton } from './file-input.js'
-import { textOf } from './message.js'
+import { button, iconButton } from './controls.js'
+import { el, icon, isComposing, isTouch } from './dom.js'
+import { textOf } from './facts.js'
+import { fileChooser } from './file-input.js'
+import { splitMentions } from './links.js'
+import { Mentions } from './mentions.js'
+import { canRecord, Recording } from './recorder.js'
+import { h, render } from './render.js'
+import { durationOf } from './time.js'
 import { Tray } from './tray.js'
 
 /**
  * @typedef {import('../types.js').Message} Message
- * @typedef {Map<string, { body: string, answered?: number }>} Drafts what was written but not sent, by conversation and thread
+ * @typedef {import('./draft.js').Draft} Draft
+ * @typedef {import('./extensions.js').Outgoing} Outgoing
  * @typedef {object} Actions
- * @property {(message: { body: string, reply_to?: number, files: import('../types.js').Attachment[] }) => void} send
- * @property {(message: Message, body: string) => void} edit
- * @property {() => void} typing
+ * @property {() => import('../types.js').Conversation | undefined} row
+ * @property {(message: Outgoing, isOpen: boolean) => void} send `isOpen` unless the user has left its conversation
  * @property {() => boolean} leave Escape was pressed with nothing to cancel; returns whether that did something
  * @property {() => Message | undefined} lastOwn the newest message that the user may edit
  * @property {(seq: number) => Message | null | undefined} find a message as it is now: `null` if it is gone, `undefined` until it is read
+ * @typedef {{ draft: Draft, address: import('../roost.js').Target & { thread?: number } }} Place
  */
 
 export class Composer {
-  input = el('textarea', { class: 'write', part: 'input', rows: 1, dir: 'auto', enterKeyHint: 'send' })
-  #send = el('button', { class: 'send', part: 'send', type: 'submit' }, icon('send'))
-  #attach = fileButton((files) => this.attach(files))
-  #cancel = el('button', { class: 'button quiet', type: 'button' })
-  #about = el('span')
-  #aboutBar = el('div', { class: 'about', hidden: true }, this.#about, this.#cancel)
+  input = el('textarea', { class: 'write', part: 'input', rows: 1, dir: 'auto' })
+  element = el('form', { class: 'composer', part: 'composer' })
+  #chooser = fileChooser((files) => this.attach(files))
   #context
-  #drafts
   #actions
   #tray
-  /** What the draft in the field belongs to. */
-  #key = ''
-  /** The message that is being edited, and the draft that waits meanwhile. @type {{ message: Message, draft: string } | undefined} */
-  #editing
-  /** The sequence of the message that the next one answers; a copy would outlast a recall. @type {number | undefined} */
-  #answered
+  #mentions
+  /** @type {Place | undefined} */
+  #place
+  /** `attached` resolves once it is uploaded, with whether there is one. @type {{ recording: Recording, attached: Promise<boolean> } | undefined} */
+  #voice
+  /** The text that the field was given, or had after the last input. */
+  #text = ''
 
-  /** @param {import('./context.js').Context} context @param {Drafts} drafts @param {Actions} actions */
-  constructor(context, drafts, actions) {
+  /** @param {import('./context.js').Context} context @param {Actions} actions */
+  constructor(context, actions) {
     this.#context = context
-    this.#drafts = drafts
     this.#actions = actions
-    this.#tray = new Tray(context, { changed: () => this.fit(), leave: () => this.input.focus() })
-    this.element = el(
-      'form',
-      { class: 'composer', part: 'composer' },
-      this.#aboutBar,
-      this.#tray.element,
-      el('div', { class: 'box', part: 'field' }, this.input, this.#attach, this.#send),
-    )
+    this.#tray = new Tray(context, () => this.input.focus())
+    this.#mentions = new Mentions(context, this.input, (user, name) => {
+      this.#set({ mentions: [...(this.#written.mentions ?? []), [user, name]], body: this.input.value })
+    })
     this.element.onsubmit = (event) => {
       event.preventDefault()
       this.#submit()
     }
-    this.input.oninput = () => {
-      this.fit()
-      if (this.input.value) actions.typing()
-    }
+    this.input.oninput = () => this.#typed()
     this.input.onkeydown = (event) => this.#pressed(event)
-    this.#cancel.onclick = () => this.#forget()
   }
 
-  /** Keeps the present draft, and shows another. @param {string} key */
-  open(key) {
-    if (key === this.#key) return
-    this.#keep()
-    this.#key = key
-    const { body = '', answered } = this.#drafts.get(key) ?? {}
-    this.input.value = body
-    this.#answered = answered
-    this.#keep()
-    this.#tray.open(key)
-    this.fit()
+  get #written() {
+    return this.#place?.draft.value ?? {}
+  }
+
+  get isEditing() {
+    return Boolean(this.#written.edit)
+  }
+
+  /** Shows another draft, or none. A recording ends, and stays with its own. @param {Place} [place] */
+  open(place) {
+    const old = this.#place
+    this.#place = place
+    if (place?.draft === old?.draft) return
+    if (old?.draft.value.edit && old.draft.value.edit.body === undefined) old.draft.set({ edit: undefined })
+    this.stopRecording()
+    this.#mentions.close()
+    place?.draft.loaded.then(this.#context.changed)
   }
 
   close() {
-    this.#keep()
+    this.#voice?.recording.discard()
+    this.open()
     this.#tray.close()
   }
 
   /** @param {string} placeholder @param {string} name of the field, for screen readers */
   draw(placeholder, name) {
-    const { say, nameOf } = this.#context
+    if (!this.#place) return
+    const context = this.#context
+    const { say } = context
     const { input } = this
-    const edited = this.#editing?.message
-    if (edited && input.value === edited.body && this.#actions.find(edited.seq) === null) this.edit()
+    const { draft } = this.#place
+    this.#fill()
+    const [about, recording, { edit }] = [this.#about(draft), this.#voice?.recording, draft.value]
     if (input.placeholder !== placeholder) input.placeholder = placeholder
     if (input.ariaLabel !== name) input.ariaLabel = name
-    label(this.#send, say(this.#editing ? 'save' : 'send'))
-    label(this.#attach, say('attach'))
-    this.#cancel.textContent = say('cancel')
-    const answered = this.#answered && this.#actions.find(this.#answered)
-    const about = answered
-      ? say('answering', { name: nameOf(answered.sender), body: textOf(say, answered) })
-      : say(this.#editing ? 'editing' : answered === null ? 'absent' : 'earlier')
-    this.#about.textContent = about
-    this.#aboutBar.hidden = !this.#answered && !this.#editing
-    input.ariaDescription = this.#aboutBar.hidden ? null : about
-    this.#tray.draw()
+    input.ariaDescription = about || null
+    input.enterKeyHint = isTouch() ? 'enter' : 'send'
+    input.readOnly = draft.isBusy
+    input.hidden = Boolean(recording)
+    const send = say(edit ? 'save' : 'send')
+    const tool = (/** @type {string} */ part) => ({
+      class: 'icon-button attach',
+      part,
+      disabled: draft.isBusy,
+    })
+    const discard = () => {
+      recording?.discard()
+      this.stopRecording()
+    }
+    render(this.element, [
+      this.#mentions.draw(),
+      h('p', { class: 'failure', role: 'alert' }, draft.failure),
+      about &&
+        h(
+          'div',
+          { class: 'about' },
+          h('span', {}, about),
+          button(say('cancel'), () => void this.#forget(), { class: 'button quiet' }),
+        ),
+      this.#tray.draw(draft),
+      h(
+        'div',
+        { class: 'box', part: 'field' },
+        input,
+        recording &&
+          h(
+            'p',
+            { class: 'recording', role: 'timer' },
+            say('recording', { time: durationOf(context, recording.elapsed) }),
+          ),
+        recording
+          ? iconButton('close', say('discardRecording'), discard, tool('discard-recording'))
+          : iconButton('attach', say('attach'), () => this.#chooser.click(), {
+              ...tool('attach'),
+              hidden: Boolean(edit),
+            }),
+        recording
+          ? iconButton('stop', say('stopRecording'), () => this.stopRecording(), tool('stop-recording'))
+          : !edit &&
+              canRecord() &&
+              iconButton('microphone', say('record'), () => this.#record(draft), tool('record')),
+        // The field keeps the focus, and so a phone its keyboard.
+        h(
+          'button',
+          {
+            class: 'send',
+            part: 'send',
+            'aria-label': send,
+            title: send,
+            disabled: !this.#canSubmit(draft),
+            onmousedown: () => false,
+          },
+          icon(edit ? 'check' : 'send'),
+        ),
+      ),
+    ])
   }
 
-  /** Puts a message into the field, or takes it out. @param {Message} [message] */
+  /** Puts a message into the field, while the draft waits. @param {Message} [message] */
   edit(message) {
-    if (!message && !this.#editing) return
-    const draft = this.#editing?.draft ?? this.input.value
-    this.#editing = message && { message, draft }
-    this.#answered = undefined
-    this.input.value = message ? (message.body ?? '') : draft
-    this.fit()
-    this.#context.changed()
-    if (message) this.input.focus()
+    if (message && this.#isFree()) this.#begin({ edit: { seq: message.seq } })
   }
 
-  /** The next message answers this one, or none. @param {Message} [message] */
-  answer(message) {
-    this.edit()
-    this.#answered = message?.seq
-    this.#context.changed()
-    this.input.focus()
+  /** The next message answers this one. @param {Message} message */
+  answer({ seq }) {
+    if (this.#isFree()) this.#begin({ edit: undefined, answered: seq })
+  }
+
+  /** Adds a refused message to the draft. Resolves with whether it did. @param {Message} message */
+  async restore(message) {
+    const draft = this.#place?.draft
+    await draft?.loaded
+    if (draft !== this.#place?.draft || !this.#isFree()) return false
+    const { body, answered, files = [], mentions = [] } = this.#written
+    this.#begin({
+      edit: undefined,
+      body: [body, message.body].filter(Boolean).join('\n'),
+      answered: answered ?? message.reply_to,
+      files: [...files, ...(message.files ?? [])],
+      mentions: mentions.concat(message.mentions?.map((user) => [user, this.#context.nameOf(user)]) ?? []),
+    })
+    return true
   }
 
   /** Adds files to the next message. @param {File[]} files */
   attach(files) {
+    if (!this.#place || this.element.hidden || !this.#isFree()) return
+    this.#tray.add(this.#place.draft, files)
     // An edit cannot add files.
-    this.edit()
-    this.#tray.add(files)
-    this.input.focus()
+    this.#begin({ edit: undefined })
+  }
+
+  /** Turns the microphone off, and attaches what was recorded. */
+  stopRecording() {
+    if (!this.#voice) return
+    this.#voice.recording.stop()
+    this.#voice = undefined
+    this.#context.changed()
   }
 
   /** Makes the field as high as its text, up to a limit that the style sheet sets. */
   fit() {
     this.input.style.height = 'auto'
     if (this.input.value && this.input.scrollHeight) this.input.style.height = `${this.input.scrollHeight}px`
-    this.#send.disabled = !this.#hasContent
   }
 
-  get #hasContent() {
-    return Boolean(this.input.value.trim()) || (!this.#editing && this.#tray.count > 0)
+  /** @param {import('./draft.js').Written} change */
+  #set(change, draft = this.#place?.draft) {
+    if (!draft) return
+    draft.failure = ''
+    draft.set(change)
+    this.#context.changed()
   }
 
-  #keep() {
-    this.edit()
-    this.#drafts.set(this.#key, { body: this.input.value, answered: this.#answered })
+  /** @param {import('./draft.js').Written} change */
+  #begin(change) {
+    this.stopRecording()
+    this.#set(change)
+    this.#context.host.view?.draw()
+    this.input.focus()
+  }
+
+  /** Whether something else may begin without losing a changed edit. If not, it says so. */
+  #isFree() {
+    const draft = this.#place?.draft
+    if (!draft || draft.isBusy) return false
+    if (draft.value.edit?.body === undefined) return true
+    draft.failure = this.#context.say('finishEdit')
+    this.#context.changed()
+    return false
+  }
+
+  /** Gives the field the draft's text, unless that came from the field. */
+  #fill() {
+    const { edit, body = '' } = this.#written
+    const edited = edit && this.#actions.find(edit.seq)
+    if (edited === null && edit?.body === undefined) this.#set({ edit: undefined })
+    const text = edit ? (edit.body ?? edited?.body ?? '') : body
+    if (text === this.#text) return
+    this.input.value = this.#text = text
+    this.fit()
+  }
+
+  /** @param {Draft} draft */
+  #about({ value, isBusy }) {
+    const context = this.#context
+    const { say, nameOf } = context
+    if (value.edit) return say(isBusy ? 'saving' : 'editing')
+    if (!value.answered) return ''
+    const answered = this.#actions.find(value.answered)
+    if (!answered) return say(answered === null ? 'absent' : 'earlier')
+    return say('answering', { name: nameOf(answered.sender), body: textOf(context, answered) })
+  }
+
+  #typed() {
+    const [body, row, { edit, mentions }] = [this.input.value, this.#actions.row(), this.#written]
+    this.#text = body
+    this.#set(
+      edit
+        ? { edit: { ...edit, body } }
+        : { body, mentions: mentions?.filter(([, name]) => body.includes(`@${name}`)) },
+    )
+    this.fit()
+    // An edit cannot change whom a message mentions.
+    if (!edit) this.#mentions.typed(row)
+    if (body && row) this.#context.client.typing(row.id)
   }
 
   /** @param {KeyboardEvent} event */
   #pressed(event) {
     if (isComposing(event)) return
-    if (event.key === 'Enter' && !event.shiftKey) this.#submit()
-    else if (event.key === 'ArrowUp' && !this.input.value) this.edit(this.#actions.lastOwn())
-    else if (event.key !== 'Escape' || !this.#forget()) return
+    if (!this.#mentions.pressed(event)) {
+      const sends = event.ctrlKey || event.metaKey || (!event.shiftKey && !isTouch())
+      if (event.key === 'Enter' && sends) this.#submit()
+      else if (event.key === 'ArrowUp' && !this.input.value) this.edit(this.#actions.lastOwn())
+      else if (event.key !== 'Escape' || !this.#forget()) return
+    }
     event.preventDefault()
     event.stopPropagation()
   }
 
   /** Cancels an edit or a reply, or else leaves a thread. Returns whether there was one. */
   #forget() {
-    if (!this.#editing && !this.#answered) return this.#actions.leave()
-    this.answer()
+    const { edit, answered } = this.#written
+    if (!edit && !answered) return this.#actions.leave()
+    if (edit && this.#place) this.#place.draft.isBusy = false
+    this.#begin(edit ? { edit: undefined } : { answered: undefined })
     return true
   }
 
-  #submit() {
-    if (!this.#hasContent) return
-    const body = this.input.value.trim()
-    const edited = this.#editing?.message
+  /** @param {Draft} draft */
+  #record(draft) {
+    const { say, changed } = this.#context
+    if (!this.#tray.hasRoom(draft, 1)) return
+    const recording = new Recording(say('voiceMessage'), changed)
+    const attached = recording.result
+      .finally(() => this.#voice?.recording === recording && this.stopRecording())
+      .then(
+        (result) => (result ? this.#tray.upload(draft, result.file, result.duration_ms) : false),
+        () => {
+          draft.failure = say('noMicrophone')
+          changed()
+          return false
+        },
+      )
+    this.#voice = { recording, attached }
+    this.#set({})
+  }
+
+  /** @param {Draft} draft */
+  #canSubmit(draft) {
+    return (
+      !draft.isBusy &&
+      Boolean(this.input.value.trim() || (!draft.value.edit && (this.#voice || this.#tray.count(draft))))
+    )
+  }
+
+  async #submit() {
+    const place = this.#place
+    if (!place || !this.#canSubmit(place.draft)) return
+    const { draft } = place
+    const { edit } = draft.value
+    // An edit that was cancelled meanwhile no longer owns the field.
+    const isCurrent = () => draft.value.edit === edit
+    this.#mentions.close()
+    this.input.focus()
+    this.#context.changed()
+    draft.failure = ''
+    draft.isBusy = true
+    try {
+      await (edit ? this.#save(edit) : this.#send(place))
+    } catch (error) {
+      draft.failure = this.#context.why(error)
+    }
+    if (isCurrent()) draft.isBusy = false
+    if (edit && isCurrent() && !draft.failure) draft.set({ edit: undefined })
+    this.#context.changed()
+  }
+
+  /** The text stays in the field until the cluster has it. @param {{ seq: number, body?: string }} edit */
+  async #save({ seq, body }) {
+    if (body === undefined || body.trim() === this.#actions.find(seq)?.body) return
+    await this.#context.client.edit({ conversation: this.#actions.row()?.id ?? '', seq, body: body.trim() })
+  }
+
+  /** @param {Place} place */
+  async #send({ draft, address }) {
+    const { body = '', answered, mentions = [] } = draft.value
     // A reply to a message that is gone becomes an ordinary message.
-    const reply_to =
-      this.#answered && this.#actions.find(this.#answered) !== null ? this.#answered : undefined
-    const files = edited ? [] : this.#tray.take()
-    if (!files) return
-    this.input.value = ''
-    this.answer()
-    this.fit()
-    if (!edited) this.#actions.send({ body, reply_to, files })
-    else if (body !== edited.body) this.#actions.edit(edited, body)
+    const reply_to = answered && this.#actions.find(answered) !== null ? answered : undefined
+    const voice = this.#voice
+    this.stopRecording()
+    if (voice && !(voice.recording.elapsed && (await voice.attached))) return
+    if (!this.#tray.isReady(draft)) return
+    const names = splitMentions(
+      body,
+      mentions.map(([, name]) => name),
+    ).filter((_, index) => index % 2)
+    const users = [...new Set(mentions.filter(([, name]) => names.includes(name)).map(([user]) => user))]
+    /** @type {Outgoing} */
+    const message = { ...address, body: body.trim(), reply_to, files: [...(draft.value.files ?? [])] }
+    if (users.length) message.mentions = users
+    const beforeSend = this.#context.host.extension('beforeSend')
+    const verdict = beforeSend && (await beforeSend(message))
+    if (verdict === false || verdict === null || this.#context.isClosed) return
+    this.#actions.send(typeof verdict === 'object' ? verdict : message, draft === this.#place?.draft)
+    this.#set({ body: '', answered: undefined, mentions: [], files: [] }, draft)
   }
 }

@@ -3,15 +3,22 @@
 import { pictureFile } from '../attachments.js'
 import { Avatars } from './avatars.js'
 import { openDialog } from './dialog.js'
-import { translate } from './words.js'
+import { el, hasFocus } from './dom.js'
+import { Outlets } from './outlets.js'
+import { h, render } from './render.js'
 
 /** @typedef {import('../types.js').Conversation} Conversation */
+
+/** The names that the page's `findPeople` gave, which all elements of a client share. @type {WeakMap<object, Map<string, string>>} */
+const found = new WeakMap()
 
 export class Context {
   /** @type {(() => void)[]} */
   #stops = []
   /** Of everybody who was named. @type {Map<string, import('../live.js').Live<import('../types.js').Profile>>} */
   #profiles = new Map()
+  /** What is drawn with the view while it is in the page. @type {Map<Element, () => void>} */
+  #followers = new Map()
   #avatars
   #isStale = false
   isClosed = false
@@ -21,15 +28,28 @@ export class Context {
     this.host = host
     this.client = client
     this.#avatars = new Avatars(client, this.changed)
+    this.outlets = new Outlets(host)
+    /** @type {Map<string, string>} */
+    this.foundNames = found.get(client) ?? new Map()
+    found.set(client, this.foundNames)
   }
 
-  /** The language, for dates and numbers. */
+  /** The locale, for dates and numbers. */
   get tag() {
     return this.host.tag
   }
 
+  get headingLevel() {
+    return Number.parseInt(this.host.attribute('heading-level') ?? '', 10) || 2
+  }
+
   /** @type {import('./words.js').Say} */
-  say = (key, values) => translate(this.tag, key, values)
+  say = (key, values) => this.host.say(key, values)
+
+  /** A failure in words. @param {unknown} error */
+  why(error) {
+    return this.say('failed', { why: Object(error).message ?? String(error) })
+  }
 
   /** Has the view drawn again, once for all the calls that tell of one change. */
   changed = () => {
@@ -37,8 +57,20 @@ export class Context {
     this.#isStale = true
     queueMicrotask(() => {
       this.#isStale = false
-      if (!this.isClosed) this.host.view?.draw()
+      if (this.isClosed) return
+      this.host.view?.draw()
+      for (const [element, draw] of this.#followers) {
+        if (element.isConnected) draw()
+        else this.#followers.delete(element)
+      }
+      this.outlets.sweep()
     })
+  }
+
+  /** Draws something now, and with the view until it has left the page. @param {Element} element @param {() => void} draw */
+  follow(element, draw) {
+    this.#followers.set(element, draw)
+    draw()
   }
 
   /** Has subscriptions end with the view. @param {(() => void)[]} stops */
@@ -47,11 +79,17 @@ export class Context {
   }
 
   /** The profile's name, or the application's name for the user, or the ID. @param {string} user */
-  nameOf = (user) => this.#profile(user).name || this.host.names?.(user) || user
+  nameOf = (user) =>
+    this.#profile(user).name || this.host.extension('names')?.(user) || this.foundNames.get(user) || user
 
   /** The URL of a user's picture; empty for none. @param {string} user */
   pictureOf(user) {
     return this.#avatars.url(pictureFile(this.#profile(user).picture, { profile: user }))
+  }
+
+  /** @param {string} id @returns {import('./extensions.js').AvatarSubject} */
+  personOf(id) {
+    return { id, kind: 'user', title: this.nameOf(id), url: this.pictureOf(id) }
   }
 
   /** One of the user's conversations, also if it is hidden from the list. @param {string} id */
@@ -63,20 +101,61 @@ export class Context {
   /**
    * How a conversation is shown.
    * @param {Conversation | undefined} row @param {string} [other] the other user, if there is no row yet
+   * @returns {import('./extensions.js').AvatarSubject}
    */
   subjectOf(row, other = row?.with) {
     if (other) {
       const title = other === this.client.user ? this.say('self') : this.nameOf(other)
-      return { id: other, title, url: this.pictureOf(other) }
+      return { ...this.personOf(other), title }
     }
-    if (!row) return { id: '', title: '', url: '' }
+    if (!row) return { id: '', kind: 'conversation', title: '', url: '' }
     const title = row.kind === 'direct' ? row.title : row.name || this.say('group')
-    return { id: row.id, title, url: this.#avatars.url(pictureFile(row.picture, { conversation: row.id })) }
+    return {
+      id: row.id,
+      kind: 'conversation',
+      title,
+      url: this.#avatars.url(pictureFile(row.picture, { conversation: row.id })),
+    }
   }
 
   /** @param {string} title @param {Node} content @param {{ wide?: boolean }} [options] */
   dialog(title, content, options) {
-    return openDialog(title, content, { ...options, close: this.say('close'), parent: this.host.frame })
+    const dialog = openDialog(title, content, {
+      ...options,
+      close: this.say('close'),
+      parent: this.host.frame,
+    })
+    dialog.addEventListener('close', this.changed)
+    return dialog
+  }
+
+  /**
+   * A dialog that is drawn with the view.
+   * @param {string} title
+   * @param {(attempt: (action: Promise<unknown>) => void) => import('./render.js').Content[] | undefined} draw nothing closes it; `attempt` shows an action's failure
+   * @param {(() => void)[]} [stops] called when it closes
+   * @returns {HTMLDialogElement}
+   */
+  liveDialog(title, draw, stops = []) {
+    const content = el('div', { class: 'stack' })
+    const dialog = this.dialog(title, content)
+    let failure = ''
+    const attempt = async (/** @type {Promise<unknown>} */ action) => {
+      failure = await action.then(
+        () => '',
+        (error) => this.why(error),
+      )
+      if (failure) dialog.scrollTop = 0
+      this.changed()
+    }
+    for (const stop of stops) dialog.addEventListener('close', stop)
+    this.follow(content, () => {
+      const [children, hadFocus] = [draw(attempt), hasFocus(content)]
+      if (!children) return dialog.close()
+      render(content, [h('p', { class: 'failure', role: 'alert' }, failure), ...children])
+      if (hadFocus && !hasFocus(content)) dialog.querySelector('button')?.focus({ preventScroll: true })
+    })
+    return dialog
   }
 
   close() {
@@ -84,6 +163,7 @@ export class Context {
     for (const stop of this.#stops.splice(0)) stop()
     this.#avatars.close()
     this.host.closeDialogs()
+    this.outlets.sweep()
   }
 
   /** @param {string} user */

@@ -1,15 +1,17 @@
 // `<roost-conversations>`: the user's conversations, and the buttons that start new ones.
 
 import { announcer } from './announcer.js'
-import { portrait, showPortrait } from './avatars.js'
-import { isolate } from './direction.js'
+import { directionOf, isolate } from './direction.js'
 import { el, icon, isShown, label, watchFocus } from './dom.js'
 import { RoostElement, reflect } from './element.js'
+import { textOf } from './facts.js'
 import { LIST_STYLE } from './list-style.js'
-import { textOf, whenOf } from './message.js'
 import { openNewChat, openNewGroup } from './new-chat.js'
 import { flush } from './page.js'
+import { portrait } from './portrait.js'
+import { h, render } from './render.js'
 import { Rows } from './rows.js'
+import { whenOf } from './time.js'
 import { showUnread, unreadBadge, unreadOf } from './unread.js'
 
 /**
@@ -60,7 +62,7 @@ class ListView {
     draw: (row, node) => this.#drawRow(row, node),
     press: (row) => {
       this.#select({ conversation: row.id })
-      if (row.marked_unread) this.context.client.read({ conversation: row.id, seq: row.tail }).catch(() => {})
+      if (row.marked_unread) this.context.client.arrange(row.id, { unread: false }).catch(() => {})
     },
   })
   /** What was chosen last, for a list without a chat. @type {Target | undefined} */
@@ -95,12 +97,12 @@ class ListView {
   }
 
   draw() {
-    const { client, host, say, nameOf } = this.context
+    const { client, say, nameOf } = this.context
     const list = client.conversations.value
     const hasLostFocus = watchFocus(this.#list)
     this.element.ariaLabel = say('chatsOf', { name: nameOf(client.user) })
     this.#title.textContent = this.#list.ariaLabel = say('chats')
-    this.#title.ariaLevel = host.attribute('heading-level') ?? '2'
+    this.#title.ariaLevel = String(this.context.headingLevel)
     this.#search.hidden = !this.#chat
     label(this.#search, say('searchAll'))
     label(this.#newChat, say('newChat'))
@@ -145,29 +147,34 @@ class ListView {
     const isOpen = row.id === target?.conversation || (row.with !== undefined && row.with === target?.to)
     const subject = context.subjectOf(row)
     const isBare = last?.sender === client.user || last?.system || row.with
-    const text = last ? textOf(say, last) : ''
+    const text = last ? textOf(context, last) : ''
     const said = last && !isBare ? say('said', { name: nameOf(last.sender), body: text }) : text
     const typists = typing.map(nameOf).map(isolate).join(', ')
     node.className = 'chat'
     node.part.value = isOpen ? 'conversation selected' : 'conversation'
     node.ariaSelected = String(isOpen)
-    // A child that is replaced between a press and its release would swallow the click, so children take no pointer events.
-    node.replaceChildren(
-      showPortrait(node.querySelector('span') ?? portrait(), subject),
-      el('span', { class: 'title', dir: 'auto' }, subject.title),
-      el(
+    render(node, [
+      portrait(context, node, subject),
+      h('span', { class: 'title', dir: 'auto' }, subject.title),
+      h(
         'span',
         { class: 'time' },
+        row.notifications === false && icon('silent', 12),
         pinned && icon('pin', 12),
-        pinned && el('span', { class: 'hidden-text' }, `${say('pinned')} `),
+        pinned && h('span', { class: 'hidden-text' }, `${say('pinned')} `),
         last && whenOf(context, last),
       ),
-      el(
+      h(
         'span',
-        { class: 'said', dir: isBare && !typists ? 'auto' : 'ltr' },
+        { class: 'said', dir: !typists && directionOf(text) },
         typists ? say('typing', { name: typists }) : said,
       ),
-      showUnread(say, unreadBadge(), unreadOf(row)),
-    )
+      h(
+        'span',
+        { class: 'badges' },
+        row.mentions > 0 && h('span', { class: 'at', role: 'img', 'aria-label': say('mentionsYou') }, '@'),
+        showUnread(say, unreadBadge(), unreadOf(row)),
+      ),
+    ])
   }
 }

@@ -23,9 +23,18 @@ export function openDialog(title, content, { close, wide = false, parent = docum
     content,
   )
   button.onclick = () => dialog.close()
+  // Neither its own padding nor a selection that is dragged beyond its edge closes it.
+  const isOutside = (/** @type {MouseEvent} */ { target, x, y }) => {
+    const { left, right, top, bottom } = dialog.getBoundingClientRect()
+    return target === dialog && (x < left || x > right || y < top || y > bottom)
+  }
+  let beganOutside = false
+  dialog.onpointerdown = (event) => {
+    beganOutside = isOutside(event)
+  }
   // A handler that returns false would keep clicks from what is inside.
-  dialog.onclick = ({ target }) => {
-    if (target === dialog) dialog.close()
+  dialog.onclick = (event) => {
+    if (beganOutside && isOutside(event) && event.detail < 2) dialog.close()
   }
   dialog.onclose = () => dialog.remove()
   parent.append(dialog)

@@ -45,3 +45,6 @@ export function isolate(text) {
   const line = BREAKS.reduce((line, end) => line.replaceAll(end, ' '), text)
   return FIRST_STRONG_ISOLATE + balance(line) + POP_ISOLATE
 }
+
+/** That of a text's first letter. @param {string} text */
+export const directionOf = (text) => (RIGHT_TO_LEFT.test(/\p{L}/u.exec(text)?.[0] ?? '') ? 'rtl' : 'ltr')

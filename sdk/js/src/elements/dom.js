@@ -34,10 +34,11 @@ export function el(tag, properties = {}, ...children) {
   return node
 }
 
-/** Whether the focus is on or in a node, also inside a shadow root. @param {Node} node */
-export const hasFocus = (node) => node.contains(/** @type {Document} */ (node.getRootNode()).activeElement)
+/** Whether the focus is on or in a node, also inside a shadow root or a slot. @param {Element} node */
+export const hasFocus = (node) =>
+  node.matches(':focus-within') || node.contains(/** @type {Document} */ (node.getRootNode()).activeElement)
 
-/** Call it before drawing. The result tells whether what had the focus in a node was removed or hidden since. @param {Node} node */
+/** Call it before drawing. The result tells whether what had the focus in a node was removed or hidden since. @param {Element} node */
 export function watchFocus(node) {
   const root = /** @type {Document} */ (node.getRootNode())
   const had = hasFocus(node)
@@ -48,6 +49,9 @@ export function watchFocus(node) {
 export const isShown = (node) =>
   node.checkVisibility?.({ visibilityProperty: true, opacityProperty: true }) ??
   node.getClientRects().length > 0
+
+/** Whether the device is mainly used by touch. */
+export const isTouch = () => matchMedia('(pointer: coarse)').matches
 
 /** Whether a key belongs to an input method. Safari ends the composition first, and then sends 229. @param {KeyboardEvent} event */
 export const isComposing = (event) => event.isComposing || event.keyCode === 229
@@ -65,6 +69,7 @@ const ICONS = {
   attach:
     'm15.5 9.5-5.6 5.6a3.5 3.5 0 0 1-5-5l6-6a2.4 2.4 0 0 1 3.4 3.4l-5.9 5.9a1.2 1.2 0 0 1-1.7-1.7l5.2-5.2',
   back: 'M12 4.5 6.5 10l5.5 5.5',
+  ban: 'M10 17a7 7 0 1 0 0-14 7 7 0 0 0 0 14zM5 5l10 10',
   check: 'm4.5 10.5 3.5 3.5 7.5-8',
   close: 'm5.5 5.5 9 9m0-9-9 9',
   code: 'm7 5.5-4.5 4.5L7 14.5m6-9 4.5 4.5-4.5 4.5',
@@ -72,18 +77,28 @@ const ICONS = {
   down: 'm5 8 5 5 5-5',
   edit: 'm4.5 15.5.7-3.2 8-8 2.5 2.5-8 8zM11.5 6l2.5 2.5',
   file: 'M5 2.5h6.5L15 6v11.5H5zM11.5 2.5V6H15',
+  flag: 'M5 17V3.5h10l-2.5 3.5L15 10.5H5',
   group:
     'M7.5 9.5a2.5 2.5 0 1 0 0-5 2.5 2.5 0 0 0 0 5zM2.5 15.5c.4-2.5 2.3-4 5-4s4.6 1.5 5 4M13 9.5a2.3 2.3 0 0 0 0-4.6M14.5 11.9c1.7.4 2.8 1.7 3 3.6',
   hide: 'M2.5 10S5 5 10 5s7.5 5 7.5 5-2.5 5-7.5 5-7.5-5-7.5-5zM4 16 16 4',
+  info: 'M10 17a7 7 0 1 0 0-14 7 7 0 0 0 0 14zM10 9.5v4M10 6.7h.01',
   language: 'M10 17.5a7.5 7.5 0 1 0 0-15 7.5 7.5 0 0 0 0 15zM2.5 10h15M10 2.5c4 4 4 11 0 15-4-4-4-11 0-15z',
-  more: 'M4.5 10h.01M10 10h.01M15.5 10h.01',
+  leave: 'M8.5 4h-4v12h4M8.5 10h8M13.5 7l3 3-3 3',
+  microphone: 'M7.5 5a2.5 2.5 0 0 1 5 0v4.5a2.5 2.5 0 0 1-5 0zM4.8 9.5a5.2 5.2 0 0 0 10.4 0M10 14.8v2.7',
+  more: 'M4.2 9.7h.6v.6h-.6zM9.7 9.7h.6v.6h-.6zM15.2 9.7h.6v.6h-.6z',
+  next: 'M8 4.5 13.5 10 8 15.5',
   nodes: 'M3.5 4.5h13v4.5h-13zM3.5 11h13v4.5h-13zM6.5 6.75h.01M6.5 13.25h.01',
   phone: 'M6 2.5h8v15H6zM9 15h2',
   pin: 'M7 3.5h6M8 3.5v4.5l-2.5 3h9L12 8V3.5M10 11v5.5',
   plus: 'M10 4.5v11M4.5 10h11',
   search: 'M9 14.5a5.5 5.5 0 1 0 0-11 5.5 5.5 0 0 0 0 11zM13 13l3.5 3.5',
   send: 'M10 16V4.5M5 9l5-5 5 5',
+  silent: 'M4 14h12l-1.5-2.5V8a4.5 4.5 0 0 0-9 0v3.5zM8.5 16.8h3M3.5 3l13 14',
+  smile: 'M10 17a7 7 0 1 0 0-14 7 7 0 0 0 0 14zM7.5 8h.01M12.5 8h.01M7 11.8c1.5 2 4.5 2 6 0',
+  stop: 'M5.5 5.5h9v9h-9z',
+  thread: 'M4 5h12M7.5 10H16M7.5 15H16M4 8v7',
   undo: 'M7 4.5 3.5 8 7 11.5M3.5 8h8a4 4 0 0 1 0 8H8',
+  unread: 'M3 5h14v10H3zM3 5.5l7 5.5 7-5.5',
   warning: 'M10 3.5 17.5 16h-15zM10 8.5v3.5M10 14h.01',
 }
 
@@ -92,7 +107,11 @@ const ICONS = {
  * @param {keyof typeof ICONS} name
  * @param {number} [size] in pixels
  */
-export const icon = (name, size = 20) => drawing(ICONS[name], size)
+export function icon(name, size = 20) {
+  const svg = drawing(ICONS[name], size)
+  svg.dataset.icon = name
+  return svg
+}
 
 /** @param {string} lines @param {number} size @param {string} [box] */
 export function drawing(lines, size, box = '0 0 20 20') {

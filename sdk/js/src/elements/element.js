@@ -2,6 +2,9 @@
 
 import { Host } from './host.js'
 import { flush, schedule } from './page.js'
+import { en } from './words-en.js'
+
+/** @typedef {import('./extensions.js').Extensions} Extensions */
 
 /** A server has no `HTMLElement`, and must still be able to import this. */
 const Base = globalThis.HTMLElement ?? class {}
@@ -18,7 +21,16 @@ export function reflect(element, name, value) {
   else element.removeAttribute(name)
 }
 
+/** @param {Element} element @param {Host['properties']} properties */
+export function assign(element, properties) {
+  Object.assign(hostOf(element).properties, properties)
+  schedule(hostOf(element))
+}
+
 export class RoostElement extends Base {
+  /** The English labels, by the keys that `labels` takes. */
+  static defaultLabels = Object.freeze(en)
+
   static observedAttributes = [
     'nodes',
     'token',
@@ -47,7 +59,7 @@ export class RoostElement extends Base {
   }
 
   set client(client) {
-    this.#set({ client: client ?? undefined })
+    assign(this, { client: client ?? undefined })
   }
 
   /**
@@ -59,7 +71,7 @@ export class RoostElement extends Base {
   }
 
   set token(token) {
-    this.#set({ token: token ?? undefined })
+    assign(this, { token: token ?? undefined })
   }
 
   /** Where to fetch tokens. */
@@ -87,7 +99,34 @@ export class RoostElement extends Base {
   }
 
   set names(names) {
-    this.#set({ names })
+    assign(this, { names })
+  }
+
+  /** Replaces any of the labels. @returns {Extensions['labels']} */
+  get labels() {
+    return hostOf(this).properties.labels
+  }
+
+  set labels(labels) {
+    assign(this, { labels })
+  }
+
+  /** Finds people by name. @returns {Extensions['findPeople']} */
+  get findPeople() {
+    return hostOf(this).properties.findPeople
+  }
+
+  set findPeople(findPeople) {
+    assign(this, { findPeople })
+  }
+
+  /** Draws the pictures of users and groups. @returns {Extensions['renderAvatar']} */
+  get renderAvatar() {
+    return hostOf(this).properties.renderAvatar
+  }
+
+  set renderAvatar(renderAvatar) {
+    assign(this, { renderAvatar })
   }
 
   /** Focuses the message field of a chat, or the current row of a list. @override */
@@ -113,12 +152,6 @@ export class RoostElement extends Base {
 
   /** @param {string} name @param {string | null} _before @param {string | null} value */
   attributeChangedCallback(name, _before, value) {
-    this.#set(name === 'token' ? { token: value ?? undefined } : {})
-  }
-
-  /** @param {Host['properties']} properties */
-  #set(properties) {
-    Object.assign(hostOf(this).properties, properties)
-    schedule(hostOf(this))
+    assign(this, name === 'token' ? { token: value ?? undefined } : {})
   }
 }

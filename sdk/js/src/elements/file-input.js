@@ -1,25 +1,21 @@
 // The ways in which files come into a chat: a button, drag and drop, and paste.
 
-import { el, icon } from './dom.js'
+import { el } from './dom.js'
 
 /** @typedef {(files: File[]) => void} Take */
 
 /** @param {DragEvent} event */
 const hasFiles = (event) => event.dataTransfer?.types.includes('Files') ?? false
 
-/** Opens the browser's file chooser. @param {Take} take */
-export function fileButton(take) {
+/** A click on it opens the browser's file chooser. @param {Take} take */
+export function fileChooser(take) {
   const chooser = el('input', { type: 'file', multiple: true })
   chooser.onchange = () => {
     take([...(chooser.files ?? [])])
     // Otherwise choosing the same file again is no change.
     chooser.value = ''
   }
-  return el(
-    'button',
-    { class: 'icon-button attach', part: 'attach', type: 'button', onclick: () => chooser.click() },
-    icon('attach'),
-  )
+  return chooser
 }
 
 /** The element has the class `dropping` while files are dragged over it. @param {HTMLElement} element @param {Take} take */

@@ -20,6 +20,9 @@ export const kindOf = (file) => KINDS.find(([, types]) => types.test(file.conten
 /** @param {Say} say @param {{ name: string }} file */
 export const fileName = (say, file) => visibleName(file) || say('unnamed')
 
+/** @param {Say} say @param {number} bytes */
+export const sizeOf = (say, bytes) => say('fileSize', { size: size(bytes), bytes })
+
 /** @param {Say} say @param {Attachment[]} [files] */
 export function summaryOf(say, files = []) {
   if (files.length > 1) return say('files', { n: files.length })
@@ -31,7 +34,7 @@ export function whyNotUploaded(say, file, { code, message }) {
   const name = fileName(say, file)
   // Both limits have the same code.
   const most = code === 'too_large' && /file is longer than (\d+) bytes/.exec(message)?.[1]
-  if (most) return say('tooLarge', { name, size: size(Number(most)) })
+  if (most) return say('tooLarge', { name, size: sizeOf(say, Number(most)) })
   if (code === 'too_large' && message.includes('quota')) return say('overQuota', { name })
   return say('uploadFailed', { name, why: message })
 }

@@ -1,14 +1,15 @@
 // What is behind both elements: the shadow root, the client's state, and a view while there is a client to show.
 
-import { userOf } from './clients.js'
+import { userOf } from '../token.js'
 import { Context } from './context.js'
 import { el, icon, isComposing } from './dom.js'
 import { sheetsFor } from './style.js'
-import { languageFor, translate } from './words.js'
+import { languageOf, localeFor, translate } from './words.js'
 
 /**
  * @typedef {import('./clients.js').Problem} Problem
  * @typedef {import('./clients.js').Source} Source
+ * @typedef {import('./extensions.js').Extensions} Extensions
  * @typedef {object} View
  * @property {HTMLElement} element
  * @property {Context} context
@@ -26,11 +27,13 @@ export class Host {
   partner
   /** @type {View | undefined} */
   view
-  /** The element's properties. @type {{ client?: import('../roost.js').Roost, token?: import('./clients.js').Token, names?: (user: string) => string | undefined }} */
+  /** The element's properties. @type {{ client?: import('../roost.js').Roost, token?: import('./clients.js').Token } & Extensions} */
   properties = {}
   /** @type {Source | undefined} */
   source
   tag = 'en'
+  /** Counts the changes of attributes and properties, after which all rows are drawn again. */
+  revision = 0
   wasMoved = false
 
   #create
@@ -87,10 +90,13 @@ export class Host {
     return url ? { kind: 'url', id: url } : undefined
   }
 
-  /** @returns {Host['properties']['names']} */
-  get names() {
-    return this.properties.names ?? this.partner?.properties.names
+  /** A property of this element, or else of its partner. @template {keyof Extensions} Name @param {Name} name @returns {Extensions[Name]} */
+  extension(name) {
+    return this.properties[name] ?? this.partner?.properties[name]
   }
+
+  /** @type {import('./words.js').Say} */
+  say = (key, values) => translate(this.tag, this.extension('labels'), key, values)
 
   /** Whether it is a list inside its chat. */
   get isNested() {
@@ -118,14 +124,19 @@ export class Host {
   }
 
   closeDialogs() {
-    for (const dialog of this.frame.querySelectorAll('dialog')) dialog.close()
+    for (const dialog of this.frame.querySelectorAll('dialog')) {
+      dialog.close()
+      dialog.remove()
+    }
   }
 
   /** Takes over the element's attributes and place. @param {Source | undefined} source none if it has left the page */
   update(source) {
     const before = this.source
     this.source = source
-    this.tag = this.#root.lang = languageFor(this.attribute('lang') ?? inheritedLanguage(this.element))
+    this.revision += 1
+    this.tag = localeFor(this.attribute('lang') ?? inheritedLanguage(this.element))
+    this.#root.lang = languageOf(this.tag, this.extension('labels'))
     this.#root.dataset.theme = this.attribute('theme') ?? ''
     this.frame.classList.toggle('nested', this.isNested)
     if (source?.client !== before?.client || !source) {
@@ -190,11 +201,11 @@ export class Host {
       this.frame.append(this.view.element)
     }
     const problem = this.#problem()
-    const text = problem ? translate(this.tag, problem.code) : ''
+    const text = problem ? this.say(problem.code) : ''
     // A chat tells of the connection for its list too.
     const isSecond = Boolean(this.partner) && this.element.localName === 'roost-conversations'
     this.#progress.hidden = Boolean(this.view || problem)
-    this.#progress.textContent = translate(this.tag, 'connecting')
+    this.#progress.textContent = this.say('connecting')
     // Screen readers repeat a live region whenever it is written.
     const banner = this.view && !isSecond ? text : ''
     if (this.#banner.textContent !== banner) this.#banner.textContent = banner
@@ -231,7 +242,8 @@ function inheritedLanguage(element) {
 
 /** The page cannot see that a text field has the focus, and would take typed letters for its shortcuts. @param {KeyboardEvent} event */
 function keepTyping(event) {
-  const isField = /** @type {Element} */ (event.target).matches('input, textarea')
+  const target = /** @type {Element} */ (event.target)
+  const isField = target.matches('input, textarea') && !target.closest('[slot]')
   const isText = isComposing(event) || event.key?.length === 1
   if (isField && isText && !event.ctrlKey && !event.metaKey) event.stopPropagation()
 }

@@ -61,7 +61,6 @@ export const LIST_STYLE = `
 .title,
 .said {
   overflow: hidden;
-  text-align: left;
   text-overflow: ellipsis;
   white-space: nowrap;
 }
@@ -93,7 +92,15 @@ export const LIST_STYLE = `
   vertical-align: -1px;
 }
 
-.unread {
+.at {
+  color: var(--_accent);
+  font-weight: 700;
+  line-height: 20px;
+}
+
+.badges {
+  display: flex;
+  gap: 4px;
   grid-area: unread;
   justify-self: end;
   margin-inline-start: 8px;

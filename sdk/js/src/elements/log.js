@@ -14,6 +14,12 @@ const NEAR = 48
 /** What takes the focus in a row. */
 const CONTROLS = 'a, audio, button, video'
 
+/** Whether a row has a recording that plays, or is paused on its way. @param {HTMLElement} row */
+const isPlaying = (row) =>
+  [...row.querySelectorAll('audio'), ...row.querySelectorAll('video')].some(
+    ({ paused, ended, currentTime }) => !ended && (!paused || currentTime > 0),
+  )
+
 /**
  * @template Item
  * @typedef {{ node: HTMLElement, item: Item, state: string, place: number }} Drawn
@@ -33,8 +39,9 @@ export class Log {
   #keys = new WeakMap()
   #canvas = el('div', { class: 'canvas', role: 'presentation' })
   #observer = new ResizeObserver((entries) => {
+    if (!this.element.clientHeight) this.#wasHidden = true
     this.#measured(entries.map(({ target, borderBoxSize }) => [target, borderBoxSize[0].blockSize]))
-    if (this.#awaited) this.lead(this.#awaited, false)
+    if (this.#awaited) this.lead(this.#awaited.item, { toTop: this.#awaited.toTop })
   })
   /** The row that Tab leads to. */
   #current = ''
@@ -42,8 +49,12 @@ export class Log {
   #isComplete = true
   /** The distance from the end when it was last drawn. */
   #position = 0
-  /** What `lead` was given while the log was hidden. @type {Item | undefined} */
+  /** What `lead` was given while the log was hidden. @type {{ item: Item, toTop: boolean } | undefined} */
   #awaited
+  /** The row that `lead` went to: until the user scrolls, that one keeps its place. */
+  #led = ''
+  /** A hidden element cannot be scrolled, so `#position` holds until it is shown again. */
+  #wasHidden = false
 
   /**
    * @param {HTMLElement} element
@@ -51,6 +62,7 @@ export class Log {
    * @param {(item: Item) => string} options.key
    * @param {(item: Item, index: number) => string} options.state what the row looks like; it is drawn again when that changes
    * @param {(item: Item, index: number, node: HTMLElement) => void} options.draw fills a row
+   * @param {(node: HTMLElement) => boolean} options.isInUse a row must stay, however far it is scrolled away
    * @param {(node: HTMLElement) => void} options.drop a row is no longer drawn
    * @param {() => void} options.top the oldest row is near
    * @param {() => void} options.bottom the last row is near
@@ -63,8 +75,8 @@ export class Log {
     element.append(this.#canvas)
     element.addEventListener('scroll', () => this.#draw(), { passive: true })
     element.addEventListener('keydown', (event) => this.#key(event))
-    element.addEventListener('focusin', ({ target }) => {
-      const row = [...this.#drawn].find(([, { node }]) => node.contains(/** @type {Node} */ (target)))
+    element.addEventListener('focusin', (event) => {
+      const row = [...this.#drawn].find(([, { node }]) => event.composedPath().includes(node))
       if (!row || row[0] === this.#current) return
       this.#current = row[0]
       this.#draw()
@@ -78,7 +90,15 @@ export class Log {
   }
 
   get #distance() {
-    return Math.max(0, -this.element.scrollTop)
+    const isHidden = !this.element.clientHeight
+    if (this.#wasHidden && !isHidden) this.restore()
+    this.#wasHidden = isHidden
+    return isHidden ? this.#position : Math.max(0, -this.element.scrollTop)
+  }
+
+  set #distance(distance) {
+    this.#position = Math.max(0, distance)
+    this.restore()
   }
 
   /** @param {Item[]} items @param {boolean} [isComplete] false if newer ones are still to be loaded: those are not followed */
@@ -99,7 +119,8 @@ export class Log {
 
   end() {
     this.#awaited = undefined
-    this.element.scrollTop = this.#position = 0
+    this.#led = ''
+    this.#distance = 0
   }
 
   /** Scrolls back to where it was: an element forgets that when it is moved. */
@@ -114,40 +135,60 @@ export class Log {
     this.#items = []
   }
 
-  /** Brings an item to the middle, without scrolling the page around the log. @param {Item} item @param {boolean} takesFocus */
-  lead(item, takesFocus) {
+  /** Focuses an item's row if it is drawn, and returns whether it is. @param {Item} item */
+  focus(item) {
+    const node = this.#drawn.get(this.options.key(item))?.node
+    node?.focus({ preventScroll: true })
+    return Boolean(node)
+  }
+
+  /** Brings an item to the middle or the top, without scrolling the page around the log. @param {Item} item @param {{ takesFocus?: boolean, toTop?: boolean }} how */
+  lead(item, { takesFocus, toTop = false }) {
     const { element } = this
-    this.#awaited = element.clientHeight ? undefined : item
+    this.#awaited = element.clientHeight ? undefined : { item, toTop }
     if (this.#awaited || !this.#items.length) return
-    const place = this.#place(item, 0)
+    const place = Math.max(0, this.#place(item, 0))
     // Each round replaces guessed heights, which moves the row.
     for (let round = 0; round < 3; round++) {
       this.#measured(
         [...this.#drawn.values()].map(({ node }) => [node, Number.parseFloat(getComputedStyle(node).height)]),
       )
       const [bottom, top] = [this.#sums[place], this.#sums[place + 1]]
-      element.scrollTop = -Math.max((bottom + top - element.clientHeight) / 2, top - element.clientHeight)
+      this.#distance = Math.max(
+        toTop ? 0 : (bottom + top - element.clientHeight) / 2,
+        top - element.clientHeight,
+      )
       this.#draw()
     }
-    if (takesFocus) this.#drawn.get(this.#id(place))?.node.focus({ preventScroll: true })
+    this.#led = this.#id(place)
+    if (takesFocus) this.focus(item)
   }
 
-  /** Does something to the rows, while the newest that is in sight stays where it is. @param {() => void} change */
+  /** Does something to the rows. Away from the end, the top of the row that is being read stays where it is. @param {() => void} change */
   #keep(change) {
     const distance = this.#distance
-    const place = this.#find(distance)
-    const anchor =
-      this.#isComplete && distance < NEAR ? undefined : this.#items[this.#items.length - 1 - place]
-    const before = this.#sums[place]
+    if (Math.abs(distance - this.#position) > 1) this.#led = ''
+    const [items, middle] = [
+      this.#items,
+      this.#drawn.get(this.#led)?.place ?? this.#find(distance + this.element.clientHeight / 2),
+    ]
+    // A neighbour stands in for a row that goes.
+    const anchors = (this.#isComplete && distance < NEAR ? [] : [middle, middle + 1, middle - 1]).map(
+      (place) => ({ place, item: items[items.length - 1 - place], top: this.#sums[place + 1] }),
+    )
     change()
-    const moved = anchor ? this.#sums[this.#place(anchor, place)] - before : 0
     this.#canvas.style.height = `${this.#sums[this.#items.length]}px`
-    if (moved) this.element.scrollTop = -(distance + moved)
+    for (const { place, item, top } of anchors) {
+      const now = item ? this.#place(item, place) : -1
+      if (now < 0) continue
+      if (this.#sums[now + 1] !== top) this.#distance = distance + this.#sums[now + 1] - top
+      break
+    }
     this.#draw()
   }
 
   /**
-   * Where an item is by now, counted from the newest; the newest row if it is gone.
+   * Where an item is by now, counted from the newest; -1 if it is gone.
    * @param {Item} item @param {number} before where it was: older messages that come above change nothing
    */
   #place(item, before) {
@@ -157,7 +198,7 @@ export class Log {
     if (same >= 0) return length - 1 - same
     const id = this.options.key(item)
     const index = this.#indexOf(id)
-    return index < 0 ? 0 : length - 1 - index
+    return index < 0 ? -1 : length - 1 - index
   }
 
   /** Searches from the newest; -1 for none. @param {string} id */
@@ -209,15 +250,14 @@ export class Log {
   #draw() {
     const { length } = this.#items
     const distance = this.#distance
-    if (this.element.clientHeight) this.#position = distance
+    if (Math.abs(distance - this.#position) > 1) this.#led = ''
+    this.#position = distance
     const lowest = this.#find(distance - SPARE)
     const highest = length ? this.#find(distance + this.element.clientHeight + SPARE) : -1
     const places = Array.from({ length: highest - lowest + 1 }, (_, index) => lowest + index)
-    // The row with the focus stays, however far it is scrolled away.
-    const focused = this.#focused()
     const within = hasFocus(this.#canvas)
-    if (focused >= 0 && focused < lowest) places.unshift(focused)
-    if (focused > highest) places.push(focused)
+    places.push(...this.#inUse(new Set(places.map((place) => this.#id(place)))))
+    places.sort((one, other) => one - other)
 
     const ids = places.map((place) => this.#id(place))
     const wanted = new Set(ids)
@@ -238,6 +278,24 @@ export class Log {
     if (lowest < 60) this.options.bottom()
     // To ask the element again would have it laid out once more.
     this.options.moved(this.#isComplete && distance < NEAR)
+  }
+
+  /** The places of rows that stay however far they are scrolled away: focused, selected or playing. @param {Set<string>} near */
+  #inUse(near) {
+    const far = [...this.#drawn].filter(([id]) => !near.has(id))
+    if (!far.length) return []
+    // Chromium's shadow roots have their own selection.
+    const selection = /** @type {Document} */ (this.element.getRootNode()).getSelection?.() ?? getSelection()
+    const range = selection?.rangeCount ? selection.getRangeAt(0) : undefined
+    const selected =
+      range && !range.collapsed && this.#canvas.contains(range.commonAncestorContainer) ? range : undefined
+    return far
+      .filter(
+        ([, { node }]) =>
+          hasFocus(node) || selected?.intersectsNode(node) || isPlaying(node) || this.options.isInUse(node),
+      )
+      .map(([, { item, place }]) => this.#place(item, place))
+      .filter((place) => place >= 0)
   }
 
   /** @param {number} place counted from the newest */
@@ -294,7 +352,9 @@ export class Log {
     this.#keep(() => {
       /** @type {Map<number, number>} */
       const grown = new Map()
-      for (const [target, height] of entries) {
+      for (const [target, exact] of entries) {
+        // Scroll positions are whole pixels, and what is rounded off would add up.
+        const height = Math.round(exact)
         const id = this.#keys.get(target) ?? ''
         const place = this.#drawn.get(id)?.place
         // A row that is hidden has no height.
@@ -312,8 +372,8 @@ export class Log {
 
   /** Arrow keys go from message to message. @param {KeyboardEvent} event */
   #key(event) {
-    // In a player they set the volume.
-    if (event.target instanceof HTMLMediaElement) return
+    // In a player they set the volume, and the page's own content may have fields.
+    if (/** @type {Element} */ (event.target).closest('audio, video, [slot]')) return
     const move = { ArrowUp: 1, ArrowDown: -1 }[event.key]
     const place = this.#focused()
     if (event.key === 'End' && place >= 0) {

@@ -3,7 +3,7 @@
 // Changes are collected and applied together in a microtask. So an element that is moved, or gets several attributes in
 // a row, keeps its connection and what it shows.
 
-import { closeOthers, sourcesFor } from './clients.js'
+import { closeOthers, recheckUsers, sourcesFor } from './clients.js'
 
 /** @typedef {import('./host.js').Host} Host */
 
@@ -45,12 +45,16 @@ function update() {
   )
   pair(present)
   const owners = present.map((host) => (host.hasCredentials ? host : (host.partner ?? host)))
-  const sources = sourcesFor(owners.map((owner) => (owner.given ? undefined : owner.settings)))
+  const sources = sourcesFor(
+    owners.map((owner) => (owner.given ? undefined : owner.settings)),
+    schedule,
+  )
   for (const host of all) {
     const at = present.indexOf(host)
     host.update(at < 0 ? undefined : (sources[at] ?? owners[at].given))
   }
   closeOthers(sources)
+  document.addEventListener('visibilitychange', recheckUsers)
   languages ??= new MutationObserver(() => schedule())
   if (hosts.size) languages.observe(document, { subtree: true, attributeFilter: ['lang'] })
   else languages.disconnect()

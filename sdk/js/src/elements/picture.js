@@ -1,4 +1,4 @@
-// A picture in a message: its thumbnail, in a space that is there before it loads, and the full picture in a dialog.
+// A picture in a message: its thumbnail, in a space that is there before it loads.
 
 import { el } from './dom.js'
 import { fileName } from './file-words.js'
@@ -13,6 +13,8 @@ import { fileName } from './file-words.js'
 const [LONGEST, SHORTEST] = [280, 48]
 /** Pauses before a picture is requested again, in milliseconds: a node limits a user's transfers. */
 const PAUSES = [300, 1_500]
+/** A larger GIF moves only when it is opened. */
+const ANIMATED_BYTES = 5 * 2 ** 20
 
 /** Sizes an element by what the uploader says of a file, which may be anything. @param {HTMLElement} node @param {Attachment} file */
 export function reserve(node, { width = 0, height = 0 }) {
@@ -25,25 +27,31 @@ export function reserve(node, { width = 0, height = 0 }) {
 
 /**
  * @param {Context} context
- * @param {Attachment} file
- * @param {Watch} watch
- * @param {(watch: Watch) => HTMLElement} link makes a download link, which stands in for a picture that does not load
+ * @param {import('./viewer.js').Picture} shown its link stands in for a picture that does not load
+ * @param {boolean} isTile a gallery sizes it
+ * @param {() => void} open
  */
-export function picture(context, file, watch, link) {
+export function picture(context, { file, small: image, watch, link }, isTile, open) {
   const name = fileName(context.say, file)
-  const image = el('img', { alt: '', draggable: false })
+  const isGif = /^image\/gif/i.test(file.content_type)
+  const moves = isGif && file.size <= ANIMATED_BYTES && !matchMedia('(prefers-reduced-motion)').matches
   const button = el(
     'button',
-    { class: 'picture', type: 'button', ariaLabel: context.say('openPicture', { name }) },
+    {
+      class: 'picture',
+      'data-badge': isGif && context.say('gif'),
+      type: 'button',
+      ariaLabel: context.say('openPicture', { name }),
+    },
     image,
   )
   const element = el('div', {}, button)
-  reserve(button, file)
+  if (!isTile) reserve(button, file)
   /** @type {HTMLElement | undefined} */
   let substitute
   load(
     image,
-    (show) => watch(show, file.thumbnail),
+    (show) => watch(show, file.thumbnail && !moves),
     (isLoaded) => {
       if (!isLoaded) substitute ??= link(watch)
       const shown = isLoaded || !substitute ? button : substitute
@@ -52,7 +60,7 @@ export function picture(context, file, watch, link) {
       element.replaceChildren(shown)
     },
   )
-  button.onclick = () => open(context, file, watch, link, image)
+  button.onclick = open
   return element
 }
 
@@ -60,7 +68,7 @@ export function picture(context, file, watch, link) {
  * Gives an image the newest URL until one has loaded.
  * @param {HTMLImageElement} image @param {Watch} watch @param {(isLoaded: boolean) => void} settled
  */
-function load(image, watch, settled) {
+export function load(image, watch, settled) {
   let tries = 0
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer
@@ -79,28 +87,4 @@ function load(image, watch, settled) {
     if (tries < PAUSES.length) timer = setTimeout(again, PAUSES[tries++])
     else settled(false)
   }
-}
-
-/** @param {Context} context @param {Attachment} file @param {Watch} watch @param {(watch: Watch) => HTMLElement} link @param {HTMLImageElement} small */
-function open(context, file, watch, link, small) {
-  /** @type {(() => void)[]} */
-  const stops = []
-  /** @type {Watch} */
-  const whileOpen = (show) => {
-    const stop = watch(show)
-    stops.push(stop)
-    return stop
-  }
-  // The thumbnail is drawn, since its URL may have expired.
-  const preview = el('canvas', { width: small.naturalWidth, height: small.naturalHeight })
-  if (small.naturalWidth) preview.getContext('2d')?.drawImage(small, 0, 0)
-  const image = el('img', { alt: fileName(context.say, file), hidden: true })
-  load(image, whileOpen, (isLoaded) => {
-    image.hidden = !isLoaded
-    preview.hidden = isLoaded
-  })
-  const content = el('div', { class: 'stack viewer' }, preview, image, link(whileOpen))
-  context.dialog(fileName(context.say, file), content, { wide: true }).addEventListener('close', () => {
-    for (const stop of stops) stop()
-  })
 }

@@ -3,11 +3,12 @@
 // Drawing never writes the field's value, since that would end an input method's composition.
 
 import { el, hasFocus, icon, isComposing, label } from './dom.js'
+import { textOf } from './facts.js'
 import { marked, markedName } from './marks.js'
-import { textOf, whenOf } from './message.js'
 import { keyOf, Results } from './results.js'
 import { Rows } from './rows.js'
 import { SearchFilters } from './search-filters.js'
+import { whenOf } from './time.js'
 
 /**
  * @typedef {import('../search.js').SearchHit} Hit
@@ -265,7 +266,8 @@ export class SearchPanel {
       ),
       el('span', { class: 'when' }, whenOf(context, message)),
     )
-    if (message.body || !file) node.append(line(...marked(textOf(say, message), ranges, lead)))
+    if (message.body || !file)
+      node.append(line(...marked(message.body || textOf(context, message), ranges, lead)))
     if (file) node.append(line(icon('file', 14), ...markedName(file, files[0].ranges, lead)))
   }
 }

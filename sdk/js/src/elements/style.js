@@ -2,6 +2,8 @@
 //
 // The page's `--roost-…` properties become private `--_…` ones. Nothing else is inherited, and no size is in `rem`.
 
+import { DIALOG_STYLE } from './dialog-style.js'
+
 const DARK = `
   color-scheme: dark;
   --_surface: var(--roost-background, #141d26);
@@ -35,6 +37,8 @@ const SHARED = `
   pointer-events: inherit;
   -webkit-text-size-adjust: 100%;
   color-scheme: light;
+  --_start: left;
+  --_end: right;
   --_surface: var(--roost-background, #ffffff);
   --_ink: var(--roost-text, #14202b);
   --_accent: var(--roost-accent, #2b4fc4);
@@ -74,6 +78,7 @@ const SHARED = `
   font-family: var(--roost-font, system-ui, -apple-system, "Segoe UI", roboto, "PingFang SC", "Microsoft YaHei", "Noto Sans CJK SC", sans-serif);
   font-size: var(--roost-font-size, 0.9375em);
   line-height: 1.5;
+  text-align: var(--_start);
   -webkit-font-smoothing: antialiased;
 }
 
@@ -90,6 +95,31 @@ const SHARED = `
 
 :where(a, b, span) {
   unicode-bidi: isolate;
+}
+
+.root:dir(rtl) {
+  --_start: right;
+  --_end: left;
+}
+
+/* A label keeps the order of its own language, and stands at the page's side. */
+:where(.root:dir(rtl))
+  :where(p, h2, h3, span, small, button, label, summary):where(:not([dir], .markdown *)) {
+  unicode-bidi: plaintext;
+}
+
+.root:dir(rtl)
+  :is([data-icon="back"], [data-icon="next"], [data-icon="leave"], [data-icon="thread"], [data-icon="undo"]) {
+  scale: -1 1;
+}
+
+/* Browsers align these by their own direction. */
+:where(p[dir], span[dir], li) {
+  text-align: inherit;
+}
+
+.outlet {
+  display: block;
 }
 
 h2,
@@ -124,6 +154,7 @@ button:enabled {
 
 svg {
   display: block;
+  flex: none;
 }
 
 :focus-visible {
@@ -137,7 +168,8 @@ svg {
   gap: 2px;
   align-items: center;
   min-height: 58px;
-  padding: 6px 10px 6px 16px;
+  padding-block: 6px;
+  padding-inline: 16px 10px;
   border-bottom: 1px solid var(--_line);
 }
 
@@ -161,8 +193,20 @@ svg {
   font-weight: 600;
 }
 
-.portrait:empty::before,
-.portrait[data-url=""]::before {
+.portrait.custom {
+  overflow: visible;
+  grid-template: 100% / 100%;
+  place-items: stretch;
+}
+
+.portrait.custom ::slotted(*) {
+  display: grid;
+  grid-template: 100% / 100%;
+  place-items: center;
+  height: 100%;
+}
+
+.portrait[data-initial]:not(:has(img:not([hidden])))::before {
   content: attr(data-initial);
 }
 
@@ -245,7 +289,8 @@ dialog .failure:empty {
   background: var(--_sunken);
 }
 
-.button:disabled {
+.button:disabled,
+.button[aria-disabled] {
   opacity: 0.55;
 }
 
@@ -268,6 +313,22 @@ dialog .failure:empty {
 .button.quiet:hover:not(:disabled) {
   background: color-mix(in srgb, var(--_ink) 7%, transparent);
   color: var(--_ink);
+}
+
+.text-button {
+  flex: none;
+  min-height: 26px;
+  padding: 0 8px;
+  border: 0;
+  border-radius: 8px;
+  background: none;
+  color: var(--_accent);
+  font-size: 0.87em;
+  font-weight: 600;
+}
+
+.text-button:hover {
+  background: var(--_accent-soft);
 }
 
 .icon-button {
@@ -326,78 +387,6 @@ dialog .failure:empty {
   white-space: nowrap;
 }
 
-dialog.sheet {
-  overflow-wrap: anywhere;
-  width: min(440px, calc(100vw - 32px));
-  max-height: calc(100dvh - 32px);
-  padding: 24px;
-  overflow: auto;
-  border: 0;
-  border-radius: 16px;
-  background: var(--_surface);
-  box-shadow: 0 0 0 1px var(--_line), 0 16px 40px rgb(0 0 0 / 25%);
-  color: var(--_ink);
-}
-
-dialog.sheet.wide {
-  width: min(720px, calc(100vw - 32px));
-}
-
-dialog.sheet::backdrop {
-  background: rgb(8 14 20 / 45%);
-}
-
-dialog.sheet > header {
-  display: flex;
-  gap: 16px;
-  align-items: center;
-  justify-content: space-between;
-  margin: -8px -8px 16px 0;
-}
-
-dialog.sheet h2 {
-  font-size: 1.2em;
-}
-
-dialog.sheet form,
-dialog.sheet .stack {
-  display: grid;
-  gap: 16px;
-}
-
-dialog.sheet .actions {
-  display: flex;
-  flex-wrap: wrap;
-  gap: 8px;
-  justify-content: flex-end;
-}
-
-.choices {
-  display: grid;
-  gap: 8px;
-}
-
-.choices legend {
-  padding: 0;
-  margin-bottom: 4px;
-  font-size: 0.87em;
-  font-weight: 500;
-}
-
-.choices label {
-  display: flex;
-  gap: 8px;
-  align-items: center;
-  min-height: 32px;
-}
-
-.choices input {
-  margin: 0;
-  width: 18px;
-  height: 18px;
-  accent-color: var(--_fill);
-}
-
 .unread {
   min-width: 20px;
   height: 20px;
@@ -425,9 +414,9 @@ dialog.sheet .actions {
 /** @type {Map<string, CSSStyleSheet>} */
 const sheets = new Map()
 
-/** The shared sheet and an element's own, each parsed once. @param {string} own */
+/** The shared sheets and an element's own, each parsed once. @param {string} own */
 export const sheetsFor = (own) =>
-  [SHARED, own].map((text) => {
+  [SHARED, DIALOG_STYLE, own].map((text) => {
     let sheet = sheets.get(text)
     if (!sheet) {
       sheet = new CSSStyleSheet()

@@ -1,73 +1,62 @@
 // The line above a conversation: who it is with, whether they are online, and its buttons.
 
-import { portrait, showPortrait } from './avatars.js'
-import { isolate } from './direction.js'
-import { el, icon, label } from './dom.js'
+import { iconButton } from './controls.js'
+import { el, icon } from './dom.js'
+import { portrait } from './portrait.js'
+import { h, render } from './render.js'
 import { showUnread, unreadBadge, unreadOf } from './unread.js'
 
-/** @param {string} part @param {Parameters<typeof icon>[0]} name */
-const button = (part, name) => el('button', { class: 'icon-button', part, type: 'button' }, icon(name))
+/**
+ * @typedef {import('../types.js').Conversation} Conversation
+ * @typedef {Record<'back' | 'search' | 'closeThread', () => void> & Record<'pin' | 'hide' | 'details', (row: Conversation) => void>} Actions
+ */
 
 export class TalkHeader {
+  title = el('p', { class: 'heading', role: 'heading', part: 'title', dir: 'auto', tabIndex: -1 })
   #elsewhere = unreadBadge()
-  #toList = el('span', { class: 'hidden-text' })
-  #picture = portrait()
-  #detail = el('p', { class: 'detail' })
   /** Whose presence it asked for last. */
   #watched = ''
-  title = el('p', { class: 'heading', role: 'heading', part: 'title', dir: 'auto', tabIndex: -1 })
-  back = el(
-    'button',
-    { class: 'back', part: 'back', type: 'button' },
-    icon('back'),
-    this.#toList,
-    this.#elsewhere,
-  )
-  search = button('search-button', 'search')
-  pin = button('pin', 'pin')
-  hide = button('hide', 'hide')
-  leave = button('close-thread', 'close')
-  element = el(
-    'div',
-    { class: 'header', part: 'header' },
-    this.back,
-    this.#picture,
-    el('div', { class: 'subject' }, this.title, this.#detail),
-    el('slot', { name: 'actions' }),
-    this.search,
-    this.pin,
-    this.hide,
-    this.leave,
-  )
+  #context
+  #actions
+
+  /** @param {import('./context.js').Context} context @param {Actions} actions */
+  constructor(context, actions) {
+    this.#context = context
+    this.#actions = actions
+  }
 
   /**
-   * @param {import('./context.js').Context} context
-   * @param {import('../types.js').Conversation | undefined} row
+   * @param {Conversation | undefined} row
    * @param {string | undefined} other the other user of a direct conversation
    * @param {{ isThread: boolean, isSearching: boolean }} view
-   * @returns {string} the conversation's title
    */
-  draw(context, row, other, { isThread, isSearching }) {
+  draw(row, other, { isThread, isSearching }) {
+    const [context, actions] = [this.#context, this.#actions]
     const { client, host, say } = context
     const subject = context.subjectOf(row, other)
-    if (other && other !== this.#watched) {
-      this.#watched = other
-      client.watch([other]).catch(() => {})
-    }
-    const isOnline = other && client.status.value.state === 'online' ? client.online.value[other] : undefined
-    let detail = ''
-    if (isThread) detail = isolate(subject.title)
-    else if (other && other !== client.user && isOnline !== undefined)
-      detail = say(isOnline ? 'online' : 'offline')
-    else if (!other && row?.member_count)
-      detail = say(row.member_count > 1 ? 'members' : 'oneMember', { n: row.member_count })
-    this.#detail.textContent = detail
-    this.#detail.classList.toggle('online', !isThread && isOnline === true && Boolean(detail))
+    const { title } = subject
+    render(this.title, [isThread ? say('thread') : title])
+    this.title.ariaLevel = String(context.headingLevel)
+    this.title.hidden = !title
+    const header = { class: 'header', part: 'header' }
+    if (isThread)
+      return h(
+        'div',
+        header,
+        h('div', { class: 'subject' }, this.title, h('p', { class: 'detail' }, title)),
+        iconButton('close', say('closeThread'), actions.closeThread, { part: 'close-thread' }),
+      )
 
-    this.title.textContent = isThread ? say('thread') : subject.title
-    this.title.ariaLevel = host.attribute('heading-level') ?? '2'
-    this.title.hidden = this.#picture.hidden = !subject.title
-    showPortrait(this.#picture, subject)
+    const facts = [title, other, row?.id, row?.version, row?.data, row?.member_count, row?.role]
+    const own =
+      title &&
+      context.outlets.draw(
+        this,
+        host.extension('renderHeader'),
+        { title, conversation: row, user: other },
+        facts,
+      )
+    this.title.classList.toggle('hidden-text', Boolean(own))
     const others =
       host.partner && !isSearching ? client.conversations.value.filter(({ id }) => id !== row?.id) : []
     showUnread(
@@ -75,16 +64,42 @@ export class TalkHeader {
       this.#elsewhere,
       others.reduce((sum, one) => sum + unreadOf(one), 0),
     )
-    this.#toList.textContent = say(isSearching ? 'results' : 'backToChats')
-    this.search.hidden = !row
-    label(this.search, say('searchHere'))
-    // They only have an effect on a list.
-    this.pin.hidden = this.hide.hidden = !row || isThread || !host.partner
-    this.pin.ariaPressed = String(row?.pinned ?? false)
-    this.leave.hidden = !isThread
-    label(this.pin, say('pin'))
-    label(this.hide, say('hide'))
-    label(this.leave, say('closeThread'))
-    return subject.title
+    // Pinning and hiding only have an effect on a list.
+    const listed = host.partner && row
+    return h(
+      'div',
+      header,
+      h(
+        'button',
+        { class: 'back', part: 'back', type: 'button', onclick: actions.back },
+        icon('back'),
+        h('span', { class: 'hidden-text' }, say(isSearching ? 'results' : 'backToChats')),
+        this.#elsewhere,
+      ),
+      title && !own && portrait(context, this.title, subject),
+      h('div', { class: 'subject' }, this.title, own || this.#detail(row, other)),
+      h('slot', { name: 'actions' }),
+      row && iconButton('search', say('searchHere'), actions.search, { part: 'search-button' }),
+      listed &&
+        iconButton('pin', say('pin'), () => actions.pin(listed), {
+          part: 'pin',
+          'aria-pressed': String(listed.pinned ?? false),
+        }),
+      listed && iconButton('hide', say('hide'), () => actions.hide(listed), { part: 'hide' }),
+      row && iconButton('info', say('details'), () => actions.details(row), { part: 'details' }),
+    )
+  }
+
+  /** @param {Conversation | undefined} row @param {string | undefined} other */
+  #detail(row, other) {
+    const { client, say } = this.#context
+    const n = row?.member_count
+    if (!other) return h('p', { class: 'detail' }, n ? say(n > 1 ? 'members' : 'oneMember', { n }) : '')
+    if (other !== this.#watched) client.watch([other]).catch(() => {})
+    this.#watched = other
+    const isOnline = client.online.value[other]
+    if (other === client.user || client.status.value.state !== 'online' || isOnline === undefined)
+      return undefined
+    return h('p', { class: isOnline ? 'detail online' : 'detail' }, say(isOnline ? 'online' : 'offline'))
   }
 }

@@ -1,14 +1,18 @@
-// The files of the message that is being written, for each conversation: their uploads, and what went wrong.
+// The files of the messages that are being written: their uploads, and what went wrong.
 
-import { el, hasFocus, icon } from './dom.js'
-import { size } from './file.js'
-import { fileName, whyNotUploaded } from './file-words.js'
+import { button, iconButton } from './controls.js'
+import { icon } from './dom.js'
+import { fileName, kindOf, sizeOf, whyNotUploaded } from './file-words.js'
 import { withoutLocation } from './location.js'
+import { player } from './player.js'
+import { h } from './render.js'
 
 /**
  * @typedef {import('../types.js').Attachment} Attachment
+ * @typedef {import('./draft.js').Draft} Draft
  * @typedef {import('./words.js').Say} Say
- * @typedef {{ uploads: Upload[], problems: ((say: Say) => string)[] }} Draft each problem is put into words when it is shown
+ * @typedef {{ file: File, turn: number, aborter: AbortController, progress?: number, waits?: boolean, retry?: () => void }} Upload
+ * @typedef {{ uploads: Set<Upload>, problems: ((say: Say) => string)[] }} Pending each problem is put into words when it is shown
  */
 
 /** The protocol's limit for a message. */
@@ -17,143 +21,213 @@ const MOST = 10
 const tooMany = (/** @type {Say} */ say) => say('tooMany', { n: MOST })
 const stillUploading = (/** @type {Say} */ say) => say('stillUploading')
 
-/** One file's row. */
-class Upload {
-  aborter = new AbortController()
-  /** @type {Attachment | undefined} */
-  uploaded
-  waits = false
-  name = el('span', { class: 'file-name', dir: 'auto' })
-  state = el('span', { class: 'file-size' })
-  bar = el('progress')
-  button = el('button', { class: 'icon-button', type: 'button' }, icon('close', 16))
-  element = el('li', {}, icon('file', 18), this.name, this.state, this.bar, this.button)
-
-  /** @param {File} file */
-  constructor(file) {
-    this.file = file
-  }
-
-  /** @param {Say} say */
-  describe(say) {
-    const name = fileName(say, this.file)
-    this.name.textContent = name
-    this.state.textContent = this.waits ? say('uploadWaits') : size(this.file.size)
-    this.bar.hidden = Boolean(this.uploaded)
-    this.bar.ariaLabel = say('uploading', { name })
-    this.button.ariaLabel = this.button.title = say(this.uploaded ? 'removeFile' : 'cancelUpload', { name })
-  }
-}
-
 export class Tray {
-  /** @type {Map<string, Draft>} */
-  #drafts = new Map()
-  /** @type {Draft} */
-  #draft = { uploads: [], problems: [] }
-  #list = el('ul')
-  #problems = el('div', { role: 'alert' })
-  element = el('div', { class: 'tray' }, this.#problems, this.#list)
+  /** Uploads go on while another draft is shown. @type {Map<Draft, Pending>} */
+  #pending = new Map()
+  /** Files keep the order in which they were chosen. @type {WeakMap<Attachment, number>} */
+  #turns = new WeakMap()
+  #turn = 0
+  /** For listening to a recording before it is sent. @type {Map<Attachment, { node: HTMLElement, stop: () => void }>} */
+  #players = new Map()
+  #context
+  #leave
 
-  /**
-   * @param {import('./context.js').Context} context
-   * @param {{ changed: () => void, leave: () => void }} composer `leave` takes the focus from a row that goes
-   */
-  constructor(context, composer) {
-    this.context = context
-    this.composer = composer
+  /** @param {import('./context.js').Context} context @param {() => void} leave takes the focus from a row that goes */
+  constructor(context, leave) {
+    this.#context = context
+    this.#leave = leave
   }
 
-  get count() {
-    return this.#draft.uploads.length
-  }
-
-  /** Shows another conversation's files. Uploads go on meanwhile. @param {string} key */
-  open(key) {
-    this.#draft = this.#drafts.get(key) ?? { uploads: [], problems: [] }
-    this.#drafts.set(key, this.#draft)
-    this.draw()
+  /** @param {Draft} draft */
+  count(draft) {
+    return (draft.value.files?.length ?? 0) + this.#of(draft).uploads.size
   }
 
   /** Cancels the uploads of all conversations. */
   close() {
-    for (const { uploads } of this.#drafts.values())
-      for (const { aborter, uploaded } of uploads) if (!uploaded) aborter.abort()
+    for (const { uploads } of this.#pending.values()) for (const { aborter } of uploads) aborter.abort()
+    this.#keepPlayers([])
   }
 
-  /** @param {File[]} files */
-  add(files) {
-    const room = MOST - this.count
-    this.#draft.problems = files.length > room ? [tooMany] : []
-    for (const file of files.slice(0, room)) this.#upload(this.#draft, file)
-    this.#changed()
+  /** Whether so many more files fit. If not, it says so. @param {Draft} draft @param {number} more */
+  hasRoom(draft, more) {
+    const fits = this.count(draft) + more <= MOST
+    this.#of(draft).problems = fits ? [] : [tooMany]
+    this.#context.changed()
+    return fits
   }
 
-  /** Hands over the files; or none, and says why, while some are uploading. @returns {Attachment[] | undefined} */
-  take() {
-    const draft = this.#draft
-    const files = draft.uploads.flatMap(({ uploaded }) => uploaded ?? [])
-    const isReady = files.length === draft.uploads.length
-    if (isReady) Object.assign(draft, { uploads: [], problems: [] })
-    else if (!draft.problems.includes(stillUploading)) draft.problems.push(stillUploading)
-    this.#changed()
-    return isReady ? files : undefined
+  /** @param {Draft} draft @param {File[]} files */
+  add(draft, files) {
+    const fitting = this.hasRoom(draft, files.length)
+      ? files
+      : files.slice(0, Math.max(0, MOST - this.count(draft)))
+    for (const file of fitting) this.upload(draft, file)
   }
 
-  /** @param {Draft} draft @param {File} file */
-  async #upload(draft, file) {
-    const upload = new Upload(file)
+  /** Whether all files are uploaded. If not, it says so. @param {Draft} draft */
+  isReady(draft) {
+    const pending = this.#of(draft)
+    if (!pending.uploads.size) pending.problems = []
+    else if (!pending.problems.includes(stillUploading)) pending.problems.push(stillUploading)
+    return !pending.uploads.size
+  }
+
+  /** Resolves with whether the file is in the draft. @param {Draft} draft @param {File} file @param {number} [duration_ms] of a voice message */
+  async upload(draft, file, duration_ms) {
+    const { client, host, changed } = this.#context
+    const pending = this.#of(draft)
+    /** @type {Upload} */
+    const upload = { file, turn: ++this.#turn, aborter: new AbortController() }
     const { signal } = upload.aborter
-    const remove = () => {
-      if (hasFocus(upload.element)) this.composer.leave()
-      draft.uploads = draft.uploads.filter((other) => other !== upload)
-    }
-    upload.button.onclick = () => {
-      upload.aborter.abort()
-      // What is not deleted now is deleted after a day.
-      if (upload.uploaded) this.context.client.files.delete(upload.uploaded).catch(() => {})
-      remove()
-      draft.problems = []
-      this.#changed()
-    }
-    draft.uploads.push(upload)
+    pending.uploads.add(upload)
+    changed()
     try {
-      const content =
-        this.context.host.attribute('photo-location') === 'keep' ? file : await withoutLocation(file)
-      upload.uploaded = await this.context.client.files.upload(content, {
+      const content = host.attribute('photo-location') === 'keep' ? file : await withoutLocation(file)
+      const onProgress = (/** @type {import('../types.js').Progress} */ { sent, total, error }) => {
+        Object.assign(upload, { progress: total ? sent / total : 1, waits: Boolean(error) })
+        changed()
+      }
+      const uploaded = await client.files.upload(content, {
         signal,
-        onProgress: ({ sent, total, error }) => {
-          upload.bar.value = total ? sent / total : 1
-          upload.waits = Boolean(error)
-          upload.describe(this.context.say)
-        },
+        onProgress,
+        ...(duration_ms && { duration_ms }),
       })
+      signal.throwIfAborted()
+      this.#turns.set(uploaded, upload.turn)
+      draft.set({
+        files: [...(draft.value.files ?? []), uploaded].sort(
+          (one, other) => this.#turnOf(one) - this.#turnOf(other),
+        ),
+      })
+      return true
     } catch (error) {
-      if (signal.aborted) return
-      remove()
-      draft.problems.push((say) => whyNotUploaded(say, file, /** @type {Error} */ (error)))
+      if (signal.aborted) return false
+      pending.problems.push((say) => whyNotUploaded(say, file, /** @type {Error} */ (error)))
+      // There is no other copy of a voice message.
+      if (duration_ms)
+        upload.retry = () => {
+          this.#remove(draft, () => pending.uploads.delete(upload))
+          this.upload(draft, file, duration_ms)
+        }
+      return false
+    } finally {
+      if (!upload.retry) pending.uploads.delete(upload)
+      if (!pending.uploads.size)
+        pending.problems = pending.problems.filter((problem) => problem !== stillUploading)
+      changed()
     }
-    if (draft.uploads.every(({ uploaded }) => uploaded))
-      draft.problems = draft.problems.filter((problem) => problem !== stillUploading)
-    this.#changed()
   }
 
-  #changed() {
-    this.draw()
-    this.composer.changed()
+  /** @param {Draft} draft */
+  draw(draft) {
+    const { say } = this.#context
+    const [{ uploads, problems }, { files = [] }] = [this.#of(draft), draft.value]
+    this.#keepPlayers(files)
+    const rows = [
+      ...files.map((file) => ({ turn: this.#turnOf(file), row: this.#drawFile(draft, file) })),
+      ...[...uploads].map((upload) => ({ turn: upload.turn, row: this.#drawUpload(draft, upload) })),
+    ].sort((one, other) => one.turn - other.turn)
+    return h(
+      'div',
+      { class: 'tray' },
+      h('div', { role: 'alert' }, ...problems.map((problem) => h('p', {}, problem(say)))),
+      rows.length && h('ul', { 'aria-label': say('attached') }, ...rows.map(({ row }) => row)),
+    )
   }
 
-  draw() {
-    const { uploads, problems } = this.#draft
-    const rows = uploads.map(({ element }) => element)
-    for (const upload of uploads) upload.describe(this.context.say)
-    // Rows that stay are not moved, so that they keep the focus.
-    for (const row of this.#list.querySelectorAll('li')) if (!rows.includes(row)) row.remove()
-    this.#list.append(...rows.filter((row) => !row.parentNode))
-    this.#list.hidden = !rows.length
-    this.#list.ariaLabel = this.context.say('attached')
-    const texts = problems.map((problem) => problem(this.context.say))
-    // Screen readers say an alert again each time that it is written.
-    if (texts.join('') !== this.#problems.textContent)
-      this.#problems.replaceChildren(...texts.map((text) => el('p', {}, text)))
+  /** @param {Draft} draft @param {Attachment} file */
+  #drawFile(draft, file) {
+    const { client, say } = this.#context
+    const name = fileName(say, file)
+    const remove = () => {
+      // What is not deleted now is deleted after a day.
+      client.files.delete(file).catch(() => {})
+      draft.set({ files: draft.value.files?.filter((other) => other !== file) })
+    }
+    return line(
+      this.#turnOf(file) || file.id,
+      name,
+      sizeOf(say, file.size),
+      kindOf(file) === 'audio' && this.#player(file),
+      iconButton('close', say('removeFile', { name }), () => this.#remove(draft, remove), {
+        disabled: draft.isBusy,
+      }),
+    )
+  }
+
+  /** @param {Draft} draft @param {Upload} upload */
+  #drawUpload(draft, upload) {
+    const { say } = this.#context
+    const { file, turn, aborter, waits, progress, retry } = upload
+    const name = fileName(say, file)
+    const cancel = () => {
+      aborter.abort()
+      this.#of(draft).uploads.delete(upload)
+    }
+    return line(
+      turn,
+      name,
+      waits ? say('uploadWaits') : sizeOf(say, file.size),
+      retry
+        ? button(say('retry'), retry, { class: 'text-button' })
+        : h('progress', { value: progress, 'aria-label': say('uploading', { name }) }),
+      iconButton('close', say('cancelUpload', { name }), () => this.#remove(draft, cancel)),
+    )
+  }
+
+  /** @param {Draft} draft @param {() => void} remove */
+  #remove(draft, remove) {
+    this.#leave()
+    remove()
+    this.#of(draft).problems = []
+    this.#context.changed()
+  }
+
+  /** @param {Attachment} file */
+  #player(file) {
+    if (!this.#players.has(file)) {
+      let stop = () => {}
+      const node = player(
+        this.#context,
+        'audio',
+        file,
+        (show) => (stop = this.#context.client.files.watchUrl(file, show)),
+      )
+      this.#players.set(file, { node, stop })
+    }
+    return this.#players.get(file)?.node
+  }
+
+  /** @param {Attachment[]} files */
+  #keepPlayers(files) {
+    for (const [file, { stop }] of this.#players) {
+      if (files.includes(file)) continue
+      stop()
+      this.#players.delete(file)
+    }
+  }
+
+  /** @param {Attachment} file */
+  #turnOf(file) {
+    return this.#turns.get(file) ?? 0
+  }
+
+  /** @param {Draft} draft */
+  #of(draft) {
+    const pending = this.#pending.get(draft) ?? { uploads: new Set(), problems: [] }
+    this.#pending.set(draft, pending)
+    return pending
   }
 }
+
+/** @param {string | number} key @param {string} name @param {string} state @param {import('./render.js').Content[]} controls */
+const line = (key, name, state, ...controls) =>
+  h(
+    'li',
+    { key: String(key) },
+    icon('file', 18),
+    h('span', { class: 'file-name', dir: 'auto' }, name),
+    h('span', { class: 'file-size' }, state),
+    ...controls,
+  )

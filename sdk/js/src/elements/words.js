@@ -1,329 +1,43 @@
-// What the elements say, in English and Chinese.
+// What the elements say: the page's labels, or else their own in English or Chinese.
 
 import { isolate } from './direction.js'
-
-const en = {
-  close: 'Close',
-
-  chats: 'Chats',
-  newGroup: 'New group',
-  backToChats: 'Chats',
-  self: 'Note to self',
-  group: 'Group',
-  unread: '{n} unread',
-  online: 'online',
-  offline: 'offline',
-  members: '{n} members',
-  oneMember: '1 member',
-  typing: '{name} is typing',
-  pin: 'Pin to top',
-  pinned: 'pinned',
-  hide: 'Hide until the next message',
-
-  messages: 'Messages with {title}',
-  write: 'Write a message',
-  writeTo: 'Message to {title}, as {name}',
-  send: 'Send',
-  save: 'Save',
-  editing: 'Editing your message',
-  cancel: 'Cancel',
-  edit: 'Edit',
-  recall: 'Recall',
-  discard: 'Remove',
-  newest: 'Go to newest message',
-  nothing: 'Nothing here yet. Say hello.',
-  edited: 'edited',
-  answer: 'Reply',
-  answering: 'Replying to {name}: {body}',
-  answers: 'in reply to {name}',
-  toOriginal: 'Go to this message',
-  earlier: 'An earlier message',
-  absent: 'Message no longer available',
-  thread: 'Thread',
-  openThread: 'Open thread',
-  closeThread: 'Close thread',
-  inThread: 'In a thread',
-  oneReply: '1 reply',
-  replies: '{n} replies',
-  threadMessages: 'Thread in {title}',
-  writeThread: 'Reply in the thread',
-  writeThreadTo: 'Reply in the thread in {title}, as {name}',
-  system: 'system message',
-  streaming: 'still being written',
-  interrupted: 'interrupted',
-  report: 'Report',
-  reportTitle: 'Report this message',
-  reportReason: 'Reason (optional)',
-  reported: 'The message was reported to the moderators.',
-  reportFailed: 'Could not report it: {why}',
-  reactWith: 'React with {text}',
-  reacted: '{name} reacted with {text}',
-  reactions: 'Reactions',
-  waiting: 'sending',
-  stored: 'stored',
-  read: 'read',
-  refused: 'Not sent: {code}',
-  blocked: 'Not sent: you are blocked',
-  forbidden: 'Not sent: you do not have permission',
-  too_large: 'Not sent: the message is too large',
-  not_a_member: 'Not sent: you are not a member of this conversation',
-  not_found: 'Not sent: the conversation, the original message or a file is no longer available',
-  bad_request: 'Not sent: the message is not valid',
-  restored: 'Not sent: the chat was restored from a backup',
-  gone: 'A message is no longer available',
-  goneMany: '{n} messages are no longer available',
-  said: '{name}: {body}',
-  tookBack: '{name} recalled a message',
-  binary: 'Binary: {n} bytes',
-  today: 'Today',
-  yesterday: 'Yesterday',
-
-  attach: 'Attach files',
-  dropHere: 'Drop files to attach them',
-  attached: 'Files to send',
-  uploading: 'Upload of {name}',
-  uploadWaits: 'Waiting for a node',
-  cancelUpload: 'Cancel the upload of {name}',
-  removeFile: 'Remove {name}',
-  stillUploading: 'Not sent yet: files are still uploading.',
-  tooMany: 'A message can have at most {n} files.',
-  tooLarge: '{name} is too large. A file can have at most {size}.',
-  overQuota: '{name} does not fit in your storage quota. Recall messages with files to free space.',
-  uploadFailed: 'Could not upload {name}: {why}',
-  unnamed: 'Unnamed file',
-  pictureNamed: 'Picture: {name}',
-  audioNamed: 'Audio: {name}',
-  videoNamed: 'Video: {name}',
-  fileNamed: 'File: {name}',
-  files: '{n} files',
-  openPicture: 'Open {name}',
-  unavailable: 'No longer available',
-
-  groupName: 'Group name',
-  groupWith: 'Members',
-  groupOthers: 'Other user IDs, separated by commas',
-  create: 'Create',
-  newChat: 'New chat',
-  userId: 'User ID',
-  start: 'Start',
-
-  chatWith: 'Chat with {title}, as {name}',
-  chatsOf: 'Chats of {name}',
-  noChats: 'No chats yet.',
-  choose: 'Select a chat to start.',
-  notMember: 'This conversation does not exist, or you are not a member of it.',
-  failed: 'That did not work: {why}',
-
-  searchAll: 'Search all chats',
-  searchHere: 'Search this chat',
-  searchMessages: 'Search messages',
-  closeSearch: 'Close search',
-  searchIn: 'Search in',
-  allChats: 'All chats',
-  filters: 'Sender and date',
-  filtersSet: 'Sender and date ({n} set)',
-  searchSender: 'Sender',
-  nameOrId: 'Name or user ID',
-  searchFrom: 'From',
-  searchTo: 'Until',
-  searchHint:
-    'All words must occur. Use "quotes" for a phrase, and * after the start of a word, as in instal*.',
-  searching: 'Searching…',
-  searchOffline: 'Waiting for a connection to search…',
-  results: 'Search results',
-  noResults: 'No results',
-  oneResult: '1 result',
-  manyResults: '{n} results',
-  resultsSoFar: '{n} found so far',
-  moreResults: 'More results',
-  searchAgain: 'Search again',
-  searchIncomplete: 'The search index is being updated, so some messages may be missing.',
-  searchOff: 'Search is not enabled on this server.',
-  searchTooLong: 'This search is too long. Use fewer words.',
-  searchTooOften: 'Too many searches. Wait a moment, then search again.',
-  searchPrefix: 'Type more letters before the *.',
-  searchNoWord: 'Type at least one letter, digit or emoji.',
-  searchDates: 'The first date must not be after the last.',
-  searchNoSender: 'The sender is neither a known name nor a user ID.',
-
-  connecting: 'Connecting…',
-  loading: 'Loading…',
-  no_connection: 'No connection. Messages will be sent when it is back.',
-  missing_token: 'This chat needs a “token” or “token-url” attribute, or a “client” property.',
-  bad_token: 'Could not sign in: the token is not a JWT.',
-  bad_nodes: 'The “nodes” attribute is not a list of addresses.',
-  bad_client: 'The “client” property is not a Roost client.',
-  no_token: 'Could not get a token to sign in. Trying again…',
-  unauthorized: 'Could not sign in: the token is invalid or has expired.',
-  logged_out: 'You have signed out.',
-  closed: 'This chat was closed. Reload the page to continue.',
-}
-
-/** @type {typeof en} */
-const zh = {
-  close: '关闭',
-
-  chats: '会话',
-  newGroup: '新建群组',
-  backToChats: '会话',
-  self: '给自己的笔记',
-  group: '群组',
-  unread: '{n} 条未读',
-  online: '在线',
-  offline: '离线',
-  members: '{n} 位成员',
-  oneMember: '1 位成员',
-  typing: '{name} 正在输入',
-  pin: '置顶',
-  pinned: '已置顶',
-  hide: '隐藏，直到有新消息',
-
-  messages: '与“{title}”的消息',
-  write: '写消息',
-  writeTo: '以 {name} 的身份发给“{title}”',
-  send: '发送',
-  save: '保存',
-  editing: '正在编辑您的消息',
-  cancel: '取消',
-  edit: '编辑',
-  recall: '撤回',
-  discard: '移除',
-  newest: '跳到最新消息',
-  nothing: '还没有消息。打个招呼吧。',
-  edited: '已编辑',
-  answer: '回复',
-  answering: '正在回复 {name}：{body}',
-  answers: '回复 {name}',
-  toOriginal: '跳到这条消息',
-  earlier: '更早的一条消息',
-  absent: '该消息已不在此处',
-  thread: '话题',
-  openThread: '打开话题',
-  closeThread: '关闭话题',
-  inThread: '在话题中',
-  oneReply: '1 条回复',
-  replies: '{n} 条回复',
-  threadMessages: '“{title}”中的话题',
-  writeThread: '在话题中回复',
-  writeThreadTo: '以 {name} 的身份在“{title}”的话题中回复',
-  system: '系统消息',
-  streaming: '正在生成',
-  interrupted: '已中断',
-  report: '举报',
-  reportTitle: '举报这条消息',
-  reportReason: '原因（可选）',
-  reported: '已向管理员举报这条消息。',
-  reportFailed: '无法举报：{why}',
-  reactWith: '用 {text} 回应',
-  reacted: '{name} 用 {text} 回应',
-  reactions: '回应',
-  waiting: '发送中',
-  stored: '已存储',
-  read: '已读',
-  refused: '未被接受：{code}',
-  blocked: '未被接受：对方不接收您的消息',
-  forbidden: '未被接受：您不能在此发送这条消息',
-  too_large: '未被接受：消息过大',
-  not_a_member: '未被接受：您不是该会话的成员',
-  not_found: '未被接受：会话、原消息或文件已不存在',
-  bad_request: '未被接受：消息无效',
-  restored: '未被接受：聊天已从备份恢复',
-  gone: '一条消息已不可查看',
-  goneMany: '{n} 条消息已不可查看',
-  said: '{name}：{body}',
-  tookBack: '{name} 撤回了一条消息',
-  binary: '非文本内容：{n} 字节',
-  today: '今天',
-  yesterday: '昨天',
-
-  attach: '添加文件',
-  dropHere: '松开即可添加文件',
-  attached: '待发送的文件',
-  uploading: '{name} 的上传进度',
-  uploadWaits: '正在等待节点',
-  cancelUpload: '取消上传 {name}',
-  removeFile: '移除 {name}',
-  stillUploading: '尚未发送：文件仍在上传。',
-  tooMany: '一条消息最多包含 {n} 个文件。',
-  tooLarge: '{name} 太大。单个文件不能超过 {size}。',
-  overQuota: '{name} 超出了您的存储配额。撤回带文件的消息可以释放空间。',
-  uploadFailed: '无法上传 {name}：{why}',
-  unnamed: '未命名文件',
-  pictureNamed: '图片：{name}',
-  audioNamed: '音频：{name}',
-  videoNamed: '视频：{name}',
-  fileNamed: '文件：{name}',
-  files: '{n} 个文件',
-  openPicture: '打开 {name}',
-  unavailable: '已不可用',
-
-  groupName: '群组名称',
-  groupWith: '成员',
-  groupOthers: '其他用户 ID，用逗号分隔',
-  create: '创建',
-  newChat: '发起会话',
-  userId: '用户 ID',
-  start: '开始',
-
-  chatWith: '{name} 与“{title}”的会话',
-  chatsOf: '{name} 的会话',
-  noChats: '还没有会话。',
-  choose: '请选择一个会话。',
-  notMember: '该会话不存在，或者您不是它的成员。',
-  failed: '操作未成功：{why}',
-
-  searchAll: '搜索所有会话',
-  searchHere: '搜索此会话',
-  searchMessages: '搜索消息',
-  closeSearch: '关闭搜索',
-  searchIn: '搜索范围',
-  allChats: '所有会话',
-  filters: '发送者和日期',
-  filtersSet: '发送者和日期（已设 {n} 项）',
-  searchSender: '发送者',
-  nameOrId: '名字或用户 ID',
-  searchFrom: '开始日期',
-  searchTo: '结束日期',
-  searchHint: '多个关键词用空格分隔，须全部出现。用引号搜索短语，在英文词首后加 *，如 instal*。',
-  searching: '正在搜索…',
-  searchOffline: '连接恢复后开始搜索…',
-  results: '搜索结果',
-  noResults: '没有结果',
-  oneResult: '1 条结果',
-  manyResults: '{n} 条结果',
-  resultsSoFar: '目前找到 {n} 条',
-  moreResults: '更多结果',
-  searchAgain: '重新搜索',
-  searchIncomplete: '搜索索引正在更新，可能缺少部分消息。',
-  searchOff: '此服务器未启用搜索。',
-  searchTooLong: '搜索内容太长，请减少关键词。',
-  searchTooOften: '搜索过于频繁，请稍后重试。',
-  searchPrefix: '请在 * 前多输入几个字母。',
-  searchNoWord: '请至少输入一个文字、数字或表情。',
-  searchDates: '开始日期不能晚于结束日期。',
-  searchNoSender: '发送者既不是已知的名字，也不是用户 ID。',
-
-  connecting: '正在连接…',
-  loading: '正在加载…',
-  no_connection: '连接已断开。恢复后会自动发送消息。',
-  missing_token: '此聊天组件需要“token”或“token-url”属性，或者“client”对象。',
-  bad_token: '无法登录：令牌不是 JWT。',
-  bad_nodes: '“nodes”属性不是有效的地址列表。',
-  bad_client: '“client”不是 Roost 客户端。',
-  no_token: '无法获取登录令牌。正在重试…',
-  unauthorized: '无法登录：令牌无效或已过期。',
-  logged_out: '您已退出登录。',
-  closed: '聊天已关闭。请刷新页面后继续。',
-}
+import { guarded } from './outlets.js'
+import { en } from './words-en.js'
+import { zh } from './words-zh.js'
 
 /**
  * @typedef {keyof typeof en} Key
- * @typedef {(key: Key, values?: Record<string, string | number>) => string} Say a text, with `values` for its `{names}`
+ * @typedef {Record<string, string | number>} Values
+ * @typedef {(key: Key, values?: Values) => string} Say a text, with `values` for its `{names}`
+ * @typedef {{ [key in Key]?: string | ((values: Values) => string) | undefined }} Labels
  */
 
-/** The supported language for a language tag. @param {string} wanted */
-export const languageFor = (wanted) => (/^zh\b/i.test(wanted) ? 'zh-CN' : 'en')
+const isChinese = (/** @type {string} */ tag) => /^zh\b/.test(tag)
 
-/** @param {string} tag @param {Key} key @param {Record<string, string | number>} [values] */
-export const translate = (tag, key, values = {}) =>
-  (tag === 'en' ? en : zh)[key].replace(/\{(\w+)\}/g, (_, name) => isolate(String(values[name])))
+/** A valid locale. One without a region takes the browser's, so that `en` has 24 hours in Britain. @param {string} wanted */
+export function localeFor(wanted) {
+  try {
+    const [tag] = Intl.getCanonicalLocales(wanted.replaceAll('_', '-'))
+    return navigator.languages.find((own) => own.startsWith(`${tag}-`) && /^\w+-\w\w$/.test(own)) ?? tag
+  } catch {
+    return 'en'
+  }
+}
+
+/** The language of the labels. @param {string} tag @param {Labels | undefined} labels */
+export const languageOf = (tag, labels) => (labels ? tag : isChinese(tag) ? 'zh-CN' : 'en')
+
+/** @param {string} tag @param {Key} key */
+function builtIn(tag, key) {
+  if (isChinese(tag)) return zh[key]
+  if (/^en\b/.test(tag) || (key !== 'today' && key !== 'yesterday')) return en[key]
+  const day = new Intl.RelativeTimeFormat(tag, { numeric: 'auto' }).format(key === 'today' ? 0 : -1, 'day')
+  return day[0].toLocaleUpperCase(tag) + day.slice(1)
+}
+
+/** @param {string} tag @param {Labels | undefined} labels @param {Key} key @param {Values} [values] */
+export function translate(tag, labels, key, values = {}) {
+  const own = labels?.[key]
+  const text = (typeof own === 'function' ? guarded(() => own(values)) : own) ?? builtIn(tag, key)
+  return String(text).replace(/\{(\w+)\}/g, (whole, name) => isolate(String(values[name] ?? whole)))
+}

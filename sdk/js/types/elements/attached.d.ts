@@ -8,11 +8,12 @@ export type Watch = (show: (url: string | null) => void, thumbnail?: boolean) =>
  */
 export declare class Attached {
     #private;
-    context: import("./context.js").Context;
     /** @param {Context} context */
     constructor(context: Context);
-    /** What shows the files of a row's message. @param {HTMLElement} row @param {import('../types.js').Message} message */
-    draw(row: HTMLElement, { files, seq }: import('../types.js').Message): HTMLElement | undefined;
-    /** Stops renewing a row's URLs. @param {HTMLElement} row */
-    drop(row: HTMLElement): void;
+    /** Whether one of its pictures is shown at full size. */
+    get isOpen(): boolean;
+    /** The same element as long as the message has the same files. @param {import('../types.js').Message} message */
+    draw({ files, seq }: import('../types.js').Message): HTMLElement | undefined;
+    /** Stops renewing its URLs. */
+    close(): void;
 }

@@ -12,14 +12,3 @@ export declare class Avatars {
 }
 /** A picture beside a name, which says the same to screen readers. @param {string} url */
 export declare function avatar(url: string): "" | HTMLImageElement;
-/** A place for a picture, which shows an initial while there is none. */
-export declare const portrait: () => HTMLSpanElement;
-/**
- * Keeps a portrait up to date, without loading its picture again.
- * @param {HTMLElement} place @param {{ id: string, title: string, url: string }} subject `id` decides the colour
- */
-export declare function showPortrait(place: HTMLElement, { id, title, url }: {
-    id: string;
-    title: string;
-    url: string;
-}): HTMLElement;

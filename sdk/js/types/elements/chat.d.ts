@@ -2,6 +2,7 @@ import { RoostElement } from './element.js';
 import { Talk } from './talk.js';
 export type Target = import('../roost.js').Target;
 export type Message = import('../types.js').Message;
+export type Extensions = import('./extensions.js').Extensions;
 export type Annotation = {
     /**
      * a line above the message; consecutive messages with the same one share it
@@ -19,10 +20,9 @@ export type State = {
      */
     isPending: boolean;
     /**
-     * whose drafts these are
+     * who opened `target`
      */
     user: string;
-    drafts: import('./composer.js').Drafts;
     annotate?: (message: Message) => Annotation | undefined;
 };
 export declare class RoostChat extends RoostElement {
@@ -41,6 +41,21 @@ export declare class RoostChat extends RoostElement {
     /** Adds a label or part names to messages. It is called whenever one is drawn. */
     get annotate(): ((message: Message) => Annotation | undefined) | undefined;
     set annotate(annotate: ((message: Message) => Annotation | undefined) | undefined);
+    /** Draws the content of the page's own kinds of messages. @returns {Extensions['renderMessage']} */
+    get renderMessage(): Extensions['renderMessage'];
+    set renderMessage(renderMessage: Extensions['renderMessage']);
+    /** Draws what stands in the header before its buttons. @returns {Extensions['renderHeader']} */
+    get renderHeader(): Extensions['renderHeader'];
+    set renderHeader(renderHeader: Extensions['renderHeader']);
+    /** Adds entries to a message's menu. @returns {Extensions['messageActions']} */
+    get messageActions(): Extensions['messageActions'];
+    set messageActions(messageActions: Extensions['messageActions']);
+    /** Changes or cancels a message before it is sent. @returns {Extensions['beforeSend']} */
+    get beforeSend(): Extensions['beforeSend'];
+    set beforeSend(beforeSend: Extensions['beforeSend']);
+    /** The reactions to choose from. @returns {Extensions['reactions']} */
+    get reactions(): Extensions['reactions'];
+    set reactions(reactions: Extensions['reactions']);
     /** Opens a conversation, or none. The attributes stay as they are. @param {Target | string} [target] a string is a conversation's ID */
     open(target?: Target | string): void;
     /**
@@ -80,6 +95,8 @@ export declare class ChatView {
     draw(): void;
     /** @param {string} [conversation] by default all @param {string} [text] */
     search(conversation?: string, text?: string): boolean;
+    /** @param {number} seq @param {boolean} takesFocus */
+    jumpTo(seq: number, takesFocus: boolean): Promise<boolean>;
     focus(): void;
     moved(): void;
     close(): void;

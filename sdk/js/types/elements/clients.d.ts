@@ -17,9 +17,12 @@ export type Source = {
     client?: Roost;
     problem?: Problem;
 };
-/** Whose token it is; `undefined` if it is no token. @param {unknown} token */
-export declare function userOf(token: unknown): string | undefined;
-/** Finds or makes a client for each of these settings. @param {(Settings | undefined)[]} all those of every element in the page */
-export declare function sourcesFor(all: (Settings | undefined)[]): (Source | undefined)[];
+/** The user may have signed in as somebody else in another tab. */
+export declare function recheckUsers(): void;
+/**
+ * Finds or makes a client for each of these settings.
+ * @param {(Settings | undefined)[]} all those of every element in the page @param {() => void} replaced asks for another call
+ */
+export declare function sourcesFor(all: (Settings | undefined)[], replaced: () => void): (Source | undefined)[];
 /** Closes the clients that no element uses any more. @param {(Source | undefined)[]} used */
 export declare function closeOthers(used: (Source | undefined)[]): void;

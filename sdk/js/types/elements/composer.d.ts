@@ -1,16 +1,12 @@
 export type Message = import('../types.js').Message;
-export type Drafts = Map<string, {
-    body: string;
-    answered?: number;
-}>;
+export type Draft = import('./draft.js').Draft;
+export type Outgoing = import('./extensions.js').Outgoing;
 export type Actions = {
-    send: (message: {
-        body: string;
-        reply_to?: number;
-        files: import('../types.js').Attachment[];
-    }) => void;
-    edit: (message: Message, body: string) => void;
-    typing: () => void;
+    row: () => import('../types.js').Conversation | undefined;
+    /**
+     * `isOpen` unless the user has left its conversation
+     */
+    send: (message: Outgoing, isOpen: boolean) => void;
     /**
      * Escape was pressed with nothing to cancel; returns whether that did something
      */
@@ -24,34 +20,46 @@ export type Actions = {
      */
     find: (seq: number) => Message | null | undefined;
 };
+export type Place = {
+    draft: Draft;
+    address: import('../roost.js').Target & {
+        thread?: number;
+    };
+};
 /**
  * @typedef {import('../types.js').Message} Message
- * @typedef {Map<string, { body: string, answered?: number }>} Drafts what was written but not sent, by conversation and thread
+ * @typedef {import('./draft.js').Draft} Draft
+ * @typedef {import('./extensions.js').Outgoing} Outgoing
  * @typedef {object} Actions
- * @property {(message: { body: string, reply_to?: number, files: import('../types.js').Attachment[] }) => void} send
- * @property {(message: Message, body: string) => void} edit
- * @property {() => void} typing
+ * @property {() => import('../types.js').Conversation | undefined} row
+ * @property {(message: Outgoing, isOpen: boolean) => void} send `isOpen` unless the user has left its conversation
  * @property {() => boolean} leave Escape was pressed with nothing to cancel; returns whether that did something
  * @property {() => Message | undefined} lastOwn the newest message that the user may edit
  * @property {(seq: number) => Message | null | undefined} find a message as it is now: `null` if it is gone, `undefined` until it is read
+ * @typedef {{ draft: Draft, address: import('../roost.js').Target & { thread?: number } }} Place
  */
 export declare class Composer {
     #private;
-    element: HTMLFormElement;
     input: HTMLTextAreaElement;
-    /** @param {import('./context.js').Context} context @param {Drafts} drafts @param {Actions} actions */
-    constructor(context: import('./context.js').Context, drafts: Drafts, actions: Actions);
-    /** Keeps the present draft, and shows another. @param {string} key */
-    open(key: string): void;
+    element: HTMLFormElement;
+    /** @param {import('./context.js').Context} context @param {Actions} actions */
+    constructor(context: import('./context.js').Context, actions: Actions);
+    get isEditing(): boolean;
+    /** Shows another draft, or none. A recording ends, and stays with its own. @param {Place} [place] */
+    open(place?: Place): void;
     close(): void;
     /** @param {string} placeholder @param {string} name of the field, for screen readers */
     draw(placeholder: string, name: string): void;
-    /** Puts a message into the field, or takes it out. @param {Message} [message] */
+    /** Puts a message into the field, while the draft waits. @param {Message} [message] */
     edit(message?: Message): void;
-    /** The next message answers this one, or none. @param {Message} [message] */
-    answer(message?: Message): void;
+    /** The next message answers this one. @param {Message} message */
+    answer({ seq }: Message): void;
+    /** Adds a refused message to the draft. Resolves with whether it did. @param {Message} message */
+    restore(message: Message): Promise<boolean>;
     /** Adds files to the next message. @param {File[]} files */
     attach(files: File[]): void;
+    /** Turns the microphone off, and attaches what was recorded. */
+    stopRecording(): void;
     /** Makes the field as high as its text, up to a limit that the style sheet sets. */
     fit(): void;
 }

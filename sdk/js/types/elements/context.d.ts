@@ -1,38 +1,53 @@
+import { Outlets } from './outlets.js';
 export type Conversation = import('../types.js').Conversation;
-/** @typedef {import('../types.js').Conversation} Conversation */
 export declare class Context {
     #private;
     host: import("./host.js").Host;
     client: import("../roost.js").Roost;
+    outlets: Outlets;
+    /** @type {Map<string, string>} */
+    foundNames: Map<string, string>;
     isClosed: boolean;
     /** @param {import('./host.js').Host} host @param {import('../roost.js').Roost} client */
     constructor(host: import('./host.js').Host, client: import('../roost.js').Roost);
-    /** The language, for dates and numbers. */
+    /** The locale, for dates and numbers. */
     get tag(): string;
+    get headingLevel(): number;
     /** @type {import('./words.js').Say} */
     say: import('./words.js').Say;
+    /** A failure in words. @param {unknown} error */
+    why(error: unknown): string;
     /** Has the view drawn again, once for all the calls that tell of one change. */
     changed: () => void;
+    /** Draws something now, and with the view until it has left the page. @param {Element} element @param {() => void} draw */
+    follow(element: Element, draw: () => void): void;
     /** Has subscriptions end with the view. @param {(() => void)[]} stops */
     own(...stops: (() => void)[]): void;
     /** The profile's name, or the application's name for the user, or the ID. @param {string} user */
     nameOf: (user: string) => string;
     /** The URL of a user's picture; empty for none. @param {string} user */
     pictureOf(user: string): string;
+    /** @param {string} id @returns {import('./extensions.js').AvatarSubject} */
+    personOf(id: string): import('./extensions.js').AvatarSubject;
     /** One of the user's conversations, also if it is hidden from the list. @param {string} id */
     rowOf(id: string): import("../types.js").Conversation | undefined;
     /**
      * How a conversation is shown.
      * @param {Conversation | undefined} row @param {string} [other] the other user, if there is no row yet
+     * @returns {import('./extensions.js').AvatarSubject}
      */
-    subjectOf(row: Conversation | undefined, other?: string): {
-        id: string;
-        title: string;
-        url: string;
-    };
+    subjectOf(row: Conversation | undefined, other?: string): import('./extensions.js').AvatarSubject;
     /** @param {string} title @param {Node} content @param {{ wide?: boolean }} [options] */
     dialog(title: string, content: Node, options?: {
         wide?: boolean;
     }): HTMLDialogElement;
+    /**
+     * A dialog that is drawn with the view.
+     * @param {string} title
+     * @param {(attempt: (action: Promise<unknown>) => void) => import('./render.js').Content[] | undefined} draw nothing closes it; `attempt` shows an action's failure
+     * @param {(() => void)[]} [stops] called when it closes
+     * @returns {HTMLDialogElement}
+     */
+    liveDialog(title: string, draw: (attempt: (action: Promise<unknown>) => void) => import('./render.js').Content[] | undefined, stops?: (() => void)[]): HTMLDialogElement;
     close(): void;
 }

@@ -7,12 +7,14 @@ export type Child = Node | string | number | false | null | undefined;
  * @returns {HTMLElementTagNameMap[Tag]}
  */
 export declare function el<Tag extends keyof HTMLElementTagNameMap>(tag: Tag, properties?: Record<string, any>, ...children: Child[]): HTMLElementTagNameMap[Tag];
-/** Whether the focus is on or in a node, also inside a shadow root. @param {Node} node */
-export declare const hasFocus: (node: Node) => boolean;
-/** Call it before drawing. The result tells whether what had the focus in a node was removed or hidden since. @param {Node} node */
-export declare function watchFocus(node: Node): () => boolean;
+/** Whether the focus is on or in a node, also inside a shadow root or a slot. @param {Element} node */
+export declare const hasFocus: (node: Element) => boolean;
+/** Call it before drawing. The result tells whether what had the focus in a node was removed or hidden since. @param {Element} node */
+export declare function watchFocus(node: Element): () => boolean;
 /** Whether a node is rendered and not hidden by a style. @param {Element} node */
 export declare const isShown: (node: Element) => boolean;
+/** Whether the device is mainly used by touch. */
+export declare const isTouch: () => boolean;
 /** Whether a key belongs to an input method. Safari ends the composition first, and then sends 229. @param {KeyboardEvent} event */
 export declare const isComposing: (event: KeyboardEvent) => boolean;
 /** Gives a button without text its name and tooltip. @param {HTMLElement} button @param {string} text */
@@ -22,6 +24,7 @@ declare const ICONS: {
     answer: string;
     attach: string;
     back: string;
+    ban: string;
     check: string;
     close: string;
     code: string;
@@ -29,17 +32,27 @@ declare const ICONS: {
     down: string;
     edit: string;
     file: string;
+    flag: string;
     group: string;
     hide: string;
+    info: string;
     language: string;
+    leave: string;
+    microphone: string;
     more: string;
+    next: string;
     nodes: string;
     phone: string;
     pin: string;
     plus: string;
     search: string;
     send: string;
+    silent: string;
+    smile: string;
+    stop: string;
+    thread: string;
     undo: string;
+    unread: string;
     warning: string;
 };
 /**
@@ -47,7 +60,7 @@ declare const ICONS: {
  * @param {keyof typeof ICONS} name
  * @param {number} [size] in pixels
  */
-export declare const icon: (name: keyof typeof ICONS, size?: number) => SVGSVGElement;
+export declare function icon(name: keyof typeof ICONS, size?: number): SVGSVGElement;
 /** @param {string} lines @param {number} size @param {string} [box] */
 export declare function drawing(lines: string, size: number, box?: string): SVGSVGElement;
 export {};

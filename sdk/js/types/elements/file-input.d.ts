@@ -1,6 +1,6 @@
 export type Take = (files: File[]) => void;
-/** Opens the browser's file chooser. @param {Take} take */
-export declare function fileButton(take: Take): HTMLButtonElement;
+/** A click on it opens the browser's file chooser. @param {Take} take */
+export declare function fileChooser(take: Take): HTMLInputElement;
 /** The element has the class `dropping` while files are dragged over it. @param {HTMLElement} element @param {Take} take */
 export declare function takeDropped(element: HTMLElement, take: Take): void;
 /** @param {HTMLElement} element @param {Take} take */

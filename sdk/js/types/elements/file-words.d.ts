@@ -6,6 +6,8 @@ export declare const kindOf: (file: Attachment) => "audio" | "file" | "picture" 
 export declare const fileName: (say: Say, file: {
     name: string;
 }) => string;
+/** @param {Say} say @param {number} bytes */
+export declare const sizeOf: (say: Say, bytes: number) => string;
 /** @param {Say} say @param {Attachment[]} [files] */
 export declare function summaryOf(say: Say, files?: Attachment[]): string;
 /** @param {Say} say @param {File} file @param {{ code?: string, message: string }} error */

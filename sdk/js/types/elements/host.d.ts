@@ -1,6 +1,7 @@
 import { Context } from './context.js';
 export type Problem = import('./clients.js').Problem;
 export type Source = import('./clients.js').Source;
+export type Extensions = import('./extensions.js').Extensions;
 export type View = {
     element: HTMLElement;
     context: Context;
@@ -19,15 +20,16 @@ export declare class Host {
     partner: Host | undefined;
     /** @type {View | undefined} */
     view: View | undefined;
-    /** The element's properties. @type {{ client?: import('../roost.js').Roost, token?: import('./clients.js').Token, names?: (user: string) => string | undefined }} */
+    /** The element's properties. @type {{ client?: import('../roost.js').Roost, token?: import('./clients.js').Token } & Extensions} */
     properties: {
         client?: import('../roost.js').Roost;
         token?: import('./clients.js').Token;
-        names?: (user: string) => string | undefined;
-    };
+    } & Extensions;
     /** @type {Source | undefined} */
     source: Source | undefined;
     tag: string;
+    /** Counts the changes of attributes and properties, after which all rows are drawn again. */
+    revision: number;
     wasMoved: boolean;
     frame: HTMLDivElement;
     /** @param {HTMLElement} element @param {string} style @param {(context: Context) => View} create */
@@ -42,8 +44,10 @@ export declare class Host {
         kind: string;
         id: string;
     } | undefined;
-    /** @returns {Host['properties']['names']} */
-    get names(): Host['properties']['names'];
+    /** A property of this element, or else of its partner. @template {keyof Extensions} Name @param {Name} name @returns {Extensions[Name]} */
+    extension<Name extends keyof Extensions>(name: Name): Extensions[Name];
+    /** @type {import('./words.js').Say} */
+    say: import('./words.js').Say;
     /** Whether it is a list inside its chat. */
     get isNested(): boolean;
     /** An attribute of this element, or else of its partner. @param {string} name */

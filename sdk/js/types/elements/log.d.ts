@@ -16,6 +16,7 @@ export declare class Log<Item> {
         key: (item: Item) => string;
         state: (item: Item, index: number) => string;
         draw: (item: Item, index: number, node: HTMLElement) => void;
+        isInUse: (node: HTMLElement) => boolean;
         drop: (node: HTMLElement) => void;
         top: () => void;
         bottom: () => void;
@@ -28,6 +29,7 @@ export declare class Log<Item> {
      * @param {(item: Item) => string} options.key
      * @param {(item: Item, index: number) => string} options.state what the row looks like; it is drawn again when that changes
      * @param {(item: Item, index: number, node: HTMLElement) => void} options.draw fills a row
+     * @param {(node: HTMLElement) => boolean} options.isInUse a row must stay, however far it is scrolled away
      * @param {(node: HTMLElement) => void} options.drop a row is no longer drawn
      * @param {() => void} options.top the oldest row is near
      * @param {() => void} options.bottom the last row is near
@@ -38,6 +40,7 @@ export declare class Log<Item> {
         key: (item: Item) => string;
         state: (item: Item, index: number) => string;
         draw: (item: Item, index: number, node: HTMLElement) => void;
+        isInUse: (node: HTMLElement) => boolean;
         drop: (node: HTMLElement) => void;
         top: () => void;
         bottom: () => void;
@@ -54,6 +57,11 @@ export declare class Log<Item> {
     /** Scrolls back to where it was: an element forgets that when it is moved. */
     restore(): void;
     close(): void;
-    /** Brings an item to the middle, without scrolling the page around the log. @param {Item} item @param {boolean} takesFocus */
-    lead(item: Item, takesFocus: boolean): void;
+    /** Focuses an item's row if it is drawn, and returns whether it is. @param {Item} item */
+    focus(item: Item): boolean;
+    /** Brings an item to the middle or the top, without scrolling the page around the log. @param {Item} item @param {{ takesFocus?: boolean, toTop?: boolean }} how */
+    lead(item: Item, { takesFocus, toTop }: {
+        takesFocus?: boolean;
+        toTop?: boolean;
+    }): void;
 }

@@ -5,8 +5,13 @@ export type Watch = import('./attached.js').Watch;
 export declare function reserve(node: HTMLElement, { width, height }: Attachment): void;
 /**
  * @param {Context} context
- * @param {Attachment} file
- * @param {Watch} watch
- * @param {(watch: Watch) => HTMLElement} link makes a download link, which stands in for a picture that does not load
+ * @param {import('./viewer.js').Picture} shown its link stands in for a picture that does not load
+ * @param {boolean} isTile a gallery sizes it
+ * @param {() => void} open
  */
-export declare function picture(context: Context, file: Attachment, watch: Watch, link: (watch: Watch) => HTMLElement): HTMLDivElement;
+export declare function picture(context: Context, { file, small: image, watch, link }: import('./viewer.js').Picture, isTile: boolean, open: () => void): HTMLDivElement;
+/**
+ * Gives an image the newest URL until one has loaded.
+ * @param {HTMLImageElement} image @param {Watch} watch @param {(isLoaded: boolean) => void} settled
+ */
+export declare function load(image: HTMLImageElement, watch: Watch, settled: (isLoaded: boolean) => void): void;

@@ -1,2 +1,2 @@
-/** The shared sheet and an element's own, each parsed once. @param {string} own */
+/** The shared sheets and an element's own, each parsed once. @param {string} own */
 export declare const sheetsFor: (own: string) => CSSStyleSheet[];

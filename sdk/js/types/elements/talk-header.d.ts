@@ -1,21 +1,21 @@
+export type Conversation = import('../types.js').Conversation;
+export type Actions = Record<'back' | 'search' | 'closeThread', () => void> & Record<'pin' | 'hide' | 'details', (row: Conversation) => void>;
+/**
+ * @typedef {import('../types.js').Conversation} Conversation
+ * @typedef {Record<'back' | 'search' | 'closeThread', () => void> & Record<'pin' | 'hide' | 'details', (row: Conversation) => void>} Actions
+ */
 export declare class TalkHeader {
     #private;
     title: HTMLParagraphElement;
-    back: HTMLButtonElement;
-    search: HTMLButtonElement;
-    pin: HTMLButtonElement;
-    hide: HTMLButtonElement;
-    leave: HTMLButtonElement;
-    element: HTMLDivElement;
+    /** @param {import('./context.js').Context} context @param {Actions} actions */
+    constructor(context: import('./context.js').Context, actions: Actions);
     /**
-     * @param {import('./context.js').Context} context
-     * @param {import('../types.js').Conversation | undefined} row
+     * @param {Conversation | undefined} row
      * @param {string | undefined} other the other user of a direct conversation
      * @param {{ isThread: boolean, isSearching: boolean }} view
-     * @returns {string} the conversation's title
      */
-    draw(context: import('./context.js').Context, row: import('../types.js').Conversation | undefined, other: string | undefined, { isThread, isSearching }: {
+    draw(row: Conversation | undefined, other: string | undefined, { isThread, isSearching }: {
         isThread: boolean;
         isSearching: boolean;
-    }): string;
+    }): import("./render.js").Description;
 }

@@ -1,51 +1,34 @@
 export type Attachment = import('../types.js').Attachment;
+export type Draft = import('./draft.js').Draft;
 export type Say = import('./words.js').Say;
-export type Draft = {
-    uploads: Upload[];
+export type Upload = {
+    file: File;
+    turn: number;
+    aborter: AbortController;
+    progress?: number;
+    waits?: boolean;
+    retry?: () => void;
+};
+export type Pending = {
+    uploads: Set<Upload>;
     problems: ((say: Say) => string)[];
 };
-/** One file's row. */
-declare class Upload {
-    file: File;
-    aborter: AbortController;
-    /** @type {Attachment | undefined} */
-    uploaded: Attachment | undefined;
-    waits: boolean;
-    name: HTMLSpanElement;
-    state: HTMLSpanElement;
-    bar: HTMLProgressElement;
-    button: HTMLButtonElement;
-    element: HTMLLIElement;
-    /** @param {File} file */
-    constructor(file: File);
-    /** @param {Say} say */
-    describe(say: Say): void;
-}
 export declare class Tray {
     #private;
-    context: import("./context.js").Context;
-    composer: {
-        changed: () => void;
-        leave: () => void;
-    };
-    element: HTMLDivElement;
-    /**
-     * @param {import('./context.js').Context} context
-     * @param {{ changed: () => void, leave: () => void }} composer `leave` takes the focus from a row that goes
-     */
-    constructor(context: import('./context.js').Context, composer: {
-        changed: () => void;
-        leave: () => void;
-    });
-    get count(): number;
-    /** Shows another conversation's files. Uploads go on meanwhile. @param {string} key */
-    open(key: string): void;
+    /** @param {import('./context.js').Context} context @param {() => void} leave takes the focus from a row that goes */
+    constructor(context: import('./context.js').Context, leave: () => void);
+    /** @param {Draft} draft */
+    count(draft: Draft): number;
     /** Cancels the uploads of all conversations. */
     close(): void;
-    /** @param {File[]} files */
-    add(files: File[]): void;
-    /** Hands over the files; or none, and says why, while some are uploading. @returns {Attachment[] | undefined} */
-    take(): Attachment[] | undefined;
-    draw(): void;
+    /** Whether so many more files fit. If not, it says so. @param {Draft} draft @param {number} more */
+    hasRoom(draft: Draft, more: number): boolean;
+    /** @param {Draft} draft @param {File[]} files */
+    add(draft: Draft, files: File[]): void;
+    /** Whether all files are uploaded. If not, it says so. @param {Draft} draft */
+    isReady(draft: Draft): boolean;
+    /** Resolves with whether the file is in the draft. @param {Draft} draft @param {File} file @param {number} [duration_ms] of a voice message */
+    upload(draft: Draft, file: File, duration_ms?: number): Promise<boolean>;
+    /** @param {Draft} draft */
+    draw(draft: Draft): import("./render.js").Description;
 }
-export {};

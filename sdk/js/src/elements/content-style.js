@@ -1,0 +1,334 @@
+// The styles of what a message contains: links, Markdown and files.
+
+export const CONTENT_STYLE = `
+.link {
+  color: inherit;
+  text-decoration: none;
+}
+
+.link > :first-child {
+  text-decoration: underline;
+  text-underline-offset: 2px;
+}
+
+.theirs :is(.link > :first-child, .mention) {
+  color: var(--roost-other-text, color-mix(in srgb, var(--_accent) 85%, var(--_ink)));
+}
+
+.destination {
+  font-size: 0.87em;
+  font-weight: 400;
+}
+
+.mention {
+  font-weight: 600;
+}
+
+.theirs .mention.me {
+  padding: 0 3px;
+  border-radius: 4px;
+  background: color-mix(in srgb, var(--_accent) 16%, transparent);
+}
+
+/* Raw Markdown is shown only if its parser is slow to load. */
+.pending {
+  animation: pending 1s step-end;
+}
+
+@keyframes pending {
+  from {
+    opacity: 0;
+  }
+}
+
+/* Where the next piece of a streamed message comes. */
+.growing:is(span, :empty)::after,
+.growing > :is(p, .head):last-child::after,
+.growing > :last-child > li:last-child > p:last-child::after {
+  display: inline-block;
+  width: 7px;
+  height: 1em;
+  margin-inline-start: 3px;
+  border-radius: 2px;
+  background: currentColor;
+  vertical-align: -2px;
+  opacity: 0.5;
+  content: "";
+}
+
+.markdown {
+  white-space: normal;
+  --_rule: color-mix(in srgb, currentColor 24%, transparent);
+}
+
+.markdown * {
+  margin: 0;
+}
+
+.markdown > * + *,
+.markdown blockquote > * + * {
+  margin-top: 0.55em;
+}
+
+.markdown li + li,
+.markdown li > * + * {
+  margin-top: 0.2em;
+}
+
+.markdown > div:first-child {
+  margin-top: 4px;
+}
+
+.bubble:has(.table, .code) {
+  max-width: min(100%, 44em);
+}
+
+.markdown + .meta {
+  margin-top: 2px;
+}
+
+.markdown :is(ul, ol) {
+  padding-inline-start: 1.7em;
+  list-style: revert;
+}
+
+.markdown :is(.head, strong, th) {
+  font-size: 1em;
+  font-weight: 650;
+}
+
+.markdown .head.h1 {
+  font-size: 1.2em;
+}
+
+.markdown .head.h2 {
+  font-size: 1.1em;
+}
+
+.markdown blockquote {
+  padding-inline-start: 10px;
+  border-inline-start: 3px solid var(--_rule);
+}
+
+.markdown hr {
+  border: 0;
+  border-top: 1px solid var(--_rule);
+}
+
+code,
+pre {
+  font-family: var(--roost-code-font, ui-monospace, menlo, consolas, monospace);
+}
+
+code {
+  font-size: 0.87em;
+  unicode-bidi: plaintext;
+}
+
+:not(pre) > code {
+  padding: 1px 4px;
+  border-radius: 4px;
+  box-shadow: inset 0 0 0 1px var(--_rule);
+}
+
+.code {
+  border: 1px solid var(--_line);
+  border-radius: 8px;
+  background: var(--_surface);
+  color: var(--_ink);
+}
+
+.code > div {
+  display: flex;
+  gap: 16px;
+  align-items: center;
+  justify-content: space-between;
+  padding: 1px 2px 1px 10px;
+  border-bottom: 1px solid var(--_line);
+  color: var(--_ink-3);
+  user-select: none;
+}
+
+.code span {
+  font-size: 0.8em;
+}
+
+pre {
+  padding: 8px 10px;
+}
+
+pre,
+.table {
+  overflow-x: auto;
+  overflow-wrap: normal;
+  scrollbar-width: thin;
+}
+
+table {
+  min-width: 100%;
+  border-collapse: collapse;
+  font-size: 0.93em;
+}
+
+td,
+th {
+  padding: 4px 8px;
+  border: 1px solid var(--_rule);
+  text-align: start;
+}
+
+tr > .left {
+  text-align: left;
+}
+
+tr > .center {
+  text-align: center;
+}
+
+tr > .right {
+  text-align: right;
+}
+
+.files {
+  display: grid;
+  grid-template-columns: minmax(0, 1fr);
+  gap: 4px;
+  margin: 4px 0 2px;
+  white-space: normal;
+}
+
+.picture,
+.files audio,
+.files video {
+  display: block;
+  max-width: 100%;
+}
+
+.picture,
+.files video {
+  position: relative;
+  padding: 0;
+  overflow: hidden;
+  border: 0;
+  border-radius: 8px;
+  background: rgb(0 0 0 / 12%);
+}
+
+.picture img {
+  position: absolute;
+  inset: 0;
+  width: 100%;
+  height: 100%;
+  object-fit: contain;
+}
+
+.files audio {
+  width: 280px;
+}
+
+.bubble :focus-visible {
+  outline-color: currentColor;
+}
+
+.file {
+  display: flex;
+  gap: 8px;
+  align-items: center;
+  min-height: 32px;
+  color: inherit;
+  text-decoration: none;
+}
+
+/* A long name takes more lines, so that its ending is never hidden. */
+.file-name {
+  min-width: 0;
+  overflow-wrap: anywhere;
+}
+
+.file[href] .file-name {
+  text-decoration: underline;
+}
+
+.file-size {
+  flex: none;
+  font-size: 0.87em;
+}
+
+.viewer {
+  grid-template-columns: minmax(0, 1fr);
+}
+
+.viewer canvas,
+.viewer img {
+  justify-self: center;
+  max-width: 100%;
+  max-height: calc(100dvh - 260px);
+}
+
+.slide {
+  display: grid;
+  grid-template-columns: minmax(0, 1fr);
+  place-items: center;
+  touch-action: pan-y pinch-zoom;
+}
+
+/* The buttons stay where they are from picture to picture. */
+.slide:has(+ .pager) {
+  height: min(100dvh - 260px, 100vw, 560px);
+}
+
+.slide:has(+ .pager) > * {
+  max-height: min(100dvh - 260px, 100vw, 560px);
+}
+
+.pager {
+  display: flex;
+  gap: 16px;
+  align-items: center;
+  justify-content: center;
+}
+
+.picture[data-badge]::after {
+  position: absolute;
+  inset-inline-start: 6px;
+  bottom: 6px;
+  padding: 0 5px;
+  border-radius: 4px;
+  background: rgb(0 0 0 / 70%);
+  color: #ffffff;
+  font-size: 0.74em;
+  font-weight: 600;
+  content: attr(data-badge);
+}
+
+/* Rows of three, after as many rows of two as leave no gap. */
+.gallery {
+  display: grid;
+  grid-template-columns: repeat(6, minmax(0, 1fr));
+  gap: 3px;
+  width: 330px;
+  max-width: 100%;
+}
+
+.gallery > * {
+  grid-column: span 2;
+}
+
+.gallery[data-rest="1"] > :nth-child(-n + 4),
+.gallery[data-rest="2"] > :nth-child(-n + 2) {
+  grid-column: span 3;
+}
+
+.gallery .picture {
+  width: 100%;
+  height: 104px;
+}
+
+.gallery img {
+  object-fit: cover;
+}
+
+.gallery .file {
+  flex-wrap: wrap;
+}
+`

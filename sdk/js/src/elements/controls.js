@@ -1,0 +1,76 @@
+// Buttons and dialogs that several parts of a chat use.
+
+import { el, icon } from './dom.js'
+import { h } from './render.js'
+
+/** @typedef {import('./context.js').Context} Context */
+
+/** @param {string} text @param {(event: MouseEvent) => void} onclick @param {object} [attributes] */
+export const button = (text, onclick, attributes) =>
+  h('button', { class: 'button', type: 'button', onclick, ...attributes }, text)
+
+/** @param {Parameters<typeof icon>[0]} name @param {string} text @param {(event: MouseEvent) => void} onclick @param {object} [attributes] */
+export const iconButton = (name, text, onclick, attributes) =>
+  h(
+    'button',
+    { class: 'icon-button', type: 'button', 'aria-label': text, title: text, onclick, ...attributes },
+    icon(name),
+  )
+
+/**
+ * A dialog that stays open until `act` has succeeded.
+ * @template T
+ * @param {Context} context
+ * @param {{ title: string, action: string, fields: (Node | false)[], isDestructive?: boolean }} form
+ * @param {() => Promise<T>} act
+ * @param {(result: T) => void} [done]
+ */
+export function ask(context, { title, action, fields, isDestructive }, act, done) {
+  const { say } = context
+  const failure = el('p', { class: 'failure', role: 'alert' })
+  const submit = el('button', { class: `button primary${isDestructive ? ' danger' : ''}` }, action)
+  const cancel = el('button', { class: 'button', type: 'button', autofocus: isDestructive }, say('cancel'))
+  const form = el('form', {}, ...fields, failure, el('div', { class: 'actions' }, cancel, submit))
+  const dialog = context.dialog(title, form)
+  cancel.onclick = () => dialog.close()
+  // The second half of a double click on what opened the dialog is no answer.
+  submit.onclick = ({ detail }) => detail < 2
+  form.onsubmit = async (event) => {
+    event.preventDefault()
+    if (submit.ariaDisabled) return
+    submit.ariaDisabled = 'true'
+    try {
+      const result = await act()
+      if (!dialog.open) return
+      dialog.close()
+      done?.(result)
+    } catch (error) {
+      failure.textContent = context.why(error)
+      submit.ariaDisabled = null
+    }
+  }
+}
+
+/**
+ * Asks before something that cannot be undone.
+ * @param {Context} context @param {{ title: string, text: string, action: string }} question
+ * @param {() => Promise<unknown>} act @param {() => void} [done]
+ */
+export const confirm = (context, { text, ...question }, act, done) =>
+  ask(context, { ...question, fields: [el('p', {}, text)], isDestructive: true }, act, done)
+
+/** Copies a text, also in a page without HTTPS, which has no Clipboard API. @param {string} text */
+export async function copy(text) {
+  try {
+    await navigator.clipboard.writeText(text)
+  } catch (error) {
+    const write = (/** @type {ClipboardEvent} */ event) => {
+      event.clipboardData?.setData('text/plain', text)
+      event.preventDefault()
+    }
+    document.addEventListener('copy', write, true)
+    const isCopied = document.execCommand('copy')
+    document.removeEventListener('copy', write, true)
+    if (!isCopied) throw error
+  }
+}

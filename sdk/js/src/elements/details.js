@@ -1,0 +1,210 @@
+// The dialog about a conversation: its name, notifications and members, with what the user's role allows.
+
+import { ask, button, confirm, iconButton } from './controls.js'
+import { el, icon } from './dom.js'
+import { openMenu } from './menu.js'
+import { nameField, openAddMembers } from './new-chat.js'
+import { Paged } from './paged.js'
+import { person, portrait } from './portrait.js'
+import { h } from './render.js'
+import { isMuted, may, moderates } from './rights.js'
+
+/**
+ * @typedef {import('./context.js').Context} Context
+ * @typedef {import('../types.js').Conversation} Conversation
+ * @typedef {import('../types.js').Member} Member
+ * @typedef {import('./menu.js').Action} Action
+ * @typedef {(action: Promise<unknown>) => void} Attempt
+ */
+
+/** @param {Parameters<typeof icon>[0]} name @param {string} text @param {() => void} onclick @param {object} attributes */
+const entry = (name, text, onclick, attributes) =>
+  h('button', { type: 'button', onclick, ...attributes }, icon(name), h('span', { class: 'who' }, text))
+
+/** @param {Context} context @param {Conversation} opened @param {{ markUnread: () => void, left: () => void }} chat */
+export function openDetails(context, { id, kind }, chat) {
+  const { client, say } = context
+  const members = kind === 'direct' ? undefined : new Members(context, id)
+  const rename = () => {
+    const name = nameField(context.rowOf(id)?.name ?? '')
+    const fields = [el('label', { class: 'labelled' }, say('groupName'), name)]
+    ask(context, { title: say('rename'), action: say('save'), fields }, () =>
+      client.changeConversation(id, { name: name.value.trim() }),
+    )
+    name.select()
+  }
+  const markUnread = () => {
+    dialog.close()
+    chat.markUnread()
+  }
+  const draw = (/** @type {Attempt} */ attempt) => {
+    const row = context.rowOf(id)
+    if (!row) return undefined
+    const subject = context.subjectOf(row)
+    const isSilent = row.notifications === false
+    const leave = () => {
+      const question = {
+        title: say('leaveTitle', { title: subject.title }),
+        text: say('leaveText'),
+        action: say('leave'),
+      }
+      confirm(
+        context,
+        question,
+        () => client.leave(id),
+        () => {
+          dialog.close()
+          chat.left()
+        },
+      )
+    }
+    return [
+      h(
+        'div',
+        { class: 'identity' },
+        portrait(context, 'details', subject),
+        h('p', { class: 'who' }, subject.title),
+        members && may(row, 'change') && iconButton('edit', say('rename'), rename, { part: 'rename' }),
+      ),
+      h(
+        'div',
+        { class: 'people' },
+        entry('silent', say('muteChat'), () => attempt(client.setNotifications(id, isSilent)), {
+          part: 'mute-chat',
+          role: 'switch',
+          'aria-checked': String(isSilent),
+        }),
+        row.last && entry('unread', say('markUnread'), markUnread, { part: 'mark-unread' }),
+        members &&
+          may(row, 'add') &&
+          entry('plus', say('addMembers'), () => openAddMembers(context, id, members.refresh), {
+            part: 'add-members',
+          }),
+        members &&
+          entry('leave', say(kind === 'channel' ? 'leaveChannel' : 'leaveGroup'), leave, {
+            class: 'danger',
+            part: 'leave',
+          }),
+      ),
+      ...(members?.draw(row, attempt) ?? []),
+    ]
+  }
+  const stops = /** @type {const} */ (['member', 'conversation']).map((event) =>
+    client.on(event, ({ conversation }) => conversation === id && members?.refresh()),
+  )
+  const dialog = context.liveDialog(say('details'), draw, stops)
+}
+
+/** A group's members, and those who are banned from it. */
+class Members {
+  /** @type {{ banned: string[], member_count?: number }} */
+  #about = { banned: [] }
+  /** @type {Paged<Member>} */
+  #list
+  #context
+
+  /** @param {Context} context @param {string} conversation */
+  constructor(context, conversation) {
+    const { client } = context
+    this.#context = context
+    this.#list = new Paged(context, async (range) => {
+      const [{ members, next }, about] = await Promise.all([
+        client.request('members', { conversation, ...range }),
+        range.after ? this.#about : client.conversation(conversation),
+      ])
+      this.#about = about
+      return { items: members, next }
+    })
+    this.refresh = this.#list.refresh
+  }
+
+  /** @param {Conversation} row @param {Attempt} attempt */
+  draw(row, attempt) {
+    const context = this.#context
+    const { client, say, nameOf } = context
+    const { banned, member_count: n = row.member_count ?? 1 } = this.#about
+    /** @type {Attempt} */
+    const change = (action) => attempt(action.then(this.refresh))
+    const drawMember = (/** @type {Member} */ member) => {
+      const { user, role } = member
+      const notes = [
+        user === client.user && say('you'),
+        role !== 'member' && say(role),
+        isMuted(member) && say('muted'),
+      ]
+      const [title, actions] = [say('manage', { name: nameOf(user) }), this.#actions(row, member, change)]
+      const manage = (/** @type {Event} */ event) =>
+        openMenu(context, /** @type {Element} */ (event.currentTarget), { title, actions })
+      return h(
+        'li',
+        { key: user, part: 'member' },
+        ...person(context, 'member', user, notes.filter(Boolean).join(' · ')),
+        actions.length && iconButton('more', title, manage, { 'aria-haspopup': 'menu' }),
+      )
+    }
+    const drawBanned = (/** @type {string} */ user) =>
+      h(
+        'li',
+        { key: user },
+        ...person(context, 'banned', user),
+        button(say('unban'), () => change(client.ban(row.id, user, false)), { class: 'text-button' }),
+      )
+    return [
+      h(
+        'div',
+        {},
+        h('h3', {}, say(n > 1 ? 'members' : 'oneMember', { n })),
+        this.#list.draw(say('groupWith'), drawMember),
+      ),
+      banned.length > 0 &&
+        h(
+          'div',
+          {},
+          h('h3', {}, say('banned')),
+          h('ul', { class: 'people', 'aria-label': say('banned') }, ...banned.map(drawBanned)),
+        ),
+    ]
+  }
+
+  /** @param {Conversation} row @param {Member} member @param {Attempt} change @returns {Action[]} */
+  #actions(row, member, change) {
+    const context = this.#context
+    const { client, say } = context
+    const { user, role } = member
+    if (!moderates(row) || user === client.user || role === 'owner') return []
+    const [isOwner, isPlain, on] = [row.role === 'owner', role === 'member', !isMuted(member)]
+    /** @param {'remove' | 'ban'} key @param {() => Promise<void>} act @returns {Action} */
+    const destructive = (key, act) => {
+      const question = {
+        title: say(`${key}Title`, { name: context.nameOf(user) }),
+        text: say(`${key}Text`),
+        action: say(key),
+      }
+      return {
+        label: say(key),
+        icon: key === 'ban' ? key : 'leave',
+        part: `${key}-member`,
+        isDestructive: true,
+        run: () => confirm(context, question, act, this.refresh),
+      }
+    }
+    /** @type {(Action | false)[]} */
+    const actions = [
+      isOwner && {
+        label: say(isPlain ? 'makeAdmin' : 'dismissAdmin'),
+        icon: 'group',
+        part: 'set-role',
+        run: () => change(client.setRole(row.id, user, isPlain ? 'admin' : 'member')),
+      },
+      isPlain && {
+        label: say(on ? 'mute' : 'unmute'),
+        icon: 'silent',
+        part: 'mute-member',
+        run: () => change(client.mute(row.id, user, { on })),
+      },
+      (isPlain || isOwner) && destructive('remove', () => client.removeMembers(row.id, [user])),
+      isPlain && destructive('ban', () => client.ban(row.id, user)),
+    ]
+    return actions.filter((action) => action !== false)
+  }
+}

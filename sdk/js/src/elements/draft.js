@@ -1,0 +1,66 @@
+// What the user has written in one conversation or thread, but not sent. It is stored with the client's other data.
+
+/**
+ * @typedef {import('../roost.js').Roost} Roost
+ * @typedef {object} Written
+ * @property {string} [body]
+ * @property {number} [answered] the sequence of the message that it answers; a copy would outlast a recall
+ * @property {[user: string, name: string][]} [mentions]
+ * @property {import('../types.js').Attachment[]} [files] those whose upload is complete
+ * @property {{ seq: number, body?: string }} [edit] an edit, with its text once the user has changed it
+ * @property {number} [unreadFrom] the message that the user marked as unread
+ */
+
+/** @type {WeakMap<Roost, Map<string, Draft>>} */
+const drafts = new WeakMap()
+
+export class Draft {
+  /** @type {Written} */
+  value = {}
+  /** Whether an edit or the page's `beforeSend` is being waited for. */
+  isBusy = false
+  /** Why it was not sent. */
+  failure = ''
+  #isLoaded = false
+  #client
+  #key
+
+  /** @param {Roost} client @param {import('../roost.js').Target} target @param {number} [thread] */
+  static of(client, { conversation, to }, thread) {
+    const key = JSON.stringify({ conversation, to, thread })
+    const all = drafts.get(client) ?? new Map()
+    /** @type {Draft} */
+    const draft = all.get(key) ?? new Draft(client, key)
+    drafts.set(client, all.set(key, draft))
+    return draft
+  }
+
+  /** @param {Roost} client @param {string} key */
+  constructor(client, key) {
+    this.#client = client
+    this.#key = key
+    this.loaded = this.#load()
+  }
+
+  /** @param {Written} change */
+  set(change) {
+    this.value = { ...this.value, ...change }
+    // Without storage it lasts as long as the client.
+    if (this.#isLoaded) this.#save().catch(() => {})
+  }
+
+  async #load() {
+    // A page may give the elements a client of an older release.
+    const stored = await this.#client.draft?.(this.#key).catch(() => undefined)
+    const early = this.value
+    this.value = { ...Object(stored) }
+    this.#isLoaded = true
+    if (Object.keys(early).length) this.set(early)
+  }
+
+  async #save() {
+    const { body, answered, files, edit, unreadFrom } = this.value
+    const isWorthKeeping = body || answered || files?.length || edit || unreadFrom
+    await this.#client.setDraft(this.#key, isWorthKeeping ? this.value : undefined)
+  }
+}

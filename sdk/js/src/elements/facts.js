@@ -1,0 +1,152 @@
+// What a message's row shows besides the message itself, and a message as one line of text.
+
+import { summaryOf } from './file-words.js'
+import { formatOf, wordsOf } from './markdown.js'
+import { isMuted, isStored, may, mayChange, mayStop, moderates } from './rights.js'
+import { dayOf, sameDay } from './time.js'
+
+/**
+ * @typedef {import('../types.js').Message} Message
+ * @typedef {import('../types.js').Conversation} Conversation
+ * @typedef {import('./context.js').Context} Context
+ * @typedef {import('./words.js').Say} Say
+ * @typedef {'waiting' | 'stored' | 'read' | 'refused' | ''} Tick
+ */
+
+/** More of a quoted message is never seen. */
+const QUOTED = 200
+/** After this long, a message begins a new group of bubbles. */
+const PAUSE = 5 * 60_000
+
+/**
+ * What a row shows besides the message: the same facts give the same row.
+ * @typedef {object} Facts
+ * @property {string} name of who wrote it
+ * @property {string} picture the URL of that user's, if it is shown
+ * @property {boolean} mine
+ * @property {Record<'write' | 'answer' | 'react' | 'edit' | 'recall' | 'pin' | 'stop', boolean>} may what the user may do
+ * @property {ReturnType<typeof formatOf>} format
+ * @property {import('./links.js').Mention[]} mentions
+ * @property {boolean} pinned
+ * @property {boolean} firstUnread
+ * @property {boolean} stored by the cluster, so that it can be answered
+ * @property {{ name: string, text: string, there: boolean }} [quote] what it answers; if `there`, a click leads to it
+ * @property {boolean} first of a group of bubbles
+ * @property {boolean} last
+ * @property {string} day begins with this message
+ * @property {number} gone messages that were recalled or have expired before it
+ * @property {number} goneAfter and after it
+ * @property {string} label the application's, if the message before has another
+ * @property {string} part the application's part names for the bubble
+ * @property {boolean} highlighted
+ * @property {Tick} tick
+ * @property {boolean} edited
+ * @property {boolean} named others write here too, so it says who wrote
+ * @property {boolean} threads it leads to its thread, which is not the one shown
+ */
+
+/**
+ * @param {Context} context
+ * @param {Message[]} messages
+ * @param {number} index
+ * @param {object} view
+ * @param {Conversation} [view.row]
+ * @param {boolean} view.more there are older messages
+ * @param {boolean} view.moreNewer and newer ones
+ * @param {boolean} view.isThread only one thread's messages are shown
+ * @param {(seq: number) => Message | null | undefined} view.find a message: `null` if it is gone, `undefined` until it is read
+ * @param {number} view.highlighted a sequence, or 0
+ * @param {number} view.firstUnread a sequence, or 0
+ * @param {(message: Message) => import('./chat.js').Annotation | undefined} view.annotate
+ * @returns {Facts}
+ */
+export function factsOf(context, messages, index, view) {
+  const { row, more, moreNewer, isThread, find, highlighted, annotate } = view
+  const { user } = context.client
+  const message = messages[index]
+  const [before, after] = [messages[index - 1], messages[index + 1]]
+  const mine = message.sender === user && !message.system
+  // Sequences have no holes but where a message was recalled or has expired, and a hole does not say which.
+  const gap = (/** @type {Message | undefined} */ one, /** @type {Message | undefined} */ next) =>
+    !one?.seq || one.place || isThread || (!next && moreNewer)
+      ? 0
+      : Math.max(0, (next?.seq || (row?.tail ?? 0) + 1) - one.seq - 1)
+  const day = before && sameDay(before, message) ? '' : dayOf(context, message)
+  // Who joined a group later never had its first messages.
+  const first = !before && !more && !isThread && row?.kind === 'direct'
+  const gone = first ? Math.max(0, message.seq - 1 - (row.cleared_to ?? 0)) : gap(before, message)
+  const labelOf = (/** @type {Message | undefined} */ one) => (one && annotate(one)?.label) ?? ''
+  const apart = (/** @type {Message | undefined} */ one, /** @type {Message | undefined} */ other) =>
+    !one ||
+    !other ||
+    one.sender !== other.sender ||
+    Boolean(one.system || other.system) ||
+    other.at_ms - one.at_ms > PAUSE ||
+    gap(one, other) > 0 ||
+    !sameDay(one, other) ||
+    labelOf(one) !== labelOf(other)
+  const named = (row !== undefined && row.kind !== 'direct') || Boolean(message.system)
+  const [stored, write, isOwn] = [isStored(message), !row || may(row, 'write'), mayChange(message, user)]
+  return {
+    name: context.nameOf(message.sender),
+    picture: named && !mine ? context.pictureOf(message.sender) : '',
+    mine,
+    may: {
+      write,
+      answer: stored && write,
+      react: stored && !isMuted(row),
+      edit: isOwn && !isMuted(row),
+      recall: isOwn || (stored && !message.system && moderates(row)),
+      pin: stored && row !== undefined && may(row, 'change'),
+      stop: mayStop(messages, index, user, view),
+    },
+    format: formatOf(context, message),
+    mentions: (message.mentions ?? []).flatMap((one) =>
+      [context.nameOf(one), one].map((name) => ({ name, isMe: one === user })),
+    ),
+    pinned: Boolean(row?.pins?.includes(message.seq)),
+    firstUnread: stored && message.seq === view.firstUnread,
+    stored,
+    quote: message.reply_to ? quoteOf(context, find(message.reply_to)) : undefined,
+    first: apart(before, message),
+    last: apart(message, after),
+    day,
+    gone,
+    goneAfter: after ? 0 : gap(message, undefined),
+    label: labelOf(message) === labelOf(before) ? '' : labelOf(message),
+    part: annotate(message)?.part ?? '',
+    highlighted: highlighted > 0 && message.seq === highlighted,
+    tick: mine ? tickOf(message, row) : '',
+    edited: message.edited_at_ms !== undefined,
+    named,
+    threads: !isThread,
+  }
+}
+
+/** What a message answers. @param {Context} context @param {Message | null | undefined} message */
+function quoteOf(context, message) {
+  const { say } = context
+  if (message)
+    return {
+      name: context.nameOf(message.sender),
+      text: textOf(context, message).slice(0, QUOTED),
+      there: true,
+    }
+  return { name: '', text: say(message === null ? 'absent' : 'earlier'), there: message !== null }
+}
+
+/** @param {Message} message @param {Conversation | undefined} row @returns {Tick} */
+function tickOf(message, row) {
+  if (message.error) return 'refused'
+  if (!message.seq) return 'waiting'
+  // Nobody else reads a note to oneself.
+  return row && message.seq <= row.seen ? 'read' : 'stored'
+}
+
+/** A message in one line: its body, or its files if it has only those. @param {Context} context @param {Message} message */
+export const textOf = (context, message) =>
+  (wordsOf(context, message) ?? bodyOf(context.say, message)) || summaryOf(context.say, message.files)
+
+/** The body, or what can be said of one that is no text. @param {Say} say @param {Message} message */
+export const bodyOf = (say, { body, body_base64 = '' }) =>
+  body ?? say('binary', { n: Math.floor((body_base64.length * 3) / 4) })

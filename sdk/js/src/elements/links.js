@@ -1,0 +1,109 @@
+// Finds the links and mentions in a text. A link always shows where it goes.
+
+import { h } from './render.js'
+
+/**
+ * @typedef {import('./render.js').Content} Content
+ * @typedef {{ name: string, isMe?: boolean }} Mention
+ */
+
+/** An address ends at a space, an invisible character, or the punctuation of a script that has no spaces. */
+const ADDRESS = /(?<![\w@./-])(?:https?:\/\/|www\.)[^\s\p{C}<>"`“”‘’«»…،؛؟\u3000-\u303f\uff00-\uff65]+/giu
+const OPENING = new Map([
+  [')', '('],
+  [']', '['],
+  ['}', '{'],
+])
+
+/** An address without the sentence's punctuation after it. @param {string} text */
+function trimmed(text) {
+  const count = (/** @type {string} */ mark) => text.split(mark).length
+  const unmatched = new Map([...OPENING].map(([close, open]) => [close, count(close) - count(open)]))
+  for (let end = text.length; ; end--) {
+    const last = text[end - 1]
+    const surplus = unmatched.get(last) ?? 0
+    if (surplus > 0) unmatched.set(last, surplus - 1)
+    else if (!".,:;!?'*".includes(last)) return text.slice(0, end)
+  }
+}
+
+/** Only complete web and mail addresses, without the credentials that could pass for a host. @param {string} address */
+function safeUrl(address) {
+  try {
+    const url = new URL(address)
+    return /^(https?|mailto):$/.test(url.protocol) && !url.username && !url.password ? url : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/**
+ * A link, followed by its host unless its text is the address as a browser reads it. An unsafe one is only its text.
+ * @param {string} address @param {Content[]} children
+ */
+export function link(address, children) {
+  const url = safeUrl(address)
+  if (!url) return h('span', {}, ...children)
+  // The query of a mail address can name more recipients.
+  if (url.protocol === 'mailto:') url.search = ''
+  const place = url.host || url.pathname
+  const [text] = children
+  const isPlain =
+    children.length === 1 &&
+    typeof text === 'string' &&
+    address.endsWith(text) &&
+    text
+      .replace(/^https?:\/\//i, '')
+      .split(/[/?#]/)[0]
+      .toLowerCase() === place
+  const rel = 'noopener noreferrer nofollow'
+  return h(
+    'a',
+    {
+      class: 'link',
+      part: 'link',
+      href: url.href,
+      title: url.href,
+      target: '_blank',
+      rel,
+      dir: isPlain && 'ltr',
+    },
+    h('span', {}, ...children),
+    !isPlain && ' ',
+    !isPlain && h('span', { class: 'destination', dir: 'ltr' }, `(${place})`),
+  )
+}
+
+/** Splits a text so that every odd piece is one of these names after an `@`. @param {string} text @param {string[]} names */
+export function splitMentions(text, names) {
+  if (!names.length) return [text]
+  const patterns = [...names]
+    .sort((one, other) => other.length - one.length)
+    .map((name) => name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
+  return text.split(new RegExp(`(?<!\\w)@(${patterns.join('|')})(?!\\w)`))
+}
+
+/** @param {string} text @param {Mention[]} mentions @returns {Content[]} */
+const withMentions = (text, mentions) =>
+  splitMentions(
+    text,
+    mentions.map(({ name }) => name),
+  ).map((piece, index) => {
+    if (index % 2 === 0) return piece
+    const names = mentions.some(({ name, isMe }) => isMe && name === piece) ? 'mention me' : 'mention'
+    return h('span', { class: names, part: names }, `@${piece}`)
+  })
+
+/** @param {string} text @param {Mention[]} mentions @returns {Content[]} */
+export function linked(text, mentions) {
+  /** @type {Content[]} */
+  const pieces = []
+  let done = 0
+  for (const match of text.matchAll(ADDRESS)) {
+    const shown = trimmed(match[0])
+    pieces.push(...withMentions(text.slice(done, match.index), mentions))
+    pieces.push(link(shown.replace(/^(?=www\.)/i, 'https://'), [shown]))
+    done = match.index + shown.length
+  }
+  return [...pieces, ...withMentions(text.slice(done), mentions)]
+}

@@ -1,0 +1,162 @@
+// `text/markdown`: the parser's tokens become a fixed set of elements. HTML stays text, and a picture becomes a link.
+
+import { button, copy } from './controls.js'
+import { link, linked } from './links.js'
+import { h } from './render.js'
+
+/** @import MarkdownIt, { Token } from '../vendor/markdown-it.js' */
+/** @import { Context } from './context.js' */
+/** @import { Mention } from './links.js' */
+/** @import { Content } from './render.js' */
+/** @import { Message } from '../types.js' */
+
+/** Markdown with more tokens or deeper nesting is shown as text, since drawing it would stall the page. */
+const [MOST_TOKENS, DEEPEST] = [20_000, 30]
+/** The pause before the parser is requested again, and how long a button says "Copied", in milliseconds. */
+const [RETRY_MS, COPIED_MS] = [5_000, 2_000]
+const TAGS = new Set(['p', 'ul', 'li', 'blockquote', 'thead', 'tbody', 'tr', 'strong', 'em', 's'])
+
+/** @type {MarkdownIt | undefined} */
+let parser
+let isRequested = false
+let hasFailed = false
+/** What draws again when the parser has loaded. @type {Set<() => void>} */
+const waiting = new Set()
+/** @type {WeakMap<Message, Token[] | undefined>} */
+const parsed = new WeakMap()
+
+async function load() {
+  isRequested = true
+  try {
+    const { default: Parser } = await import('../vendor/markdown-it.js')
+    // The parser drops what is nested deeper than its limit, so that is above ours.
+    parser = new Parser({ html: false, maxNesting: DEEPEST + 2 })
+  } catch {
+    hasFailed = true
+    setTimeout(() => (isRequested = false), RETRY_MS)
+  }
+  for (const changed of waiting) changed()
+  waiting.clear()
+}
+
+/** How a message can be shown now. The first one in Markdown loads the parser. @param {Context} context @param {Message} message */
+export function formatOf(context, { content_type, body }) {
+  if (body === undefined || !/^text\/markdown\s*(;|$)/i.test(content_type ?? '')) return 'text'
+  if (parser) return 'markdown'
+  waiting.add(context.changed)
+  if (!isRequested) load()
+  return hasFailed ? 'text' : 'pending'
+}
+
+/** Closes or holds back what is unfinished at the end of a streaming text, so that no raw marks flash. @param {string} text */
+function completed(text) {
+  const isOdd = (/** @type {string} */ within, /** @type {RegExp} */ mark) =>
+    within.split(mark).length % 2 === 0
+  if (isOdd(text, /^ *(?:```|~~~)/m)) return text.replace(/\n *`{1,2}$/, '')
+  const lines = text.trimEnd().split('\n')
+  let rows = 0
+  while (lines.at(-1 - rows)?.startsWith('|')) rows++
+  if (rows && rows < 3) return lines.slice(0, -rows).join('\n')
+  let last = (lines.pop() ?? '')
+    .replace(/^ *[-=]+$/, '')
+    .replace(/[*`~]{1,3}$/, '')
+    .trimEnd()
+  if (isOdd(last, /`/)) last += '`'
+  else last = last.replace(/!?\[([^[\]]*)\]\([^()]*$/, '$1')
+  const prose = last.replace(/`[^`]*`|\s\*+\s|^\* /g, '')
+  if (isOdd(prose, /(?<!\*)\*(?!\*)/)) last += '*'
+  if (isOdd(prose, /\*\*/)) last += '**'
+  if (isOdd(prose, /~~/)) last += '~~'
+  return [...lines, last].join('\n')
+}
+
+/** The blocks' and their lines' tokens in one list; none for a message that is shown as text. @param {Context} context @param {Message} message */
+function tokensOf(context, message) {
+  if (formatOf(context, message) !== 'markdown' || !parser) return undefined
+  if (!parsed.has(message)) {
+    const { body = '', streaming } = message
+    const tokens = parser
+      .parse(streaming ? completed(body) : body, {})
+      .flatMap((token) => (token.type === 'inline' ? (token.children ?? []) : token))
+    let depth = 0
+    const isShallow = (/** @type {Token} */ { nesting }) => {
+      depth += nesting
+      return depth <= DEEPEST
+    }
+    parsed.set(message, tokens.length <= MOST_TOKENS && tokens.every(isShallow) ? tokens : undefined)
+  }
+  return parsed.get(message)
+}
+
+/** The words of a message in Markdown, on one line. @param {Context} context @param {Message} message */
+export const wordsOf = (context, message) =>
+  tokensOf(context, message)
+    ?.map(({ type, content }) => (/^(text|strong|em|s|link)(_|$)/.test(type) ? content : content || ' '))
+    .join('')
+    .replace(/\s+/g, ' ')
+    .trim()
+
+/** @param {Context} context @param {Message} message @param {Mention[]} mentions @returns {Content[] | undefined} */
+export function drawMarkdown(context, message, mentions) {
+  const tokens = tokensOf(context, message)?.values()
+  if (!tokens) return undefined
+  /** Takes tokens up to the one that closes their parent. @param {boolean} isInLink @returns {Content[]} */
+  const take = (isInLink) => {
+    /** @type {Content[]} */
+    const children = []
+    for (let token = tokens.next().value; token && token.nesting >= 0; token = tokens.next().value) {
+      const { type, tag, content, nesting } = token
+      if (nesting) children.push(container(context, token, take(isInLink || tag === 'a')))
+      else if (type === 'code_inline') children.push(h('code', {}, content))
+      else if (tag === 'code') children.push(codeBlock(context, token))
+      else if (tag === 'br' || tag === 'hr') children.push(h(tag))
+      else if (isInLink) children.push(content)
+      else if (type === 'image') children.push(link(String(token.attrGet('src')), [content]))
+      else children.push(...linked(content, mentions))
+    }
+    return children
+  }
+  return take(false)
+}
+
+/** @param {Context} context @param {Token} token @param {Content[]} children */
+function container(context, token, children) {
+  const { tag } = token
+  if (tag === 'a') return link(String(token.attrGet('href')), children)
+  if (tag === 'ol') return h(tag, { start: token.attrGet('start') ?? undefined }, ...children)
+  if (tag === 'table') return h('div', { class: 'table', tabindex: 0 }, h(tag, { part: tag }, ...children))
+  if (tag === 'th' || tag === 'td')
+    return h(
+      children.length ? tag : 'td',
+      { class: /left|center|right/.exec(String(token.attrGet('style')))?.[0] },
+      ...children,
+    )
+  // Whatever its size, a heading is one level below the chat's title in the page's outline.
+  if (token.type === 'heading_open' && children.length)
+    return h(`h${Math.min(6, context.headingLevel + 1)}`, { class: `head ${tag}` }, ...children)
+  return h(TAGS.has(tag) ? tag : 'span', {}, ...children)
+}
+
+/** @param {Context} context @param {Token} token */
+function codeBlock({ say }, { content, info }) {
+  const code = content.replace(/\n$/, '')
+  const press = async (/** @type {Event} */ { currentTarget }) => {
+    const text = /** @type {Text} */ (/** @type {Element} */ (currentTarget).firstChild)
+    text.data = await copy(code).then(
+      () => say('copied'),
+      () => say('notCopied'),
+    )
+    setTimeout(() => (text.data = say('copyCode')), COPIED_MS)
+  }
+  return h(
+    'div',
+    { class: 'code', part: 'code', dir: 'ltr' },
+    h(
+      'div',
+      {},
+      h('span', {}, /^\S{0,20}/.exec(info.trim())?.[0]),
+      button(say('copyCode'), press, { class: 'text-button', part: 'copy-code' }),
+    ),
+    h('pre', { tabindex: 0 }, h('code', {}, code)),
+  )
+}

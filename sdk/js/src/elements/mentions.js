@@ -1,0 +1,162 @@
+// Suggests members while the user types `@` and a name.
+
+import { hasFocus } from './dom.js'
+import { distinction, Finder } from './people.js'
+import { person } from './portrait.js'
+import { h } from './render.js'
+
+/** Members whose names are searched here. In a larger group, the page's `findPeople` finds the others. */
+const SEARCHED = 200
+const SUGGESTED = 6
+/** An `@` that is not part of an address, and the text from there to the caret. */
+const TYPED = /(?<![\w./])[@＠]((?:[^\s@＠][^\n@＠]{0,39})?)$/
+
+let count = 0
+
+/** Without case and accents. @param {string} text */
+const folded = (text) => text.normalize('NFD').replace(/\p{M}/gu, '').toLowerCase()
+
+export class Mentions {
+  #id = `mentions-${++count}`
+  /** What follows the `@`, while there are suggestions to make. @type {string | undefined} */
+  #text
+  /** @type {{ conversation: string, users: string[], more: boolean } | undefined} */
+  #members
+  /** @type {string[]} */
+  #suggested = []
+  /** The user that the arrow keys led to. */
+  #active = ''
+  #finder
+  #context
+  #input
+  #chosen
+
+  /**
+   * @param {import('./context.js').Context} context @param {HTMLTextAreaElement} input
+   * @param {(user: string, name: string) => void} chosen the name was put into the field
+   */
+  constructor(context, input, chosen) {
+    this.#context = context
+    this.#input = input
+    this.#chosen = chosen
+    this.#finder = new Finder(context)
+    input.ariaAutoComplete = 'list'
+    for (const type of ['blur', 'pointerdown']) input.addEventListener(type, () => this.close())
+  }
+
+  /** Call it after each input. @param {import('../types.js').Conversation | undefined} row */
+  typed(row) {
+    const text = this.#beforeCaret()
+    if (!row || text === undefined) return this.close()
+    const isNew = this.#text === undefined
+    this.#text = text
+    this.#active = ''
+    if (isNew) this.#loadMembers(row.id)
+    this.#finder.users = []
+    this.#finder.find(text.trim(), row.id)
+  }
+
+  close() {
+    if (this.#text === undefined) return
+    this.#text = undefined
+    this.#suggested = []
+    this.#finder.stop()
+    this.#context.changed()
+  }
+
+  /** Returns whether the key was for the suggestions. @param {KeyboardEvent} event */
+  pressed({ key, shiftKey }) {
+    if (this.#beforeCaret() !== this.#text) this.close()
+    const users = this.#suggested
+    if (!users.length || shiftKey) return false
+    const at = Math.max(0, users.indexOf(this.#active))
+    const step = { ArrowDown: 1, ArrowUp: -1 }[key]
+    if (step) this.#active = users[(at + step + users.length) % users.length]
+    else if (key === 'Enter' || key === 'Tab') this.#choose(users[at])
+    else if (key === 'Escape') this.close()
+    else return false
+    this.#context.changed()
+    return true
+  }
+
+  draw() {
+    const context = this.#context
+    const users = this.#matching()
+    this.#suggested = users
+    const active = Math.max(0, users.indexOf(this.#active))
+    for (const [name, id] of [
+      ['aria-controls', this.#id],
+      ['aria-activedescendant', `${this.#id}-${active}`],
+    ]) {
+      if (users.length) this.#input.setAttribute(name, id)
+      else this.#input.removeAttribute(name)
+    }
+    const options = users.map((user, at) =>
+      h(
+        'div',
+        {
+          key: user,
+          id: `${this.#id}-${at}`,
+          role: 'option',
+          'aria-selected': String(at === active),
+          onclick: () => this.#choose(user),
+        },
+        ...person(context, this.#id, user, distinction(context, user, users)),
+      ),
+    )
+    return (
+      users.length > 0 &&
+      h(
+        'div',
+        {
+          id: this.#id,
+          class: 'people suggestions',
+          part: 'suggestions',
+          role: 'listbox',
+          'aria-label': context.say('suggestions'),
+          onmousedown: () => false,
+        },
+        ...options,
+      )
+    )
+  }
+
+  #beforeCaret() {
+    const { value, selectionEnd } = this.#input
+    return TYPED.exec(value.slice(Math.max(0, selectionEnd - 64), selectionEnd))?.[1]
+  }
+
+  #matching() {
+    if (this.#text === undefined || !this.#members || !hasFocus(this.#input)) return []
+    const { client, nameOf } = this.#context
+    const [text, { users, more }] = [folded(this.#text), this.#members]
+    // Scripts without spaces have no word to begin.
+    const start = /^[a-z]/.test(text) ? ' ' : ''
+    const matches = (/** @type {string} */ user) =>
+      folded(` ${nameOf(user)}\n ${user}`).includes(start + text)
+    const found = text.endsWith(' ') ? [] : this.#finder.users.filter((user) => more || users.includes(user))
+    return [...new Set([...users.filter(matches), ...found])]
+      .filter((user) => user !== client.user)
+      .slice(0, SUGGESTED)
+  }
+
+  /** @param {string} conversation */
+  async #loadMembers(conversation) {
+    const { client, changed } = this.#context
+    if (this.#members?.conversation !== conversation) this.#members = { conversation, users: [], more: false }
+    const members = this.#members
+    /** @type {{ members: import('../types.js').Member[], more: boolean } | undefined} */
+    const page = await client.request('members', { conversation, limit: SEARCHED }).catch(() => undefined)
+    if (page) Object.assign(members, { users: page.members.map(({ user }) => user), more: page.more })
+    changed()
+  }
+
+  /** @param {string} user */
+  #choose(user) {
+    const [name, text, end] = [this.#context.nameOf(user), this.#beforeCaret(), this.#input.selectionEnd]
+    this.close()
+    if (text === undefined) return
+    this.#input.setRangeText(`@${name} `, end - text.length - 1, end, 'end')
+    this.#chosen(user, name)
+  }
+}

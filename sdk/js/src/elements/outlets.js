@@ -1,0 +1,88 @@
+// The places where a page draws its own content. That content is slotted, so the page's styles and events apply to it.
+
+import { el } from './dom.js'
+
+/**
+ * @typedef {object} Outlet
+ * @property {HTMLSlotElement} slot
+ * @property {HTMLElement[]} holders children of the elements; the last one has the content
+ * @property {AbortController} aborter
+ * @property {unknown} [renderer]
+ * @property {string} [state]
+ */
+
+let count = 0
+
+/** Calls a function of the page. Its failure is reported, and stops nothing. @template T @param {() => T} call */
+export function guarded(call) {
+  try {
+    return call()
+  } catch (error) {
+    reportError(error)
+    return undefined
+  }
+}
+
+export class Outlets {
+  /** @type {Map<unknown, Outlet>} */
+  #outlets = new Map()
+  #isSweeping = false
+  #host
+
+  /** @param {import('./host.js').Host} host */
+  constructor(host) {
+    this.#host = host
+  }
+
+  /**
+   * The slot with the page's content for a place; `undefined` if it has none.
+   * @template Subject
+   * @param {unknown} place
+   * @param {import('./extensions.js').Renderer<Subject> | undefined} renderer
+   * @param {Subject} subject
+   * @param {unknown} [facts] the renderer is called again when these change
+   */
+  draw(place, renderer, subject, facts = subject) {
+    this.sweep()
+    if (!renderer) return undefined
+    const state = JSON.stringify(facts)
+    let outlet = this.#outlets.get(place)
+    if (outlet?.renderer === renderer && outlet.state === state) return outlet.slot
+    const aborter = outlet?.aborter ?? new AbortController()
+    const previous = outlet?.holders.at(-1)?.firstChild ?? undefined
+    const content = guarded(() => renderer(subject, { previous, signal: aborter.signal }))
+    if (!content) return undefined
+    outlet ??= this.#create(aborter)
+    this.#outlets.set(place, Object.assign(outlet, { renderer, state }))
+    if (content !== previous) outlet.holders.at(-1)?.replaceChildren(content)
+    return outlet.slot
+  }
+
+  /** Soon removes the content whose place is no longer drawn. */
+  sweep() {
+    if (this.#isSweeping || !this.#outlets.size) return
+    this.#isSweeping = true
+    queueMicrotask(() => {
+      this.#isSweeping = false
+      for (const [place, { slot, holders, aborter }] of this.#outlets) {
+        if (this.#host.frame.contains(slot)) continue
+        this.#outlets.delete(place)
+        for (const holder of holders) holder.remove()
+        aborter.abort()
+      }
+    })
+  }
+
+  /** @param {AbortController} aborter @returns {Outlet} */
+  #create(aborter) {
+    const name = `roost-${++count}`
+    const { element, partner } = this.#host
+    const holder = el('div', { slot: name })
+    // The built-in list is inside its chat's shadow root, so its slot is passed on.
+    const holders =
+      partner?.element.shadowRoot === element.getRootNode()
+        ? [element.appendChild(el('slot', { name, slot: name })), partner.element.appendChild(holder)]
+        : [element.appendChild(holder)]
+    return { slot: el('slot', { name, class: 'outlet' }), holders, aborter }
+  }
+}

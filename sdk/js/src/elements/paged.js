@@ -1,0 +1,77 @@
+// A list of people that a node gives page by page, for a dialog.
+
+import { button } from './controls.js'
+import { h } from './render.js'
+
+const PAGE = 50
+/** Changes within this time share one new request, in milliseconds. */
+const SETTLING = 300
+
+/** @template Item */
+export class Paged {
+  /** @type {Item[] | undefined} */
+  #items
+  /** @type {string | undefined} */
+  #next
+  #failure = ''
+  /** Counts the requests: only the newest one's answer is taken. */
+  #requests = 0
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer
+  #context
+  #read
+
+  /**
+   * @param {import('./context.js').Context} context
+   * @param {(range: { after?: string, limit: number }) => Promise<{ items: Item[], next?: string | null }>} read
+   */
+  constructor(context, read) {
+    this.#context = context
+    this.#read = read
+    this.#load([], undefined, 0)
+  }
+
+  /** Soon reads the listed items again. */
+  refresh = () => {
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined
+      this.#load([], undefined, this.#items?.length ?? 0)
+    }, SETTLING)
+  }
+
+  /** @param {string} name of the list @param {(item: Item) => import('./render.js').Content} row */
+  draw(name, row) {
+    const { say } = this.#context
+    const items = this.#items ?? []
+    return h(
+      'div',
+      {},
+      items.length
+        ? h('ul', { class: 'people', 'aria-label': name }, ...items.map(row))
+        : !this.#failure && h('p', { class: 'aside' }, say(this.#items ? 'nobody' : 'loading')),
+      h('p', { class: 'failure', role: 'alert' }, this.#failure),
+      this.#next && button(say('showMore'), () => this.#load(items, this.#next, 0), { class: 'text-button' }),
+    )
+  }
+
+  /** @param {Item[]} kept @param {string | undefined} after @param {number} wanted the least number of items in all */
+  async #load(kept, after, wanted) {
+    const request = ++this.#requests
+    try {
+      const items = [...kept]
+      let next = after
+      do {
+        const page = await this.#read({ after: next, limit: PAGE })
+        if (request !== this.#requests) return
+        items.push(...page.items)
+        next = page.next ?? undefined
+      } while (next && items.length < wanted)
+      this.#items = items
+      this.#next = next
+      this.#failure = ''
+    } catch (error) {
+      this.#failure = this.#context.why(error)
+    }
+    this.#context.changed()
+  }
+}

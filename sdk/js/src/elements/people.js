@@ -1,0 +1,126 @@
+// Choosing people by name, with the page's `findPeople`.
+
+import { el, icon, isComposing } from './dom.js'
+import { person } from './portrait.js'
+import { h, render } from './render.js'
+
+/** @typedef {import('./context.js').Context} Context */
+
+/** The pause in typing after which the page is asked, in milliseconds. */
+const PAUSE = 150
+/** Most people who are listed. */
+const LISTED = 50
+
+/** Asks the page as the user types. Only the answer to the newest text counts. */
+export class Finder {
+  /** @type {string[]} */
+  users = []
+  isBusy = false
+  failure = ''
+  #aborter = new AbortController()
+  #context
+
+  /** @param {Context} context */
+  constructor(context) {
+    this.#context = context
+  }
+
+  /** @param {string} text @param {string} [conversation] */
+  async find(text, conversation) {
+    const context = this.#context
+    const findPeople = context.host.extension('findPeople')
+    this.stop()
+    if (!findPeople) return
+    const { signal } = this.#aborter
+    this.isBusy = true
+    await new Promise((resolve) => setTimeout(resolve, text ? PAUSE : 0))
+    if (signal.aborted) return
+    try {
+      const found = (await findPeople(text, { conversation, signal })).slice(0, LISTED)
+      if (signal.aborted) return
+      for (const { user, name } of found) if (name) context.foundNames.set(user, name)
+      this.users = [...new Set(found.map(({ user }) => user))].filter(
+        (user) => user && user !== context.client.user,
+      )
+      this.failure = ''
+    } catch (error) {
+      if (signal.aborted) return
+      this.users = []
+      this.failure = context.why(error)
+    }
+    this.isBusy = false
+    context.changed()
+  }
+
+  stop() {
+    this.#aborter.abort()
+    this.#aborter = new AbortController()
+  }
+}
+
+/** The ID, if another of these users has the same name. @param {Context} context @param {string} user @param {string[]} users */
+export const distinction = ({ nameOf }, user, users) =>
+  users.some((other) => other !== user && nameOf(other) === nameOf(user)) && user
+
+/**
+ * A search field with its results. Put it into the page at once.
+ * @param {Context} context
+ * @param {Set<string> | ((user: string) => void)} choice collects several people, or takes one
+ */
+export function peoplePicker(context, choice) {
+  const { say, nameOf, changed } = context
+  const finder = new Finder(context)
+  const input = el('input', { class: 'field', role: 'searchbox', autocomplete: 'off', dir: 'auto' })
+  const element = el('div', { class: 'picker', part: 'people' })
+  const chosen = choice instanceof Set ? choice : undefined
+  const pick = (/** @type {string} */ user) => () => {
+    if (!(choice instanceof Set)) choice(user)
+    else if (!choice.delete(user)) choice.add(user)
+    changed()
+  }
+  const chip = (/** @type {string} */ user) => {
+    const onclick = () => {
+      input.focus()
+      pick(user)()
+    }
+    return h(
+      'button',
+      { key: user, type: 'button', 'aria-label': say('deselect', { name: nameOf(user) }), onclick },
+      nameOf(user),
+      icon('close', 14),
+    )
+  }
+  const result = (/** @type {string} */ user) =>
+    h(
+      'button',
+      {
+        key: user,
+        type: 'button',
+        role: chosen && 'checkbox',
+        'aria-checked': chosen && String(chosen.has(user)),
+        onclick: pick(user),
+      },
+      ...person(context, 'found', user, distinction(context, user, finder.users)),
+      chosen && h('span', { class: 'tickbox' }, icon('check', 16)),
+    )
+  input.oninput = () => finder.find(input.value.trim())
+  input.onkeydown = (event) => {
+    if (event.key !== 'Enter' || isComposing(event)) return
+    event.preventDefault()
+    if (finder.isBusy || !finder.users.length) return
+    input.select()
+    pick(finder.users[0])()
+  }
+  finder.find('')
+  context.follow(element, () => {
+    const { users, failure, isBusy } = finder
+    const status = isBusy ? say('searching') : input.value && say('nobodyFound')
+    render(element, [
+      h('label', { class: 'labelled' }, say('findPeople'), input),
+      h('div', { class: 'people found' }, ...users.map(result)),
+      h('p', { class: failure ? 'failure' : 'aside', role: 'status' }, failure || (!users.length && status)),
+      chosen?.size && h('div', { class: 'chips' }, ...[...chosen].map(chip)),
+    ])
+  })
+  return element
+}

@@ -1,0 +1,37 @@
+// A user's or group's picture, an initial while there is none, or what the page draws instead.
+
+import { h } from './render.js'
+
+/** @typedef {import('./context.js').Context} Context */
+
+const hide = (/** @type {Event} */ { target }) =>
+  void (/** @type {Element} */ (target).setAttribute('hidden', ''))
+
+/**
+ * @param {Context} context @param {unknown} place differs from that of every other portrait on the screen
+ * @param {import('./extensions.js').AvatarSubject} subject @param {string} [part]
+ */
+export function portrait(context, place, subject, part = 'avatar') {
+  const { id, title, url } = subject
+  const own = context.outlets.draw(place, context.host.extension('renderAvatar'), subject)
+  if (own) return h('span', { class: 'portrait custom', part }, own)
+  const hue = [...id].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0) * 47) % 360, 0)
+  return h(
+    'span',
+    {
+      class: 'portrait',
+      part,
+      'aria-hidden': 'true',
+      style: `--_tint: hsl(${hue} 75% 52%)`,
+      'data-initial': /[\p{L}\p{N}]/u.exec(title)?.[0].toUpperCase() ?? '#',
+      'data-url': url,
+    },
+    url && h('img', { key: url, class: 'avatar', alt: '', draggable: 'false', src: url, onerror: hide }),
+  )
+}
+
+/** A user's picture and name, for a row of a list. @param {Context} context @param {string} list @param {string} user @param {string | false} [note] */
+export const person = (context, list, user, note) => [
+  portrait(context, `${list} ${user}`, context.personOf(user), 'person-avatar'),
+  h('span', { class: 'who' }, h('span', {}, context.nameOf(user)), note && ' ', note && h('small', {}, note)),
+]

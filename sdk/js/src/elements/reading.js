@@ -1,0 +1,137 @@
+// Which messages of a conversation the user has missed, and when they count as read.
+
+import { counts } from '../items.js'
+import { find } from '../list.js'
+import { isShown } from './dom.js'
+import { readable } from './quote.js'
+
+/**
+ * @typedef {import('../types.js').Message} Message
+ * @typedef {import('../history.js').History} History
+ */
+
+/** A message counts as read once it was on the screen for so long, in milliseconds. */
+const GLANCE = 500
+
+/** The stored messages after a sequence. @param {Message[]} messages @param {number} seq */
+export function after(messages, seq) {
+  let end = messages.length
+  while (messages[end - 1]?.place) end--
+  const stored = end < messages.length ? messages.slice(0, end) : messages
+  return stored.slice(find(stored, seq + 1))
+}
+
+/** Whether a list has everything from the message after `seq` on. @param {Pick<History, 'value' | 'more'>} list @param {number} seq */
+export const reaches = ({ value: [first], more }, seq) =>
+  !more || Boolean(first && !first.place && first.seq <= seq + 1)
+
+export class Reading {
+  /** The "New messages" divider follows this sequence. @type {number | undefined} */
+  divider
+  /** The user has marked the conversation as unread, so nothing is marked as read. */
+  isHeld = false
+  /** The conversation's tail when it was last drawn. @type {number | undefined} */
+  #tail
+  /** Since when the log is connected and on the screen, by this machine's clock. */
+  #presentSince = Infinity
+  /** Whether the end of the log is inside the window. */
+  #isInView = false
+  /** Whether the conversation was marked as unread when it was opened. */
+  #wasMarked = false
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer
+  /** The sequence that `#timer` waits to mark. @type {number | undefined} */
+  #glanced
+  #client
+  #end
+  #view
+
+  /**
+   * @param {import('./context.js').Context} context
+   * @param {HTMLElement} end what follows the log
+   * @param {() => { history: History, messages: Message[], thread?: number } | undefined} view nothing unless the newest message is in sight
+   */
+  constructor(context, end, view) {
+    this.#client = context.client
+    this.#end = end
+    this.#view = view
+    const sight = new IntersectionObserver((entries) => {
+      this.#isInView = entries[entries.length - 1].isIntersecting
+      this.glance()
+    })
+    sight.observe(end)
+    document.addEventListener('visibilitychange', this.glance)
+    context.own(() => {
+      document.removeEventListener('visibilitychange', this.glance)
+      sight.disconnect()
+      clearTimeout(this.#timer)
+    })
+  }
+
+  /** A conversation is opened. */
+  reset() {
+    this.divider = this.#tail = this.#glanced = undefined
+    this.isHeld = false
+    clearTimeout(this.#timer)
+  }
+
+  /**
+   * Call it before new messages are drawn. It places the divider, and returns whether the log should go there: following
+   * the newest message would pass over those that came while the user was away.
+   * @param {History} history @param {boolean} isAtEnd
+   */
+  update({ conversation: row, value, device }, isAtEnd) {
+    const before = this.#tail
+    this.#tail = row?.tail
+    if (!row || row.tail === before || this.isHeld) return false
+    if (before === undefined) this.#wasMarked = Boolean(row.marked_unread)
+    if (!row.unread) return before === undefined && this.#wasMarked
+    const [next] = after(value, before ?? row.tail)
+    const isMissed = !next || next.at_ms - device.tokens.ahead_ms < this.#presentSince
+    if (isAtEnd ? isMissed : row.read >= (before ?? 0)) this.divider = row.read
+    return isAtEnd && isMissed
+  }
+
+  /** Marks the newest message as read once somebody could have seen all of it. */
+  glance = () => {
+    const isPresent = this.#isVisible && this.#client.status.value.state === 'online'
+    this.#presentSince = isPresent ? Math.min(this.#presentSince, Date.now()) : Infinity
+    const next = this.#next()
+    // The pieces of a later message do not start the wait again.
+    if (next?.seq === this.#glanced) return
+    clearTimeout(this.#timer)
+    this.#glanced = next?.seq
+    if (!next) return
+    this.#timer = setTimeout(() => {
+      this.#glanced = undefined
+      // No event tells when a style stops hiding the element.
+      if (!isShown(this.#end.parentElement ?? this.#end) || !this.#next()) return this.glance()
+      this.#wasMarked = false
+      this.#client.read(next).catch(() => {})
+    }, GLANCE)
+  }
+
+  get #isVisible() {
+    return this.#isInView && document.visibilityState === 'visible'
+  }
+
+  /** @returns {import('../roost.js').Place | undefined} */
+  #next() {
+    const view = this.#isVisible && !this.isHeld ? this.#view() : undefined
+    const row = view?.history.conversation
+    if (!view || !row) return undefined
+    const { user } = this.#client
+    const newest = readable(view.messages, user, row.read)
+    if (!view.thread)
+      return (
+        newest ?? (this.#wasMarked && row.marked_unread ? { conversation: row.id, seq: row.read } : undefined)
+      )
+    // A conversation has one read mark, so a thread moves it only up to the first unread message outside.
+    if (!newest || row.marked_unread || !reaches(view.history, row.read)) return undefined
+    const unread = after(view.history.value, row.read)
+    const outside = unread.findIndex(
+      (one) => one.seq > newest.seq || ((one.thread ?? one.seq) !== view.thread && counts(one, user)),
+    )
+    return unread[(outside < 0 ? unread.length : outside) - 1]
+  }
+}

@@ -1,0 +1,60 @@
+// Records a voice message with the browser's microphone.
+
+/** AAC plays everywhere, but not every browser can write it. */
+const TYPES = ['audio/mp4;codecs=mp4a.40.2', 'audio/webm;codecs=opus', 'audio/ogg;codecs=opus']
+/** A recording stops by itself after so long, in milliseconds. */
+const LONGEST = 15 * 60_000
+
+/** Browsers offer a microphone only to pages on HTTPS or localhost. */
+export const canRecord = () => Boolean(navigator.mediaDevices && globalThis.MediaRecorder)
+
+export class Recording {
+  /** @type {MediaRecorder | undefined} */
+  #recorder
+  #began = 0
+  #isWanted = true
+
+  /** @param {string} name of the file, without its ending @param {() => void} tick called while it runs */
+  constructor(name, tick) {
+    /** Resolves when it has ended; with nothing if it was discarded or is empty. */
+    this.result = this.#record(name, tick)
+  }
+
+  get elapsed() {
+    return this.#began && performance.now() - this.#began
+  }
+
+  stop() {
+    // The browser may still be asking for permission.
+    if (!this.#recorder) this.#isWanted = false
+    else if (this.#recorder.state !== 'inactive') this.#recorder.stop()
+  }
+
+  discard() {
+    this.#isWanted = false
+    this.stop()
+  }
+
+  /** @param {string} name @param {() => void} tick */
+  async #record(name, tick) {
+    const stream = await navigator.mediaDevices.getUserMedia({ audio: true })
+    const timer = setInterval(() => (this.elapsed < LONGEST ? tick() : this.stop()), 250)
+    try {
+      if (!this.#isWanted) return undefined
+      const mimeType = TYPES.find((type) => MediaRecorder.isTypeSupported(type))
+      const recorder = new MediaRecorder(stream, { mimeType })
+      this.#recorder = recorder
+      this.#began = performance.now()
+      recorder.start()
+      /** @type {BlobEvent} */
+      const { data } = await new Promise((resolve) => (recorder.ondataavailable = resolve))
+      if (!this.#isWanted || !data.size) return undefined
+      const [type] = data.type.split(';')
+      const ending = type === 'audio/mp4' ? 'm4a' : type.split('/')[1]
+      return { file: new File([data], `${name}.${ending}`, { type }), duration_ms: Math.round(this.elapsed) }
+    } finally {
+      clearInterval(timer)
+      for (const track of stream.getTracks()) track.stop()
+    }
+  }
+}

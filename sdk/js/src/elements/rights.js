@@ -1,0 +1,58 @@
+// What a member may do, so that nothing else is offered. The server decides, in `storage/src/members/rights.rs`.
+
+/**
+ * @typedef {import('../types.js').Conversation} Conversation
+ * @typedef {import('../types.js').Message} Message
+ */
+
+/** @param {{ muted_until_ms?: number } | undefined} member */
+export const isMuted = (member) => (member?.muted_until_ms ?? 0) > Date.now()
+
+/** Whether the user is the owner or an admin of a group or channel. @param {Conversation | undefined} row */
+export const moderates = (row) => row !== undefined && row.kind !== 'direct' && row.role !== 'member'
+
+/** @param {Conversation} row @param {'write' | 'add' | 'change'} term */
+export const may = (row, term) =>
+  moderates(row) ||
+  (!isMuted(row) && (row.terms?.[term] ?? (row.kind === 'channel' ? 'admins' : 'members')) === 'members')
+
+/** @param {Message} message */
+export const isStored = ({ seq, place }) => seq > 0 && !place
+
+/** Whether somebody may edit a message, and take it back. @param {Message} message @param {string} user */
+export const mayChange = (message, user) =>
+  message.sender === user &&
+  isStored(message) &&
+  message.body !== undefined &&
+  !message.system &&
+  !message.streaming
+
+/**
+ * Whether a user may stop a streaming reply.
+ * @param {Message[]} messages @param {number} index the reply's @param {string} user
+ * @param {{ row?: Conversation, find: (seq: number) => Message | null | undefined }} view
+ */
+export function mayStop(messages, index, user, { row, find }) {
+  const { streaming, seq, sender, mentions, reply_to, thread } = messages[index]
+  if (!streaming || !seq) return false
+  if (sender === user || moderates(row) || row?.kind === 'direct' || mentions?.includes(user)) return true
+  if (reply_to) return find(reply_to)?.sender === user
+  for (let at = index - 1; at >= 0; at--) {
+    const earlier = messages[at]
+    if (earlier.sender !== sender && !earlier.system && earlier.thread === thread)
+      return earlier.sender === user
+  }
+  return Boolean(thread && find(thread)?.sender === user)
+}
+
+/** Why the user cannot write; empty if the user can. @param {import('./context.js').Context} context @param {Conversation | undefined} row */
+export function whyReadOnly({ say, tag }, row) {
+  if (!row || may(row, 'write')) return ''
+  if (!isMuted(row)) return say('readOnly')
+  const until = new Date(row.muted_until_ms ?? 0)
+  // A mute without an end has a time that is no date.
+  if (!(until.getFullYear() < 9_999)) return say('youAreMuted')
+  return say('youAreMutedUntil', {
+    time: until.toLocaleString(tag, { dateStyle: 'medium', timeStyle: 'short' }),
+  })
+}

@@ -1,0 +1,46 @@
+// Dates, times and durations in the user's locale.
+
+/**
+ * @typedef {import('./context.js').Context} Context
+ * @typedef {{ at_ms: number }} Dated
+ */
+
+/** No day is longer. */
+const DAY = 25 * 3_600_000
+
+/** @param {Dated} one @param {Dated} other */
+export const sameDay = (one, other) =>
+  Math.abs(one.at_ms - other.at_ms) < DAY && new Date(one.at_ms).getDate() === new Date(other.at_ms).getDate()
+
+/** @param {Context} context @param {Dated} message */
+export function dayOf({ say, tag }, { at_ms }) {
+  const [date, today] = [new Date(at_ms), new Date()]
+  if (date.toDateString() === today.toDateString()) return say('today')
+  today.setDate(today.getDate() - 1)
+  if (date.toDateString() === today.toDateString()) return say('yesterday')
+  return date.toLocaleDateString(tag, { dateStyle: 'long' })
+}
+
+/** One for each locale: to make one takes longer than all else in a row. @type {Map<string, Intl.DateTimeFormat>} */
+const clocks = new Map()
+
+/** @param {Context} context @param {Dated} message */
+export function timeOf({ tag }, { at_ms }) {
+  const clock = clocks.get(tag) ?? new Intl.DateTimeFormat(tag, { timeStyle: 'short' })
+  clocks.set(tag, clock)
+  return clock.format(at_ms)
+}
+
+/** The time if a message is of today, or else its date. @param {Context} context @param {Dated} message */
+export function whenOf(context, message) {
+  const [date, today] = [new Date(message.at_ms), new Date()]
+  if (date.toDateString() === today.toDateString()) return timeOf(context, message)
+  const year = date.getFullYear() === today.getFullYear() ? undefined : 'numeric'
+  return date.toLocaleDateString(context.tag, { year, month: 'short', day: 'numeric' })
+}
+
+/** Minutes and seconds. @param {Context} context @param {number} ms */
+export function durationOf({ tag }, ms) {
+  const seconds = Math.round(ms / 1_000)
+  return `${Math.floor(seconds / 60).toLocaleString(tag)}:${(seconds % 60).toLocaleString(tag, { minimumIntegerDigits: 2 })}`
+}

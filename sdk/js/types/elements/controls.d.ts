@@ -1,0 +1,33 @@
+import { icon } from './dom.js';
+export type Context = import('./context.js').Context;
+/** @typedef {import('./context.js').Context} Context */
+/** @param {string} text @param {(event: MouseEvent) => void} onclick @param {object} [attributes] */
+export declare const button: (text: string, onclick: (event: MouseEvent) => void, attributes?: object) => import("./render.js").Description;
+/** @param {Parameters<typeof icon>[0]} name @param {string} text @param {(event: MouseEvent) => void} onclick @param {object} [attributes] */
+export declare const iconButton: (name: Parameters<typeof icon>[0], text: string, onclick: (event: MouseEvent) => void, attributes?: object) => import("./render.js").Description;
+/**
+ * A dialog that stays open until `act` has succeeded.
+ * @template T
+ * @param {Context} context
+ * @param {{ title: string, action: string, fields: (Node | false)[], isDestructive?: boolean }} form
+ * @param {() => Promise<T>} act
+ * @param {(result: T) => void} [done]
+ */
+export declare function ask<T>(context: Context, { title, action, fields, isDestructive }: {
+    title: string;
+    action: string;
+    fields: (Node | false)[];
+    isDestructive?: boolean;
+}, act: () => Promise<T>, done?: (result: T) => void): void;
+/**
+ * Asks before something that cannot be undone.
+ * @param {Context} context @param {{ title: string, text: string, action: string }} question
+ * @param {() => Promise<unknown>} act @param {() => void} [done]
+ */
+export declare const confirm: (context: Context, { text, ...question }: {
+    title: string;
+    text: string;
+    action: string;
+}, act: () => Promise<unknown>, done?: () => void) => void;
+/** Copies a text, also in a page without HTTPS, which has no Clipboard API. @param {string} text */
+export declare function copy(text: string): Promise<void>;

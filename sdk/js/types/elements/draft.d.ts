@@ -1,0 +1,40 @@
+export type Roost = import('../roost.js').Roost;
+export type Written = {
+    body?: string;
+    /**
+     * the sequence of the message that it answers; a copy would outlast a recall
+     */
+    answered?: number;
+    mentions?: [user: string, name: string][];
+    /**
+     * those whose upload is complete
+     */
+    files?: import('../types.js').Attachment[];
+    /**
+     * an edit, with its text once the user has changed it
+     */
+    edit?: {
+        seq: number;
+        body?: string;
+    };
+    /**
+     * the message that the user marked as unread
+     */
+    unreadFrom?: number;
+};
+export declare class Draft {
+    #private;
+    loaded: Promise<void>;
+    /** @type {Written} */
+    value: Written;
+    /** Whether an edit or the page's `beforeSend` is being waited for. */
+    isBusy: boolean;
+    /** Why it was not sent. */
+    failure: string;
+    /** @param {Roost} client @param {import('../roost.js').Target} target @param {number} [thread] */
+    static of(client: Roost, { conversation, to }: import('../roost.js').Target, thread?: number): Draft;
+    /** @param {Roost} client @param {string} key */
+    constructor(client: Roost, key: string);
+    /** @param {Written} change */
+    set(change: Written): void;
+}

@@ -1,0 +1,14 @@
+export type Content = import('./render.js').Content;
+export type Mention = {
+    name: string;
+    isMe?: boolean;
+};
+/**
+ * A link, followed by its host unless its text is the address as a browser reads it. An unsafe one is only its text.
+ * @param {string} address @param {Content[]} children
+ */
+export declare function link(address: string, children: Content[]): import("./render.js").Description;
+/** Splits a text so that every odd piece is one of these names after an `@`. @param {string} text @param {string[]} names */
+export declare function splitMentions(text: string, names: string[]): string[];
+/** @param {string} text @param {Mention[]} mentions @returns {Content[]} */
+export declare function linked(text: string, mentions: Mention[]): Content[];

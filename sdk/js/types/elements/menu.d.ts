@@ -1,0 +1,30 @@
+import { icon } from './dom.js';
+export type Action = {
+    label: string;
+    run: () => unknown;
+    icon?: Parameters<typeof icon>[0];
+    part?: string;
+    isDestructive?: boolean;
+};
+export type Toggle = {
+    text: string;
+    label: string;
+    isOn: boolean;
+    run: () => unknown;
+};
+/**
+ * @param {import('./context.js').Context} context
+ * @param {Element} anchor
+ * @param {{ title: string, caption?: string, actions: Action[], toggles?: Toggle[] }} menu `caption` says what it is about where it may cover that
+ */
+export declare function openMenu(context: import('./context.js').Context, anchor: Element, { title, caption, actions, toggles }: {
+    title: string;
+    caption?: string;
+    actions: Action[];
+    toggles?: Toggle[];
+}): HTMLDialogElement;
+/**
+ * Tells of long presses, and gives the element the class `touch` while it is used by touch.
+ * @param {HTMLElement} element @param {(path: EventTarget[]) => void} pressed
+ */
+export declare function watchTouch(element: HTMLElement, pressed: (path: EventTarget[]) => void): void;

@@ -1,0 +1,19 @@
+/** @template Item */
+export declare class Paged<Item> {
+    #private;
+    /**
+     * @param {import('./context.js').Context} context
+     * @param {(range: { after?: string, limit: number }) => Promise<{ items: Item[], next?: string | null }>} read
+     */
+    constructor(context: import('./context.js').Context, read: (range: {
+        after?: string;
+        limit: number;
+    }) => Promise<{
+        items: Item[];
+        next?: string | null;
+    }>);
+    /** Soon reads the listed items again. */
+    refresh: () => void;
+    /** @param {string} name of the list @param {(item: Item) => import('./render.js').Content} row */
+    draw(name: string, row: (item: Item) => import('./render.js').Content): import("./render.js").Description;
+}

@@ -1,0 +1,22 @@
+export type Context = import('./context.js').Context;
+/** Asks the page as the user types. Only the answer to the newest text counts. */
+export declare class Finder {
+    #private;
+    /** @type {string[]} */
+    users: string[];
+    isBusy: boolean;
+    failure: string;
+    /** @param {Context} context */
+    constructor(context: Context);
+    /** @param {string} text @param {string} [conversation] */
+    find(text: string, conversation?: string): Promise<void>;
+    stop(): void;
+}
+/** The ID, if another of these users has the same name. @param {Context} context @param {string} user @param {string[]} users */
+export declare const distinction: ({ nameOf }: Context, user: string, users: string[]) => string | false;
+/**
+ * A search field with its results. Put it into the page at once.
+ * @param {Context} context
+ * @param {Set<string> | ((user: string) => void)} choice collects several people, or takes one
+ */
+export declare function peoplePicker(context: Context, choice: Set<string> | ((user: string) => void)): HTMLDivElement;

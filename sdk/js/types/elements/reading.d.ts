@@ -1,0 +1,33 @@
+export type Message = import('../types.js').Message;
+export type History = import('../history.js').History;
+/** The stored messages after a sequence. @param {Message[]} messages @param {number} seq */
+export declare function after(messages: Message[], seq: number): import("../types.js").Message[];
+/** Whether a list has everything from the message after `seq` on. @param {Pick<History, 'value' | 'more'>} list @param {number} seq */
+export declare const reaches: ({ value: [first], more }: Pick<History, 'value' | 'more'>, seq: number) => boolean;
+export declare class Reading {
+    #private;
+    /** The "New messages" divider follows this sequence. @type {number | undefined} */
+    divider: number | undefined;
+    /** The user has marked the conversation as unread, so nothing is marked as read. */
+    isHeld: boolean;
+    /**
+     * @param {import('./context.js').Context} context
+     * @param {HTMLElement} end what follows the log
+     * @param {() => { history: History, messages: Message[], thread?: number } | undefined} view nothing unless the newest message is in sight
+     */
+    constructor(context: import('./context.js').Context, end: HTMLElement, view: () => {
+        history: History;
+        messages: Message[];
+        thread?: number;
+    } | undefined);
+    /** A conversation is opened. */
+    reset(): void;
+    /**
+     * Call it before new messages are drawn. It places the divider, and returns whether the log should go there: following
+     * the newest message would pass over those that came while the user was away.
+     * @param {History} history @param {boolean} isAtEnd
+     */
+    update({ conversation: row, value, device }: History, isAtEnd: boolean): boolean;
+    /** Marks the newest message as read once somebody could have seen all of it. */
+    glance: () => void;
+}

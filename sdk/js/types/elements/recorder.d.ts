@@ -1,0 +1,15 @@
+/** Browsers offer a microphone only to pages on HTTPS or localhost. */
+export declare const canRecord: () => boolean;
+export declare class Recording {
+    #private;
+    /** Resolves when it has ended; with nothing if it was discarded or is empty. */
+    result: Promise<{
+        file: File;
+        duration_ms: number;
+    } | undefined>;
+    /** @param {string} name of the file, without its ending @param {() => void} tick called while it runs */
+    constructor(name: string, tick: () => void);
+    get elapsed(): number;
+    stop(): void;
+    discard(): void;
+}

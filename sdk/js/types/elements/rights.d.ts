@@ -1,0 +1,29 @@
+export type Conversation = import('../types.js').Conversation;
+export type Message = import('../types.js').Message;
+/**
+ * @typedef {import('../types.js').Conversation} Conversation
+ * @typedef {import('../types.js').Message} Message
+ */
+/** @param {{ muted_until_ms?: number } | undefined} member */
+export declare const isMuted: (member: {
+    muted_until_ms?: number;
+} | undefined) => boolean;
+/** Whether the user is the owner or an admin of a group or channel. @param {Conversation | undefined} row */
+export declare const moderates: (row: Conversation | undefined) => boolean;
+/** @param {Conversation} row @param {'write' | 'add' | 'change'} term */
+export declare const may: (row: Conversation, term: 'write' | 'add' | 'change') => boolean;
+/** @param {Message} message */
+export declare const isStored: ({ seq, place }: Message) => boolean;
+/** Whether somebody may edit a message, and take it back. @param {Message} message @param {string} user */
+export declare const mayChange: (message: Message, user: string) => boolean;
+/**
+ * Whether a user may stop a streaming reply.
+ * @param {Message[]} messages @param {number} index the reply's @param {string} user
+ * @param {{ row?: Conversation, find: (seq: number) => Message | null | undefined }} view
+ */
+export declare function mayStop(messages: Message[], index: number, user: string, { row, find }: {
+    row?: Conversation;
+    find: (seq: number) => Message | null | undefined;
+}): boolean;
+/** Why the user cannot write; empty if the user can. @param {import('./context.js').Context} context @param {Conversation | undefined} row */
+export declare function whyReadOnly({ say, tag }: import('./context.js').Context, row: Conversation | undefined): string;

@@ -1,0 +1,9 @@
+export type Watch = import('./attached.js').Watch;
+export type Picture = {
+    file: import('../types.js').Attachment;
+    small: HTMLImageElement;
+    watch: Watch;
+    link: (watch: Watch) => HTMLElement;
+};
+/** @param {import('./context.js').Context} context @param {Picture[]} pictures @param {number} first */
+export declare function openViewer(context: import('./context.js').Context, pictures: Picture[], first: number): HTMLDialogElement;
