@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::header::{
-    CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_NONE_MATCH, REFERRER_POLICY,
-    X_CONTENT_TYPE_OPTIONS,
+    CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_NONE_MATCH,
+    REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
@@ -15,6 +15,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rust_embed::{Embed, EmbeddedFile};
 
+use super::gzip;
 use crate::Context;
 use crate::http::no_such_route;
 use crate::listeners::origin;
@@ -39,6 +40,11 @@ struct Shared;
 #[derive(Embed)]
 #[folder = "../../sdk/js/src"]
 struct Sdk;
+
+/// The chat elements in one file, which is served in place of their entry module.
+#[derive(Embed)]
+#[folder = "../../sdk/js/bundle"]
+struct Bundle;
 
 /// A file of the pages. A debug build reads it from the checkout, so that whoever works on them need not compile.
 fn of_pages(path: &str) -> Option<EmbeddedFile> {
@@ -66,7 +72,7 @@ pub(crate) fn routes() -> Router<Arc<Context>> {
         answer(&path, of_pages(&path), &headers).await
     };
     let sdk = |Path(path): Path<String>, headers: HeaderMap| async move {
-        answer(&path, Sdk::get(&path), &headers).await
+        answer(&path, Bundle::get(&path).or_else(|| Sdk::get(&path)), &headers).await
     };
     Router::new()
         .route("/", page("chat/index.html"))
@@ -79,19 +85,36 @@ pub(crate) fn routes() -> Router<Arc<Context>> {
 async fn answer(path: &str, file: Option<EmbeddedFile>, headers: &HeaderMap) -> Response {
     let Some(file) = file else { return no_such_route().await.into_response() };
     let tag = format!("\"{}\"", URL_SAFE_NO_PAD.encode(&file.metadata.sha256_hash()[..15]));
-    let known = headers.get(IF_NONE_MATCH).is_some_and(|tags| tags.as_bytes() == tag.as_bytes());
+    let known = headers
+        .get(IF_NONE_MATCH)
+        .and_then(|tags| tags.to_str().ok())
+        .is_some_and(|tags| tags.contains(&tag));
+    let packed = if gzip::is_accepted(headers) { gzip::of(&file).await } else { None };
+    let tag = if packed.is_some() { format!("W/{tag}") } else { tag };
     let about = [
         (CONTENT_TYPE, content_type(path)),
         (ETAG, &tag),
-        // The next version of the binary has other files at the same addresses.
-        (CACHE_CONTROL, "no-cache"),
+        (CACHE_CONTROL, caching(path)),
+        (VARY, "accept-encoding"),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (REFERRER_POLICY, "no-referrer"),
     ];
     if known {
         (StatusCode::NOT_MODIFIED, about).into_response()
+    } else if let Some(packed) = packed {
+        (about, [(CONTENT_ENCODING, "gzip")], packed).into_response()
     } else {
         (about, file.data.into_owned()).into_response()
+    }
+}
+
+/// The next version of the binary has other files at the same addresses. Modules of two versions must not be mixed,
+/// but a self-contained file keeps working with newer nodes.
+fn caching(path: &str) -> &'static str {
+    if path == "elements.js" || path.starts_with("vendor/") {
+        "public, max-age=3600, stale-while-revalidate=86400"
+    } else {
+        "no-cache"
     }
 }
 
