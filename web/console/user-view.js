@@ -124,7 +124,13 @@ export function userView({ api }, user) {
 
 /** @param {Device[]} devices @param {number} tail @param {(device: Device) => void} forget */
 function list(devices, tail, forget) {
-  const names = [say('device'), say('cursor'), say('behind'), say('since'), '']
+  const names = [
+    say('device'),
+    say('cursor'),
+    say('behind'),
+    say('since'),
+    el('span', { class: 'hidden-text' }, say('forget')),
+  ]
   const rows = devices.map((device) => {
     const behind = Math.max(0, tail - device.cursor)
     const bar = el('span', { class: 'bar' }, el('span'))
