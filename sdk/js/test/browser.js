@@ -15,7 +15,11 @@ export const PLAIN = 'chat.test'
 export const launch = () =>
   chromium.launch({
     executablePath: CHROMIUM,
-    args: ['--no-sandbox', `--host-resolver-rules=MAP ${PLAIN} 127.0.0.1`],
+    args: [
+      '--no-sandbox',
+      '--use-fake-device-for-media-stream',
+      `--host-resolver-rules=MAP ${PLAIN} 127.0.0.1`,
+    ],
   })
 
 /**

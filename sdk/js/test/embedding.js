@@ -14,11 +14,11 @@ import { Cluster, PORT, until } from './cluster.js'
 
 /** @typedef {import('playwright-core').Locator} Locator */
 
-const ORIGIN = `http://127.0.0.1:${PORT + 25}`
+export const ORIGIN = `http://127.0.0.1:${PORT + 25}`
 export const cluster = await Cluster.start(20, 1, ['--allowed-origins', ORIGIN])
 export const [NODE] = cluster.addresses
 const POLICY = `default-src 'none'; script-src 'self' http://${NODE}; style-src 'self'; img-src 'self' http://${NODE};
-  connect-src 'self' http://${NODE} ws://${NODE}; require-trusted-types-for 'script'; trusted-types 'none'`
+  media-src blob: http://${NODE}; connect-src 'self' http://${NODE} ws://${NODE}; require-trusted-types-for 'script'; trusted-types 'none'`
 
 const { outputFiles } = await build({
   stdin: {
@@ -52,7 +52,6 @@ const server = createServer(({ url = '' }, response) => {
 }).listen(PORT + 25, '127.0.0.1')
 const browser = await launch()
 export const page = await browser.newPage({ viewport: { width: 900, height: 640 }, locale: 'en' })
-page.setDefaultTimeout(20_000)
 export const bob = new Roost({ nodes: cluster.addresses, token: cluster.token('bob') })
 await bob.setProfile({ name: 'Bob' })
 after(async () => {
@@ -66,9 +65,19 @@ export const complaints = []
 /** The page's open connections. */
 export const sockets = new Set()
 page.on('websocket', (socket) => sockets.add(socket.on('close', () => sockets.delete(socket))))
-page.on('pageerror', (error) => complaints.push(String(error.stack)))
-page.on('console', (message) => /error|warning/.test(message.type()) && complaints.push(message.text()))
+watch(page)
 afterEach(() => assert.deepEqual(complaints.splice(0), []))
+
+/** @param {import('playwright-core').Page} page */
+function watch(page) {
+  page.setDefaultTimeout(20_000)
+  page.on('pageerror', (error) => complaints.push(String(error.stack)))
+  page.on('console', (message) => /error|warning/.test(message.type()) && complaints.push(message.text()))
+  return page
+}
+
+/** A page in a browser of its own. @param {import('playwright-core').BrowserContextOptions} options */
+export const newPage = async (options) => watch(await browser.newPage({ locale: 'en', ...options }))
 
 /** Opens a page with this body. @param {string} body @param {string} [script] */
 export async function open(body, script = '/bundle.js') {
@@ -122,12 +131,15 @@ export async function reach(key, target) {
 }
 
 /** Checks the page with axe-core. @param {string} name of its picture */
-export async function audit(name) {
+export async function audit(name, target = page) {
   if (process.env.ROOST_SCREENSHOTS)
-    await page.screenshot({ path: join(process.env.ROOST_SCREENSHOTS, `elements-${name}.png`) })
-  if (!(await page.evaluate('"axe" in window'))) await page.evaluate(axe.source)
+    await target.screenshot({
+      path: join(process.env.ROOST_SCREENSHOTS, `elements-${name}.png`),
+      caret: 'initial',
+    })
+  if (!(await target.evaluate('"axe" in window'))) await target.evaluate(axe.source)
   /** @type {import('axe-core').Result[]} */
-  const violations = await page.evaluate('axe.run({ preload: false }).then(({ violations }) => violations)')
+  const violations = await target.evaluate('axe.run({ preload: false }).then(({ violations }) => violations)')
   assert.deepEqual(
     violations.flatMap(({ id, nodes }) =>
       nodes.map(({ html, failureSummary }) => `${name}: ${id}: ${html} ${failureSummary}`),

@@ -22,9 +22,10 @@ const PAGE = `
   import * as hooks from 'roost-im/react'
   import { Roost } from 'roost-im'
   import { App } from './react.jsx'
+  import { Support } from './support.tsx'
 
   const main = document.querySelector('main')
-  const seen = { events: [], renders: [] }
+  const seen = { events: [], renders: [], lists: new Set() }
   function Probe({ name, target, part, file, greeting }) {
     const history = hooks.useHistory(target, part)
     const { send } = history
@@ -36,10 +37,12 @@ const PAGE = `
       client: hooks.useRoost(),
       status: hooks.useStatus(),
       titles: hooks.useConversations().map(({ title }) => title),
+      list: hooks.useConversationList(),
       online: hooks.usePresence(['bob', 'nobody']),
       profile: hooks.useProfile('bob'),
       url: hooks.useFileUrl(file),
     }
+    seen.lists.add(seen[name].list.loading + ' ' + seen[name].list.conversations.length)
     seen.renders.push([name, seen[name].client?.user, seen[name].bodies.length])
     return null
   }
@@ -47,6 +50,7 @@ const PAGE = `
   Object.assign(window, {
     seen,
     Roost,
+    shop: (token) => createRoot(main).render(<StrictMode><Support token={token} agent="bob" /></StrictMode>),
     example() {
       const app = <StrictMode><App /></StrictMode>
       main.innerHTML = renderToString(app)
@@ -62,14 +66,19 @@ const PAGE = `
 const cluster = await Cluster.start(20, 1)
 const { outputFiles } = await build({
   stdin: { contents: PAGE, resolveDir: path('../examples'), loader: 'jsx' },
-  alias: { 'roost-im': path('../src/index.js'), 'roost-im/react': path('../src/react.js') },
+  alias: {
+    'roost-im': path('../src/index.js'),
+    'roost-im/react': path('../src/react.js'),
+    'roost-im/react-elements': path('../src/react-elements.js'),
+  },
   define: { 'process.env.NODE_ENV': '"development"' },
   jsx: 'automatic',
+  format: 'esm',
   bundle: true,
   write: false,
 })
 const pages = {
-  '/': '<!doctype html><meta charset="utf-8"><title>React</title><main></main><script src="/app.js"></script>',
+  '/': '<!doctype html><meta charset="utf-8"><title>React</title><main></main><script type="module" src="/app.js"></script>',
   '/app.js': outputFiles[0].text,
   '/chat-token': cluster.token('alice'),
 }
@@ -216,4 +225,59 @@ test('histories page, jump and share threads, and files get URLs', async (test) 
   await render(options, { name: 'b', file: { id: upload.id, conversation, seq } })
   const { pathname, search } = new URL(String(await holds('seen.b.url')))
   assert.equal(await (await fetch(`http://${cluster.addresses[0]}${pathname}${search}`)).text(), 'content')
+})
+
+test('the hooks tell loading and refusal from emptiness, and keep nothing after a logout', async (test) => {
+  const { page, render, holds } = await open(test)
+  const { conversation } = await bob.send({ to: 'somebody', body: 'private' })
+  await bob.send({ to: 'rae', body: 'for rae' })
+  await render(
+    { token: cluster.token('rae') },
+    { name: 'own', target: { to: 'bob' } },
+    { name: 'foreign', target: conversation },
+  )
+  await holds(
+    'seen.foreign?.error?.code === "not_a_member" && !seen.foreign.loading && seen.own.bodies.length',
+  )
+  assert.deepEqual(await page.evaluate('[...seen.lists]'), ['true 0', 'false 1'])
+  await page.evaluate('seen.own.client.logout()')
+  await holds('seen.own.error?.code === "logged_out" && seen.own.list.error.code === "logged_out"')
+  assert.deepEqual(
+    await page.evaluate('[seen.own.bodies, seen.own.titles, seen.own.online, seen.own.profile]'),
+    [[], [], {}, {}],
+  )
+})
+
+test("a token function that begins to answer for another user gets that user's client", async (test) => {
+  const { page, holds } = await open(test)
+  for (const to of ['sam', 'tom']) await bob.send({ to, body: `for ${to}` })
+  let user = 'sam'
+  await page.exposeFunction('fresh', () => cluster.token(user, '3s'))
+  await page.evaluate('render({ token: fresh }, { name: "own", target: { to: "bob" } })')
+  await holds('seen.own?.bodies.join() === "for sam"')
+  user = 'tom'
+  await holds('seen.own.bodies.join() === "for tom"')
+})
+
+test('<Chat> draws React components, which keep their state', async (test) => {
+  const { page, sockets } = await open(test)
+  const card = await bob.send({
+    to: 'uma',
+    body: 'Order 17',
+    content_type: 'application/x-order',
+    data: { order: '17', status: 'packed' },
+  })
+  await page.evaluate(`shop('${cluster.token('uma')}')`)
+  await page.getByText('Support: ').waitFor()
+  await page.getByRole('button', { name: 'Order 17' }).click()
+  await page.getByText('Status: packed').waitFor()
+  await bob.edit({ ...card, data: { order: '17', status: 'shipped' } })
+  await page.getByText('Status: shipped').waitFor()
+  await page.getByRole('textbox').fill('Thanks')
+  await page.keyboard.press('Enter')
+  await until('it arrives', () => bob.history({ to: 'uma' }).value[1]?.data?.page === '/')
+  await page.getByText('1 sent').waitFor()
+  assert.deepEqual([await page.getByText('Status: shipped').count(), sockets.size], [1, 1])
+  await bob.recall(card)
+  await page.getByText('Status: shipped').waitFor({ state: 'detached' })
 })
