@@ -1,6 +1,7 @@
 // The desk's page, for customers and agents. Its URL says who is visiting, and about which order.
 
 import { Roost } from 'roost-im'
+import 'roost-im/elements'
 
 const query = new URLSearchParams(location.search)
 const isAgent = query.get('role') === 'agent'
@@ -69,40 +70,34 @@ async function showInbox(roost) {
   setInterval(() => refresh().catch(showError), 5_000)
 }
 
+/** An order's card, with a button for the agent or the customer. @param {Roost} roost @param {import('roost-im').Message} message */
+function orderCard(roost, { conversation, content_type, system, data }) {
+  // Any member can set a content type, but only the server sends system messages.
+  if (!system || content_type !== 'application/x-order' || !data) return undefined
+  const ship = () => call('ship').catch(showError)
+  const track = () => roost.send({ conversation, body: `Where is order ${data.order}?` }).catch(showError)
+  const isShipped = data.status === 'shipped'
+  const card = element(
+    'div',
+    { className: 'order' },
+    element('b', {}, `Order ${data.order}`),
+    element('span', {}, isShipped ? 'Shipped' : 'Being packed'),
+  )
+  if (!isAgent) card.append(element('button', { onclick: track }, 'Track this order'))
+  else if (!isShipped) card.append(element('button', { onclick: ship }, 'Mark as shipped'))
+  return card
+}
+
 /** @param {Roost} roost */
 async function showChat(roost) {
-  const { conversation } = await call('chat')
-  const history = roost.history({ conversation })
-  const nameOf = names(roost, draw)
-
-  function draw() {
-    // The body of a streaming message grows by itself.
-    const lines = history.value.map(({ sender, body = '', system, streaming, interrupted, error_message }) =>
-      element(
-        'p',
-        { className: system ? 'system' : '', ariaBusy: String(Boolean(streaming)) },
-        element('b', {}, nameOf(sender)),
-        `: ${body}`,
-        interrupted ? ' (interrupted)' : '',
-        error_message ? ` (not sent: ${error_message})` : '',
-      ),
-    )
-    part('earlier').hidden = !history.more
-    part('messages').replaceChildren(...lines)
+  const chat = document.createElement('roost-chat')
+  chat.client = roost
+  chat.conversation = (await call('chat')).conversation
+  chat.renderMessage = (message) => orderCard(roost, message)
+  chat.beforeSend = ({ body }) => {
+    if (/\b(\d{4}[ -]?){3}\d{4}\b/.test(body)) throw new Error('please do not send card numbers.')
   }
-
-  history.subscribe(draw)
-  part('title').textContent = `Order ${query.get('order')}`
-  part('earlier').onclick = () => history.older().catch(showError)
-  part('ship').hidden = !isAgent
-  part('ship').onclick = () => call('ship').catch(showError)
-  part('composer').onsubmit = (event) => {
-    event.preventDefault()
-    const text = /** @type {HTMLInputElement} */ (part('text'))
-    roost.send({ conversation, body: text.value }).catch(showError)
-    text.value = ''
-  }
-  part('chat').hidden = false
+  part('chat').append(chat)
 }
 
 async function start() {

@@ -60,6 +60,16 @@ const calls = {
     const { id, data } = await chatOf(order)
     if (!isAgent && data.customer !== user) throw new RoostError('forbidden', 'This is not your order.')
     await backend.addMember(id, user)
+    if (!data.card) {
+      const card = { content_type: 'application/x-order', data: { order, status: data.status } }
+      // Its body is for lists, notifications and clients that do not draw cards.
+      const { seq } = await backend.sendSystem(id, `Order ${order}`, {
+        ...card,
+        sender: 'shop',
+        client_id: `card-${id}`,
+      })
+      await backend.changeConversation(id, { data: { ...data, card: String(seq) } })
+    }
     return { conversation: id }
   },
 
@@ -77,13 +87,14 @@ const calls = {
     // With this client ID, two agents who ship at the same time cause one message.
     const options = { sender: 'shop', notify: true, client_id: `shipped-${id}` }
     await backend.sendSystem(id, `Order ${order} has shipped.`, options)
+    await backend.editMessage(id, Number(data.card), { data: { order, status: 'shipped' } })
     return backend.changeConversation(id, { data: { ...data, status: 'shipped' } })
   },
 }
 
 /** The page's files, and the modules of the installed SDK. @param {string} path */
 function fileAt(path) {
-  const [, module] = /^\/roost-im\/([\w-]+\.js)$/.exec(path) ?? []
+  const [, module] = /^\/roost-im\/((?:\w+\/)?[\w-]+\.js)$/.exec(path) ?? []
   if (module) return new URL(module, import.meta.resolve('roost-im'))
   if (path === '/' || path === '/page.js') return new URL(path.slice(1) || 'index.html', import.meta.url)
   throw new RoostError('not_found', 'There is no such page.')

@@ -65,12 +65,20 @@ test('a customer, the bot and an agent talk about an order', { timeout: 180_000 
   /** @typedef {Awaited<ReturnType<typeof visit>>} Page */
   /** @param {Page} page @param {string} text */
   async function say(page, text) {
-    await page.getByLabel('Message').fill(text)
+    await page.getByRole('textbox', { name: /^Message to/ }).fill(text)
     await page.keyboard.press('Enter')
   }
   /** Waits until the chat has exactly these complete messages. @param {Page} page @param {string[]} lines */
   async function shows(page, lines) {
-    const read = () => page.locator('#messages [aria-busy=false]').allTextContents()
+    const read = () =>
+      page
+        .locator('article:not([aria-busy]) .bubble:not(.custom)')
+        .evaluateAll((all) =>
+          all.map(
+            (bubble) =>
+              `${bubble.firstChild?.textContent?.trim()}: ${bubble.querySelector('.text')?.textContent}`,
+          ),
+        )
     await until('the messages', async () => (await read()).join() === lines.join()).catch(() => {})
     assert.deepEqual(await read(), lines)
   }
@@ -80,8 +88,9 @@ test('a customer, the bot and an agent talk about an order', { timeout: 180_000 
   const partial = await ann.evaluateHandle(() => {
     /** @type {Set<string>} */
     const texts = new Set()
-    const record = () => texts.add(document.querySelector('[aria-busy=true]')?.textContent ?? '')
-    new MutationObserver(record).observe(document.body, { childList: true, subtree: true })
+    const chat = /** @type {ShadowRoot} */ (document.querySelector('roost-chat')?.shadowRoot)
+    const record = () => texts.add(chat.querySelector('[aria-busy=true] .text')?.textContent ?? '')
+    new MutationObserver(record).observe(chat, { childList: true, characterData: true, subtree: true })
     return texts
   })
   await say(ann, 'Where is <b>it</b>?')
@@ -89,6 +98,13 @@ test('a customer, the bot and an agent talk about an order', { timeout: 180_000 
   await shows(ann, lines)
   const steps = (await partial.evaluate((texts) => [...texts])).filter((text) => text.includes('Order'))
   assert.ok(steps.length > 1, `the answer grew: ${steps}`)
+
+  await ann.locator('.order').getByText('Being packed').waitFor()
+  await ann.getByRole('button', { name: 'Track this order' }).click()
+  lines.push('Ann: Where is order 17?', PACKED)
+  await shows(ann, lines)
+  await say(ann, 'I paid with 4111 1111 1111 1111')
+  await ann.getByRole('alert').getByText('do not send card numbers').waitFor()
 
   // A restart loses nothing, since the server keeps nothing.
   server.kill('SIGKILL')
@@ -110,6 +126,7 @@ test('a customer, the bot and an agent talk about an order', { timeout: 180_000 
   await agent.getByRole('button', { name: 'Mark as shipped' }).click()
   lines.push('The Shop: Order 17 has shipped.')
   await shows(ann, lines)
+  await ann.locator('.order').getByText('Shipped').waitFor()
   await agent.getByRole('link', { name: 'Order 17: Ann (shipped)' }).waitFor()
 
   await cluster.act('agent-kim', 'set_profile', { name: 'Kim Lee' })
