@@ -236,7 +236,8 @@ export class Host {
 /** The nearest `lang`, also beyond shadow roots, or else the browser's. @param {Element} element @returns {string} */
 function inheritedLanguage(element) {
   const { host } = /** @type {ShadowRoot} */ (element.getRootNode())
-  const own = element.closest('[lang]')?.getAttribute('lang')
+  // Inside a chat, `lang` is that of the labels, which may not be the locale.
+  const own = host?.localName !== 'roost-chat' && element.closest('[lang]')?.getAttribute('lang')
   return own || (host instanceof Element ? inheritedLanguage(host) : navigator.language)
 }
 

@@ -38,6 +38,7 @@ for (const device of /** @type {const} */ (['desktop', 'phone']))
         `new Date(${root.at_ms}).toLocaleTimeString('${lang}', { timeStyle: 'short' })`,
       )
       assert.equal(await page.locator('[part~=time]').first().textContent(), time)
+      assert.equal(/[AP]M/.test(String(await page.locator('.time').first().textContent())), lang === 'en')
       const [digit, letter, picture] = await page.locator('.detail').evaluate((node) => {
         const range = new Range()
         const at = (/** @type {number} */ index) => {
