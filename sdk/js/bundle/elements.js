@@ -1878,6 +1878,10 @@ findPeople}set findPeople(t){j(this,{findPeople:t})}get renderAvatar(){return E(
   text-align: center;
 }
 
+.row.system .meta {
+  opacity: 1;
+}
+
 .system .spot {
   position: absolute;
   inset-inline-end: 0;

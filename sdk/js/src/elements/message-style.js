@@ -128,6 +128,10 @@ export const MESSAGE_STYLE = `
   text-align: center;
 }
 
+.row.system .meta {
+  opacity: 1;
+}
+
 .system .spot {
   position: absolute;
   inset-inline-end: 0;
