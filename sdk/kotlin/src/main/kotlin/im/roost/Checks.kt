@@ -1,0 +1,45 @@
+// Refuses what a node would refuse. The numbers are those of docs/reference/limits.md that `connect` does not report.
+package im.roost
+
+import org.json.JSONObject
+import java.nio.CharBuffer
+import java.nio.charset.CodingErrorAction
+import kotlin.io.encoding.Base64
+
+private const val MAX_MENTIONS = 50L
+private const val MAX_FILES = 10L
+private const val MAX_DATA_BYTES = 2_048L
+private const val MAX_TTL_MS = 3_650 * 86_400_000L
+private const val ENVELOPE_BYTES = 128
+private val IDEMPOTENT = setOf("send", "create_conversation", "edit", "recall")
+
+/** A request's fields, with a `client_id` where that makes retries safe. */
+internal fun requestFields(operation: String, fields: Map<String, Any?>): JSONObject {
+    val request = json(fields)
+    if (operation in IDEMPOTENT && !request.has("client_id")) request.put("client_id", randomId())
+    // Drivers differ in how they encode half an emoji, and a retry from the store must have the same bytes.
+    val encoder = Charsets.UTF_8.newEncoder().onMalformedInput(CodingErrorAction.REPLACE).replaceWith("\uFFFD".toByteArray())
+    return JSONObject(Charsets.UTF_8.decode(encoder.encode(CharBuffer.wrap(request.toString()))).toString())
+}
+
+internal fun checkMessage(fields: JSONObject, limits: Limits) {
+    val mentions = fields.optJSONArray("mentions")?.elements().orEmpty()
+    val ids = listOfNotNull(fields.text("to"), fields.text("conversation")) + mentions
+    if (ids.any { size(it) !in 1..limits.maxIdBytes }) throw RoostException("bad_request", "an ID has 1 to ${limits.maxIdBytes} bytes")
+    if ((fields.long("ttl_ms") ?: 1) !in 1..MAX_TTL_MS) throw RoostException("bad_request", "ttl must be between 1 ms and 3,650 days")
+    atMost("bytes of body", fields.text("body_base64")?.let { Base64.decode(it).size } ?: size(fields.text("body")), limits.maxBodyBytes)
+    atMost("bytes of content type", size(fields.text("content_type")), limits.maxContentTypeBytes)
+    atMost("bytes of data", fields.optJSONObject("data")?.strings().orEmpty().entries.sumOf { size(it.key + it.value) }, MAX_DATA_BYTES)
+    atMost("mentions", mentions.size, MAX_MENTIONS)
+    atMost("files", fields.optJSONArray("files")?.length() ?: 0, MAX_FILES)
+    checkFrame(fields, limits)
+}
+
+/** A longer frame would close every connection that it is retried on. */
+internal fun checkFrame(fields: JSONObject, limits: Limits) = atMost("bytes of request", size(fields), limits.maxFrameBytes - ENVELOPE_BYTES)
+
+private fun size(value: Any?) = value?.toString()?.toByteArray()?.size ?: 0
+
+private fun atMost(what: String, count: Int, limit: Long) {
+    if (count > limit) throw RoostException("too_large", "$count $what exceed the limit of $limit")
+}

@@ -1,0 +1,150 @@
+// Resumable uploads and downloads.
+package im.roost
+
+import kotlinx.coroutines.Dispatchers
+import kotlinx.coroutines.withContext
+import okhttp3.MediaType
+import okhttp3.Request
+import okhttp3.RequestBody
+import okhttp3.Response
+import java.io.File
+import java.io.IOException
+import java.io.RandomAccessFile
+import kotlin.io.encoding.Base64
+
+private const val SMALLEST_CHUNK = 1 shl 14
+private const val FIRST_CHUNK = 1 shl 18
+private const val LARGEST_CHUNK = 1 shl 22
+
+/**
+ * Uploads a file for [Roost.send]. It continues through outages until it is cancelled.
+ *
+ * @param clientId pass the same one again to resume after a cancellation or restart.
+ * @param onProgress is called on a background thread.
+ */
+public suspend fun Roost.upload(
+    file: File,
+    contentType: String = "application/octet-stream",
+    name: String = file.name,
+    clientId: String = randomId(),
+    width: Int? = null,
+    height: Int? = null,
+    durationMs: Long? = null,
+    thumbnail: Attachment? = null,
+    onProgress: (sent: Long, total: Long) -> Unit = { _, _ -> },
+): Attachment = transfer { http ->
+    val details = json("name" to name, "content_type" to contentType, "width" to width, "height" to height, "duration_ms" to durationMs)
+    val metadata = json(details.fields() + mapOf("client_id" to clientId, "thumbnail" to thumbnail?.id)).fields()
+    local { RandomAccessFile(file, "r") }.use { source ->
+        val upload = Upload(http, source, metadata)
+        do {
+            retrying(http.nodes.size) { upload.step() }
+            onProgress(upload.offset, upload.size)
+        } while (upload.offset < upload.size)
+        Attachment.fromJson(details.put("id", upload.id).put("size", upload.size).put("thumbnail", thumbnail != null))
+    }
+}
+
+/**
+ * Downloads a file to [target], which appears once it is complete. It continues through outages until it is cancelled.
+ *
+ * Say where the user sees the file: in a message ([conversation] and [seq]), or as the picture of a [conversation] or [profile].
+ */
+public suspend fun Roost.download(
+    id: String,
+    target: File,
+    conversation: String? = null,
+    seq: Long? = null,
+    profile: String? = null,
+    thumbnail: Boolean = false,
+    onProgress: (received: Long) -> Unit = {},
+): Unit = transfer { http ->
+    val query = mapOf("conversation" to conversation, "seq" to seq, "profile" to profile, "thumbnail" to thumbnail)
+    val partial = File(target.absoluteFile.parentFile, "${randomId()}.part")
+    try {
+        local { RandomAccessFile(partial, "rw") }.use { sink ->
+            retrying(http.nodes.size) {
+                val request = Request.Builder().apply { if (sink.length() > 0) header("Range", "bytes=${sink.length()}-") }
+                http.once("v1/files/${segment(id.removePrefix("roost-file:"))}", request, query) { copy(it, sink, onProgress) }
+            }
+        }
+        if (!partial.renameTo(target)) throw RoostException("storage", "cannot write $target")
+    } finally {
+        partial.delete()
+    }
+}
+
+private fun copy(response: Response, sink: RandomAccessFile, onProgress: (Long) -> Unit) {
+    if (response.code() != 206) local { sink.setLength(0) }
+    val source = checkNotNull(response.body()).byteStream()
+    val buffer = ByteArray(1 shl 16)
+    while (true) {
+        val count = source.read(buffer)
+        if (count < 0) return
+        local { sink.write(buffer, 0, count) }
+        onProgress(sink.filePointer)
+    }
+}
+
+private class Upload(private val http: Http, private val source: RandomAccessFile, private val metadata: Map<String, Any>) {
+    val size = source.length()
+    var id = ""
+    var offset = 0L
+    private var isOffsetKnown = false
+    private var chunk = FIRST_CHUNK
+    private var largest = LARGEST_CHUNK
+
+    suspend fun step() {
+        if (!isOffsetKnown) {
+            val before = offset
+            create()
+            if (offset > before || offset == size) return
+        }
+        append()
+    }
+
+    private suspend fun create() {
+        val header = metadata.entries.joinToString(",") { "${it.key} ${Base64.encode(it.value.toString().toByteArray())}" }
+        val request = tus().header("Upload-Length", "$size").header("Upload-Metadata", header).post(RequestBody.create(null, ByteArray(0)))
+        http.once("v1/uploads", request) {
+            id = it.header("Location")?.substringAfterLast('/') ?: throw missing("Location")
+            reached(it)
+        }
+    }
+
+    private suspend fun append() {
+        val tried = chunk
+        val bytes = ByteArray(minOf(tried - offset % tried, size - offset).toInt())
+        local { source.apply { seek(offset) }.readFully(bytes) }
+        val body = RequestBody.create(MediaType.parse("application/offset+octet-stream"), bytes)
+        val began = monotonicMs()
+        // These two hold if the request fails.
+        isOffsetKnown = false
+        chunk = maxOf(SMALLEST_CHUNK, tried / 4)
+        val expected = if (tried > SMALLEST_CHUNK) setOf(409, 413) else setOf(409)
+        http.once("v1/uploads/$id", tus().header("Upload-Offset", "$offset").patch(body), expected = expected) {
+            // The nodes accepted the length, so this is a proxy's limit for one request.
+            if (it.code() == 413) largest = tried / 2
+            if (it.isSuccessful) reached(it) else throw lost("HTTP ${it.code()}")
+        }
+        chunk = (if (monotonicMs() - began < 1_000) tried * 2 else tried / 2).coerceIn(SMALLEST_CHUNK, largest)
+    }
+
+    private fun reached(response: Response) {
+        offset = response.header("Upload-Offset")?.toLongOrNull()?.takeIf { it in 0..size } ?: throw missing("Upload-Offset")
+        isOffsetKnown = true
+    }
+
+    private fun tus() = Request.Builder().header("Tus-Resumable", "1.0.0")
+
+    private fun missing(header: String) = RoostException("other", "the response has no valid $header; a proxy may have removed it")
+}
+
+private suspend fun <T> Roost.transfer(action: suspend (Http) -> T) = engine.run { withContext(Dispatchers.IO) { action(http) } }
+
+/** Keeps a failure of the disk from being retried like one of the network. */
+private inline fun <T> local(action: () -> T): T = try {
+    action()
+} catch (error: IOException) {
+    throw RoostException("storage", error.toString(), cause = error)
+}

@@ -1,0 +1,105 @@
+package im.roost
+
+import kotlinx.coroutines.Dispatchers
+import kotlinx.coroutines.async
+import kotlinx.coroutines.coroutineScope
+import kotlinx.coroutines.currentCoroutineContext
+import kotlinx.coroutines.ensureActive
+import kotlinx.coroutines.sync.Mutex
+import kotlinx.coroutines.sync.withLock
+import kotlinx.coroutines.withContext
+import kotlinx.coroutines.withTimeout
+import okhttp3.Dispatcher
+import okhttp3.HttpUrl
+import okhttp3.OkHttpClient
+import okhttp3.Request
+import okhttp3.Response
+import org.json.JSONObject
+import java.io.IOException
+import java.net.URLEncoder
+import java.util.concurrent.TimeUnit
+
+internal val Response.retryAfterMs get() = (header("Retry-After")?.toLongOrNull() ?: 0) * 1_000
+
+/** The nodes, the token, and HTTP requests that move on to the next node after a failure. It is thread-safe. */
+internal class Http(addresses: List<String>, private val shared: OkHttpClient?, timeoutS: Long, private val fetchToken: suspend () -> String) {
+    init {
+        require(addresses.isNotEmpty()) { "nodes is empty" }
+    }
+
+    val nodes = addresses.map { address ->
+        val url = if ("://" in address) address.replace(Regex("^ws"), "http") else "http://$address"
+        requireNotNull(HttpUrl.parse(url.removeSuffix("/v1/ws"))) { "$address is neither host:port nor a URL" }
+    }
+
+    // Its own dispatcher, so that closing leaves the application's alone.
+    val client: OkHttpClient = (shared?.newBuilder() ?: OkHttpClient.Builder()).dispatcher(Dispatcher())
+        .readTimeout(timeoutS, TimeUnit.SECONDS).writeTimeout(timeoutS, TimeUnit.SECONDS).build()
+
+    private val fetching = Mutex()
+
+    @Volatile private var token: String? = null
+
+    @Volatile private var turn = nodes.indices.random()
+
+    suspend fun token(): String = fetching.withLock {
+        token ?: try {
+            withContext(Dispatchers.IO) { withTimeout(30_000) { fetchToken().trim() } }.also { token = it }
+        } catch (error: Exception) {
+            currentCoroutineContext().ensureActive()
+            throw RoostException("token_failed", error.toString(), isRetryable = true, cause = error)
+        }
+    }
+
+    fun dropToken() {
+        token = null
+    }
+
+    /** Makes one attempt. [read] gets a response that is successful or has one of the [expected] statuses, and may block. */
+    suspend fun <T> once(
+        path: String,
+        request: Request.Builder,
+        query: Map<String, Any?> = emptyMap(),
+        expected: Set<Int> = emptySet(),
+        read: (Response) -> T,
+    ): T = coroutineScope {
+        val (index, wasCached) = turn to (token != null)
+        val url = nodes[index].newBuilder().addEncodedPathSegments(path.removePrefix("/"))
+        for ((name, value) in query) if (value != null) url.addQueryParameter(name, value.toString())
+        val call = client.newCall(request.url(url.build()).header("Authorization", "Bearer ${token()}").build())
+        val result = async(Dispatchers.IO) {
+            runCatching { call.execute().use { if (it.isSuccessful || it.code() in expected) read(it) else throw refusal(it, wasCached) } }
+        }
+        try {
+            result.await().getOrElse { cause ->
+                val error = if (cause is IOException) lost("${nodes[index]}: $cause", cause) else cause
+                if (error is RoostException && error.isRetryable) turn = (index + 1) % nodes.size
+                throw error
+            }
+        } finally {
+            if (!result.isCompleted) call.cancel()
+        }
+    }
+
+    fun close() {
+        client.dispatcher().executorService().shutdown()
+        if (shared == null) client.connectionPool().evictAll()
+    }
+
+    private fun refusal(response: Response, wasTokenCached: Boolean): RoostException {
+        val status = response.code()
+        val error = runCatching { JSONObject(response.peekBody(65_536).string()).getJSONObject("error") }
+            .getOrElse { json("message" to "HTTP $status", "retry" to (status >= 500 || status == 408 || status == 429)) }
+        if (status == 401) {
+            dropToken()
+            error.put("retry", wasTokenCached)
+        }
+        return RoostException(error.put("retry_after_ms", error.long("retry_after_ms") ?: response.retryAfterMs))
+    }
+}
+
+/** Encodes an ID for a path. OkHttp would resolve dots, and so reach another route. */
+internal fun segment(id: String): String {
+    require(id !in listOf("", ".", "..")) { "\"$id\" cannot be part of a URL" }
+    return URLEncoder.encode(id, "UTF-8").replace("+", "%20")
+}

@@ -1,0 +1,103 @@
+// The values that the SDK adds to the wire types.
+package im.roost
+
+import kotlinx.coroutines.Deferred
+import org.json.JSONObject
+import java.io.File
+import kotlin.io.encoding.Base64
+
+/** How long the server keeps a conversation's messages. */
+public sealed class Retention {
+    public data object Forever : Retention()
+
+    /** Until all devices have them. The store then holds this device's only copy. */
+    public data object UntilDelivered : Retention()
+
+    public data class Limited(val ttlMs: Long) : Retention()
+
+    internal fun toJson(): Any = when (this) {
+        Forever -> "forever"
+        UntilDelivered -> "until_delivered"
+        is Limited -> json("ttl_ms" to ttlMs)
+    }
+
+    internal companion object {
+        fun fromJson(json: Any?): Retention =
+            if (json == "until_delivered") UntilDelivered else (json as? JSONObject)?.long("ttl_ms")?.let(::Limited) ?: Forever
+    }
+}
+
+/** The body, whether it is text or binary. */
+public val Message.bytes: ByteArray get() = bodyBase64?.let { Base64.decode(it) } ?: body.orEmpty().toByteArray()
+
+/** The state of the connection. */
+public sealed interface Status {
+    /** [error] ended the previous attempt. */
+    public data class Connecting(val error: RoostException? = null) : Status
+
+    public data class Online(val node: String) : Status
+
+    /** In the background, with nothing to send. */
+    public data object Suspended : Status
+
+    /** The same device connected elsewhere. [Roost.foreground] connects again. */
+    public data object Replaced : Status
+
+    public data object Closed : Status
+}
+
+/** Something that just arrived. Later versions may add kinds. */
+public interface Event {
+    /** A new message, which may be the user's own. */
+    public data class Received(val conversation: String, val message: Message) : Event
+
+    public data class Edited(val conversation: String, val message: Message) : Event
+
+    public data class Recalled(val conversation: String, val seq: Long) : Event
+
+    public data class Read(val conversation: String, val marker: ReadMarker) : Event
+
+    public data class ReactionChanged(val conversation: String, val reaction: Reacted) : Event
+
+    public data class MemberChanged(val conversation: String, val user: String, val change: MemberChange) : Event
+
+    public data class RelationChanged(val relation: Relation) : Event
+
+    public data class Signaled(val signal: Signal) : Event
+}
+
+/** A message in the outbox. With an [error], it waits for [Roost.retry] or [Roost.discard]. */
+@ConsistentCopyVisibility
+public data class Outgoing internal constructor(
+    val clientId: String,
+    val to: String?,
+    val conversation: String?,
+    val body: String?,
+    val contentType: String?,
+    val replyTo: Long?,
+    val thread: Long?,
+    val data: Map<String, String>,
+    val fileIds: List<String>,
+    val atMs: Long,
+    val error: RoostException?,
+)
+
+/** A message that the outbox has accepted. It is sent whether or not anybody awaits it. */
+public class Delivery internal constructor(public val clientId: String, private val result: Deferred<Sent>) {
+    /** Waits until the cluster has stored the message, or throws its refusal. */
+    public suspend fun await(): Sent = result.await()
+}
+
+/** What a chat screen shows: [messages] from oldest to newest, and then the [pending] ones. */
+@ConsistentCopyVisibility
+public data class Timeline internal constructor(
+    /** Null until a direct conversation exists. */
+    val conversation: String?,
+    val messages: List<Message>,
+    val pending: List<Outgoing>,
+    val hasOlder: Boolean,
+)
+
+/** A corrupt store was moved to [file]. [message] says what may be lost. */
+@ConsistentCopyVisibility
+public data class StoreLoss internal constructor(val file: File?, val isOutboxLost: Boolean, val message: String)

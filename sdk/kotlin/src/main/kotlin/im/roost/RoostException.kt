@@ -1,0 +1,30 @@
+package im.roost
+
+import org.json.JSONObject
+
+/**
+ * A refusal or failure.
+ *
+ * @property code one of the server's error codes, or of those in this SDK's README.
+ * @property isRetryable whether the same request may succeed later.
+ */
+public class RoostException internal constructor(
+    public val code: String,
+    private val detail: String,
+    public val isRetryable: Boolean = false,
+    internal val retryAfterMs: Long = 0,
+    cause: Throwable? = null,
+) : RuntimeException("$code: $detail", cause) {
+    internal constructor(error: JSONObject) :
+        this(error.text("code") ?: "other", error.text("message").orEmpty(), error.flag("retry"), error.long("retry_after_ms") ?: 0)
+
+    internal fun toJson() = json("code" to code, "message" to detail)
+}
+
+internal fun lost(why: String, cause: Throwable? = null) = RoostException("connection_lost", why, isRetryable = true, cause = cause)
+
+internal fun closed() = RoostException("closed", "the client is closed")
+
+internal fun restored() = RoostException("restored", "the cluster was restored from a backup, which may lack what this refers to")
+
+internal fun Throwable.asRoost() = this as? RoostException ?: lost(toString(), this)

@@ -1,0 +1,127 @@
+package im.roost
+
+import java.io.File
+import java.io.IOException
+import java.io.RandomAccessFile
+import java.util.Collections
+import java.util.zip.CRC32
+
+/** One user's store in an SQLite [file], which [connect] opens. The names of its other files start with that file's. */
+public class SqlStore(private val file: File, private val connect: (File) -> Database = ::JdbcDatabase) : Store() {
+    private var connection: Database? = null
+    private val database get() = connection ?: openDatabase()
+    private var claimed: String? = null
+    private var lock: RandomAccessFile? = null
+    private var isWriting = false
+
+    override fun open() = guarded {
+        file.absoluteFile.parentFile?.mkdirs()
+        // Closing a second descriptor would release this process's lock, so none is opened.
+        claimed = file.canonicalPath.takeIf(openPaths::add) ?: throw locked()
+        try {
+            lock = RandomAccessFile("$file.lock", "rw")
+            if (lock?.channel?.tryLock() == null) throw locked()
+        } catch (error: Exception) {
+            close(erase = false)
+            throw error
+        }
+    }
+
+    override fun read(space: Long, below: Long, limit: Int) = guarded {
+        val sql = "SELECT key, value, checksum FROM records WHERE space = ? AND key < ? ORDER BY key DESC LIMIT ?"
+        database.query(sql, listOf(space, below, limit.toLong())).map { (number, value, sum) ->
+            val key = number.toLongOrNull()
+            if (key == null || sum.toLongOrNull() != checksum(space, key, value)) throw RoostException(CORRUPT, "$file has a wrong checksum")
+            key to value
+        }
+    }
+
+    override fun put(space: Long, key: Long, value: String) =
+        write("INSERT OR REPLACE INTO records VALUES (?, ?, ?, ?)", space, key, value, checksum(space, key, value))
+
+    override fun delete(space: Long, keys: LongRange) =
+        write("DELETE FROM records WHERE space = ? AND key BETWEEN ? AND ?", space, keys.first, keys.last)
+
+    override fun commit() {
+        if (isWriting) write("COMMIT")
+        isWriting = false
+    }
+
+    override fun rollback() {
+        // After some errors SQLite has rolled back by itself.
+        if (isWriting) runCatching { write("ROLLBACK") }
+        isWriting = false
+    }
+
+    override fun setAside() = guarded {
+        disconnect()
+        for (suffix in SUFFIXES) {
+            val (old, aside) = File("$file$suffix") to File("$file.corrupt$suffix")
+            aside.delete()
+            if (old.exists() && !old.renameTo(aside)) throw IOException("cannot rename $old")
+        }
+        File("$file.corrupt")
+    }
+
+    override fun close(erase: Boolean) = guarded {
+        try {
+            disconnect()
+            val files = if (erase) SUFFIXES.flatMap { listOf(File("$file$it"), File("$file.corrupt$it")) } else emptyList()
+            for (one in files) if (!one.delete() && one.exists()) throw IOException("cannot delete $one")
+        } finally {
+            lock?.close()
+            claimed?.let(openPaths::remove)
+            claimed = null
+        }
+    }
+
+    private fun openDatabase(): Database {
+        // SQLite would take it for a new database.
+        if (file.isFile && file.length() == 0L) throw RoostException(CORRUPT, "$file is empty")
+        val opened = connect(file)
+        try {
+            for (pragma in listOf("journal_mode = WAL", "secure_delete = ON")) opened.query("PRAGMA $pragma", emptyList())
+            for (sql in listOf("PRAGMA synchronous = FULL", SCHEMA)) opened.execute(sql, emptyList())
+        } catch (error: Exception) {
+            opened.close()
+            throw error
+        }
+        connection = opened
+        return opened
+    }
+
+    private fun disconnect() {
+        rollback()
+        connection.also { connection = null }?.close()
+    }
+
+    private fun write(sql: String, vararg arguments: Any) = guarded {
+        if (!isWriting) database.execute("BEGIN", emptyList())
+        isWriting = true
+        database.execute(sql, arguments.asList())
+    }
+
+    private fun locked() = RoostException("store_locked", "$file is open in another client")
+
+    /** SQLite has no checksums of its own. */
+    private fun checksum(space: Long, key: Long, value: String) = CRC32().apply { update("$space $key $value".toByteArray()) }.value
+
+    private inline fun <T> guarded(action: () -> T): T = try {
+        action()
+    } catch (error: RoostException) {
+        throw error
+    } catch (error: Exception) {
+        val isCorrupt = CORRUPTION.any { it in error.message.orEmpty() }
+        throw RoostException(if (isCorrupt) CORRUPT else "storage", "$file: ${error.message}", cause = error)
+    }
+
+    private companion object {
+        const val SCHEMA = "CREATE TABLE IF NOT EXISTS records " +
+            "(space INTEGER, key INTEGER, value TEXT, checksum INTEGER, PRIMARY KEY (space, key)) WITHOUT ROWID"
+        val SUFFIXES = listOf("-wal", "-shm", "-journal", "")
+
+        /** SQLite's own words, which every driver passes on. */
+        val CORRUPTION = listOf("image is malformed", "malformed database", "not a database", "unsupported file format", "no such column")
+        val openPaths: MutableSet<String> = Collections.synchronizedSet(HashSet())
+    }
+}

@@ -1,0 +1,43 @@
+package im.roost
+
+import java.io.File
+import java.util.TreeMap
+
+/** Where a client keeps its records. Give each client a new instance. */
+public sealed class Store {
+    internal open fun open() {}
+
+    /** Up to [limit] records with keys under [below], in descending order. */
+    internal abstract fun read(space: Long, below: Long, limit: Int): List<Pair<Long, String>>
+
+    internal abstract fun put(space: Long, key: Long, value: String)
+
+    internal abstract fun delete(space: Long, keys: LongRange)
+
+    internal open fun commit() {}
+
+    internal open fun rollback() {}
+
+    /** Continues empty, and returns where the old content is. */
+    internal open fun setAside(): File? = null
+
+    internal abstract fun close(erase: Boolean)
+}
+
+/** Keeps nothing across restarts, not even unsent messages. */
+public class MemoryStore : Store() {
+    private val spaces = HashMap<Long, TreeMap<Long, String>>()
+
+    override fun read(space: Long, below: Long, limit: Int) =
+        spaces[space]?.headMap(below, false)?.descendingMap().orEmpty().asSequence().take(limit).map { it.toPair() }.toList()
+
+    override fun put(space: Long, key: Long, value: String) {
+        spaces.getOrPut(space) { TreeMap() }[key] = value
+    }
+
+    override fun delete(space: Long, keys: LongRange) {
+        spaces[space]?.subMap(keys.first, true, keys.last, true)?.clear()
+    }
+
+    override fun close(erase: Boolean) = spaces.clear()
+}

@@ -1,0 +1,34 @@
+package im.roost
+
+import kotlinx.coroutines.delay
+import kotlin.random.Random
+
+internal fun monotonicMs() = System.nanoTime() / 1_000_000
+
+internal fun backoffMs(round: Int, error: RoostException): Long {
+    val longest = minOf(100L shl minOf(round, 8), 15_000)
+    return maxOf(error.retryAfterMs, Random.nextLong(longest / 2, longest))
+}
+
+/** A gate that opens again by itself. */
+internal class Throttle {
+    private var opensAt = Long.MIN_VALUE
+    val isOpen get() = monotonicMs() >= opensAt
+
+    fun hold(ms: Long = 1_000) {
+        opensAt = monotonicMs() + ms
+    }
+}
+
+/** Repeats [action] after retryable errors. The pause doubles after every [triesPerRound] of them. */
+internal suspend fun <T> retrying(triesPerRound: Int = 1, action: suspend () -> T): T {
+    var tries = 0
+    while (true) {
+        try {
+            return action()
+        } catch (error: RoostException) {
+            if (!error.isRetryable) throw error
+            delay(backoffMs(tries++ / triesPerRound, error))
+        }
+    }
+}

@@ -1,0 +1,181 @@
+// The adapter of tests/sdk/README.md. It is compiled apart from the SDK, so it has only the public API.
+package im.roost
+
+import kotlinx.coroutines.CoroutineScope
+import kotlinx.coroutines.Dispatchers
+import kotlinx.coroutines.cancelChildren
+import kotlinx.coroutines.channels.Channel
+import kotlinx.coroutines.flow.first
+import kotlinx.coroutines.launch
+import kotlinx.coroutines.runBlocking
+import kotlinx.coroutines.withContext
+import org.json.JSONObject
+import java.io.File
+import kotlin.io.encoding.Base64
+import kotlin.time.Duration.Companion.milliseconds
+
+private val tokens = Channel<String>(Channel.UNLIMITED)
+private val clients = HashMap<String, Client>()
+
+fun main() = runBlocking {
+    val input = System.`in`.bufferedReader()
+    while (true) {
+        val line = JSONObject(withContext(Dispatchers.IO) { input.readLine() } ?: break)
+        val id = line.remove("id")
+        when (val operation = line.keys().next()) {
+            "token" -> tokens.send(line.getString("token"))
+            "start" -> start(line.getJSONObject("start"))
+            else -> launch { respond(id, operation, line.getJSONObject(operation)) }
+        }
+    }
+    coroutineContext.cancelChildren()
+    for (client in clients.values) client.roost.close()
+}
+
+private fun tell(vararg fields: Pair<String, Any?>) {
+    System.out.write("${JSONObject(fields.toMap())}\n".toByteArray())
+    System.out.flush()
+}
+
+private suspend fun open(fields: JSONObject): Roost = with(fields) {
+    val store = string("store")?.let { SqlStore(File(it)) } ?: MemoryStore()
+    val roost = Roost.open(list("nodes"), getString("user"), store, string("device"), optBoolean("background")) {
+        string("token") ?: tell("token" to true).let { tokens.receive() }
+    }
+    clients[optString("client")] = Client(roost)
+    roost
+}
+
+private suspend fun CoroutineScope.start(fields: JSONObject) {
+    val roost = open(fields)
+    launch(Dispatchers.Unconfined) {
+        roost.events.collect { event ->
+            fun seen(kind: String, id: String, fields: Map<String, Any?>) = tell("seen" to fields + mapOf("kind" to kind, "conversation" to id))
+            when (event) {
+                is Event.Received -> seen("message", event.conversation, shown(event.message))
+                is Event.Edited -> seen("edit", event.conversation, shown(event.message))
+                is Event.Recalled -> seen("recall", event.conversation, mapOf("seq" to event.seq))
+                is Event.Read -> seen("read", event.conversation, mapOf("seq" to event.marker.seq, "user" to event.marker.user))
+            }
+        }
+    }
+    launch {
+        roost.status.first { it is Status.Online }
+        tell("online" to true)
+    }
+}
+
+private suspend fun respond(id: Any, operation: String, fields: JSONObject) = try {
+    val result = if (operation == "open") open(fields) else clients.getValue(fields.optString("client")).perform(operation, fields)
+    tell("id" to id, "ok" to if (result is Map<*, *> || result is JSONObject) result else JSONObject())
+} catch (error: RoostException) {
+    tell("id" to id, "error" to error.message)
+}
+
+private class Client(val roost: Roost) {
+    private val histories = HashMap<String, History>()
+
+    suspend fun perform(operation: String, fields: JSONObject): Any = with(fields) {
+        val id = optString("conversation")
+        val seq = optLong("seq")
+        when (operation) {
+            "send" -> send(fields).await().let { mapOf("conversation" to it.conversation, "seq" to it.seq) }
+            "accept" -> mapOf("client_id" to send(fields).clientId)
+            "retry" -> roost.retry(getString("client_id")).await()
+            "discard" -> mapOf("done" to roost.discard(getString("client_id")))
+            "create" -> mapOf("conversation" to roost.createConversation(list("members")))
+            "edit" -> roost.edit(id, seq, getString("body"))
+            "recall" -> roost.recall(id, seq)
+            "react" -> roost.react(id, seq, getString("reaction"))
+            "stop" -> roost.stop(id, seq)
+            "read" -> roost.read(id, seq)
+            "add_members" -> roost.addMembers(id, list("members"))
+            "remove_members" -> roost.removeMembers(id, list("members"))
+            "leave" -> roost.leave(id)
+            "members" -> mapOf("users" to roost.members(id).members.map { it.user })
+            "thread" -> mapOf("messages" to roost.thread(id, seq).messages.map(::shown))
+            "search" -> mapOf("messages" to roost.search(getString("text")).hits.map { shown(it.message) })
+            "history" -> mapOf("count" to HistoryPage.fromJson(roost.call("history", mapOf("conversation" to id))).messages.size)
+            "call" -> roost.call(getString("name"), map("fields"))
+            "set_profile" -> roost.setProfile(getString("name"))
+            "set_push" -> roost.setPush(getString("token"), getString("service"))
+            "typing" -> roost.sendTyping(id)
+            "watch" -> roost.watch(list("users").toSet())
+            "upload" -> upload(fields)
+            "download" -> roost.download(getString("file"), File(getString("path")), id, seq)
+            "view" -> view(optInt("older"))
+            "sync" -> roost.sync()
+            "background" -> roost.background()
+            "foreground" -> roost.foreground()
+            "logout" -> mapOf("done" to roost.logout())
+            "close" -> roost.close()
+            else -> error("unknown operation $operation")
+        }
+    }
+
+    private suspend fun send(fields: JSONObject) = with(fields) {
+        roost.send(
+            to = string("to"),
+            conversation = string("conversation"),
+            body = optString("body"),
+            bytes = string("body_base64")?.let { Base64.decode(it) },
+            contentType = string("content_type"),
+            files = List(optJSONArray("files")?.length() ?: 0) { Attachment.fromJson(getJSONArray("files").getJSONObject(it)) },
+            replyTo = number("reply_to"),
+            thread = number("thread"),
+            mentions = list("mentions"),
+            data = map("data").mapValues { it.value as String },
+            silent = optBoolean("silent"),
+            ttl = number("ttl_ms")?.milliseconds,
+        )
+    }
+
+    private suspend fun upload(fields: JSONObject): Any {
+        val file = roost.upload(File(fields.getString("path")), clientId = fields.getString("client_id")) { sent, _ ->
+            tell("seen" to mapOf("kind" to "progress", "sent" to sent))
+        }
+        return mapOf("id" to file.id, "name" to file.name, "content_type" to file.contentType, "size" to file.size)
+    }
+
+    private suspend fun view(older: Int): Any {
+        for (one in roost.conversations.value) {
+            val history = histories.getOrPut(one.id) { roost.history(one.peer, one.id.takeIf { one.peer == null }) }
+            if (older > 0) history.older(older)
+        }
+        return mapOf(
+            "conversations" to roost.conversations.value.map { shown(it, histories[it.id]?.timeline?.value) },
+            "outbox" to roost.outbox.value.map { mapOf("client_id" to it.clientId, "body" to it.body, "error" to it.error?.code) },
+            "status" to roost.status.value.javaClass.simpleName.lowercase(),
+            "error" to (roost.status.value as? Status.Connecting)?.error?.message,
+            "loss" to roost.storeLoss.value?.message,
+            "typing" to roost.typing.value,
+            "presence" to roost.presence.value,
+            "names" to roost.profiles.value.mapValues { it.value.name },
+        )
+    }
+}
+
+private fun shown(conversation: Conversation, timeline: Timeline?) = with(conversation) {
+    mapOf(
+        "id" to id, "name" to name, "role" to role.name.lowercase(), "with" to peer, "tail" to tail, "read" to read, "unread" to unread,
+        "mentions" to mentions, "member_count" to memberCount, "cleared_to" to clearedTo, "pinned" to pinned, "pins" to pins,
+        "marked_unread" to markedUnread, "last" to last?.let(::shown), "messages" to timeline?.messages.orEmpty().map(::shown),
+        "pending" to timeline?.pending.orEmpty().map { it.body },
+    )
+}
+
+private fun shown(message: Message): Map<String, Any?> = with(message) {
+    mapOf(
+        "seq" to seq, "sender" to sender, "body" to body, "body_base64" to bodyBase64, "client_id" to clientId, "thread" to thread,
+        "expires_at_ms" to expiresAtMs, "reply_count" to replyCount, "streaming" to streaming,
+        "reactions" to reactions.map { mapOf("text" to it.text, "count" to it.count, "mine" to it.mine) },
+    )
+}
+
+private fun JSONObject.string(key: String) = opt(key) as? String
+
+private fun JSONObject.number(key: String) = (opt(key) as? Number)?.toLong()
+
+private fun JSONObject.list(key: String) = List(optJSONArray(key)?.length() ?: 0) { getJSONArray(key).getString(it) }
+
+private fun JSONObject.map(key: String) = optJSONObject(key)?.run { keys().asSequence().associateWith { get(it) } }.orEmpty()
