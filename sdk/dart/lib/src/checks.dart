@@ -1,0 +1,55 @@
+// Refuses what a node would refuse. The numbers are those of docs/reference/limits.md that `connect` does not report.
+
+import 'dart:convert';
+
+import 'exception.dart';
+import 'json.dart';
+import 'timing.dart';
+import 'wire.dart';
+
+const _maxMentions = 50, _maxFiles = 10, _maxDataBytes = 2048, _envelopeBytes = 128;
+const _maxTtlMs = 3650 * Duration.millisecondsPerDay;
+const _idempotent = {'send', 'create_conversation', 'edit', 'recall'};
+
+String randomId() => List.generate(4, (_) => random.nextInt(1 << 32).toRadixString(16).padLeft(8, '0')).join();
+
+bool isId(String id, [int maxBytes = 64]) => id.isNotEmpty && _size(id) <= maxBytes;
+
+/// A copy of a request's fields, with a `client_id` where that makes retries safe.
+Json requestFields(String operation, Json fields) {
+  final copy = jsonDecode(jsonEncode(fields)) as Json;
+  if (_idempotent.contains(operation)) copy['client_id'] ??= randomId();
+  return copy;
+}
+
+void checkMessage(Json fields, Limits limits) {
+  final mentions = fields.list<String>('mentions');
+  if (![
+    fields['to'],
+    fields['conversation'],
+    ...mentions,
+  ].whereType<String>().every((id) => isId(id, limits.maxIdBytes))) {
+    throw RoostException('bad_request', 'an ID has 1 to ${limits.maxIdBytes} bytes');
+  }
+  if (fields.integer('ttl_ms', 1) case < 1 || > _maxTtlMs) {
+    throw const RoostException('bad_request', 'ttl must be between 1 ms and 3,650 days');
+  }
+  final data = fields['data'] as Json? ?? {};
+  final binary = base64.decode(fields['body_base64'] as String? ?? '');
+  _atMost('bytes of body', _size(fields['body']) + binary.length, limits.maxBodyBytes);
+  _atMost('bytes of content type', _size(fields['content_type']), limits.maxContentTypeBytes);
+  _atMost('bytes of data', _size(data.keys.join() + data.values.join()), _maxDataBytes);
+  _atMost('mentions', mentions.length, _maxMentions);
+  _atMost('files', fields.list<Object>('files').length, _maxFiles);
+  checkFrame(fields, limits);
+}
+
+/// A longer frame would close every connection that it is retried on.
+void checkFrame(Json fields, Limits limits) =>
+    _atMost('bytes of request', _size(jsonEncode(fields)), limits.maxFrameBytes - _envelopeBytes);
+
+int _size(Object? text) => utf8.encode(text as String? ?? '').length;
+
+void _atMost(String what, int count, int limit) {
+  if (count > limit) throw RoostException('too_large', '$count $what exceed the limit of $limit');
+}

@@ -1,0 +1,47 @@
+import 'json.dart';
+
+/// A refusal or failure.
+final class RoostException implements Exception {
+  const RoostException(this.code, this.message, {this.isRetryable = false, this.retryAfterMs = 0});
+
+  /// Converts an error of the protocol.
+  RoostException.fromJson(Json json)
+    : code = json['code'] as String? ?? 'other',
+      message = json['message'] as String? ?? '',
+      isRetryable = json.flag('retry'),
+      retryAfterMs = json.integer('retry_after_ms', 0);
+
+  /// One of the server's error codes, or of those in this package's README.
+  final String code;
+  final String message;
+
+  /// Whether the same request may succeed later.
+  final bool isRetryable;
+
+  /// The pause that the node asked for.
+  final int retryAfterMs;
+
+  @override
+  String toString() => '$code: $message';
+}
+
+const closedError = RoostException('closed', 'the client is closed');
+const restoredError = RoostException(
+  'restored',
+  'the cluster was restored from a backup, which may lack what this refers to',
+);
+
+RoostException lost(Object why) => RoostException('connection_lost', '$why', isRetryable: true);
+
+RoostException asRoost(Object error) => error is RoostException ? error : lost(error);
+
+/// Keeps a failure of the disk from being retried like one of the network.
+Future<T> onDisk<T>(Future<T> Function() action) async {
+  try {
+    return await action();
+  } on RoostException {
+    rethrow;
+  } on Exception catch (error) {
+    throw RoostException('storage', '$error');
+  }
+}

@@ -1,0 +1,149 @@
+// The values that the SDK adds to the wire types.
+
+import 'dart:convert';
+import 'dart:typed_data';
+
+import 'exception.dart';
+import 'json.dart';
+import 'wire.dart';
+
+/// Access to binary bodies.
+extension MessageBytes on Message {
+  /// The body, whether it is text or binary.
+  Uint8List get bytes => bodyBase64 == null ? utf8.encode(body ?? '') : base64.decode(bodyBase64!);
+}
+
+/// What the connection is doing.
+enum Phase {
+  connecting,
+  online,
+
+  /// In the background, with nothing to send.
+  suspended,
+
+  /// The same device connected elsewhere. `foreground` connects again.
+  replaced,
+  closed,
+}
+
+/// The state of the connection.
+final class Status {
+  const Status(this.phase, {this.node, this.error});
+
+  final Phase phase;
+
+  /// Set while it is online.
+  final Uri? node;
+
+  /// What ended the previous attempt, while it is connecting.
+  final RoostException? error;
+
+  @override
+  String toString() => [phase.name, ?node, ?error].join(' ');
+}
+
+/// Something that just arrived. Later versions may add kinds.
+abstract final class RoostEvent {}
+
+/// A new message, which may be the user's own.
+final class MessageReceived implements RoostEvent {
+  const MessageReceived(this.conversation, this.message);
+  final String conversation;
+  final Message message;
+}
+
+/// A message has a new body or data.
+final class MessageEdited implements RoostEvent {
+  const MessageEdited(this.conversation, this.message);
+  final String conversation;
+  final Message message;
+}
+
+/// A message was withdrawn.
+final class MessageRecalled implements RoostEvent {
+  const MessageRecalled(this.conversation, this.seq);
+  final String conversation;
+  final int seq;
+}
+
+/// A read receipt.
+final class MessageRead implements RoostEvent {
+  const MessageRead(this.conversation, this.marker);
+  final String conversation;
+  final ReadMarker marker;
+}
+
+/// A reaction was added or removed.
+final class ReactionChanged implements RoostEvent {
+  const ReactionChanged(this.conversation, this.reaction);
+  final String conversation;
+  final Reacted reaction;
+}
+
+/// A user joined, left or was removed.
+final class MemberChanged implements RoostEvent {
+  const MemberChanged(this.conversation, this.user, this.change);
+  final String conversation;
+  final String user;
+  final MemberChange change;
+}
+
+/// A contact or block changed.
+final class RelationChanged implements RoostEvent {
+  const RelationChanged(this.relation);
+  final Relation relation;
+}
+
+/// A signal, which is never stored.
+final class SignalReceived implements RoostEvent {
+  const SignalReceived(this.signal);
+  final Signal signal;
+}
+
+/// A message in the outbox. With an [error], it waits for `retry` or `discard`.
+final class Outgoing {
+  const Outgoing(this._fields, this.atMs, this.error);
+
+  final Json _fields;
+  final int atMs;
+  final RoostException? error;
+
+  String get clientId => _fields.string('client_id');
+  String? get to => _fields['to'] as String?;
+  String? get conversation => _fields['conversation'] as String?;
+  String? get body => _fields['body'] as String?;
+  String? get contentType => _fields['content_type'] as String?;
+  int? get replyTo => _fields['reply_to'] as int?;
+  int? get thread => _fields['thread'] as int?;
+  Map<String, String> get data => Map.from(_fields['data'] as Json? ?? {});
+  List<String> get fileIds => _fields.list('files');
+}
+
+/// A message that the outbox has accepted. It is sent whether or not anybody awaits [sent].
+final class Delivery {
+  const Delivery(this.clientId, this.sent);
+
+  final String clientId;
+
+  /// Completes when the cluster has stored the message, or with its refusal.
+  final Future<Sent> sent;
+}
+
+/// What a chat screen shows: [messages] from oldest to newest, and then the [pending] ones.
+final class Timeline {
+  const Timeline(this.conversation, this.messages, this.pending, {required this.hasOlder});
+
+  /// Null until a direct conversation exists.
+  final String? conversation;
+  final List<Message> messages;
+  final List<Outgoing> pending;
+  final bool hasOlder;
+}
+
+/// A corrupt store was moved to [path]. [message] says what may be lost.
+final class StoreLoss {
+  const StoreLoss(this.path, this.message);
+
+  final String? path;
+  final String message;
+}

@@ -1,0 +1,34 @@
+/// How long the server keeps a conversation's messages.
+final class Retention {
+  const Retention._(this._name) : ttl = null;
+
+  /// Keeps each message for [ttl].
+  const Retention.limited(Duration this.ttl) : _name = null;
+
+  /// Converts its form in the protocol.
+  factory Retention.fromJson(Object? json) => switch (json) {
+    'until_delivered' => untilDelivered,
+    {'ttl_ms': final int ms} => Retention.limited(Duration(milliseconds: ms)),
+    _ => forever,
+  };
+
+  /// As long as the conversation exists.
+  static const forever = Retention._('forever');
+
+  /// Until all devices have them. The store then holds this device's only copy.
+  static const untilDelivered = Retention._('until_delivered');
+
+  final String? _name;
+
+  /// Null unless it is limited.
+  final Duration? ttl;
+
+  /// Its form in the protocol.
+  Object toJson() => _name ?? {'ttl_ms': ttl?.inMilliseconds};
+
+  @override
+  bool operator ==(Object other) => other is Retention && other._name == _name && other.ttl == ttl;
+
+  @override
+  int get hashCode => Object.hash(_name, ttl);
+}

@@ -1,0 +1,245 @@
+import 'dart:async';
+import 'dart:convert';
+import 'dart:io';
+
+import 'cache.dart';
+import 'checks.dart';
+import 'engine.dart';
+import 'exception.dart';
+import 'files.dart';
+import 'history.dart';
+import 'http.dart';
+import 'json.dart';
+import 'model.dart';
+import 'store.dart';
+import 'timing.dart';
+import 'value_stream.dart';
+import 'wire.dart';
+
+/// One device of one user.
+///
+/// Methods that need a node wait for one, until the client is closed. Refusals are [RoostException]s.
+final class Roost {
+  Roost._(this._engine);
+
+  final Engine _engine;
+
+  /// Opens the store, and starts to connect. It needs no network.
+  ///
+  /// Each of [nodes] is `host:port` or a URL, such as `https://chat.example.com`. [token] fetches the user's token from
+  /// your backend, at first and whenever a node refuses the last one. [device] is the ID for a new store, and random by
+  /// default. [inBackground] starts as after [background]. [httpClient] is for your own certificates or proxy.
+  static Future<Roost> open({
+    required List<String> nodes,
+    required String user,
+    required Store store,
+    required FutureOr<String> Function() token,
+    String? device,
+    bool inBackground = false,
+    HttpClient? httpClient,
+  }) async {
+    if (![user, ?device].every(isId)) throw ArgumentError('user and device must have 1 to 64 bytes');
+    final (http, cache) = (Http(nodes, httpClient, token), Cache(store, user, device ?? randomId()));
+    try {
+      await cache.open();
+      return Roost._(Engine(http, cache, isInBackground: inBackground));
+    } catch (_) {
+      await cache.close(erase: false);
+      rethrow;
+    }
+  }
+
+  /// The user's ID.
+  String get user => _engine.cache.user;
+
+  /// This device's ID.
+  String get device => _engine.cache.meta.device;
+
+  /// Set if [open] replaced a corrupt store.
+  StoreLoss? get storeLoss => _engine.cache.loss;
+
+  /// The state of the connection.
+  ValueStream<Status> get status => _engine.link.status;
+
+  /// Pinned conversations first, and then the most recently active. Hidden ones are omitted.
+  ValueStream<List<Conversation>> get conversations => _engine.views.conversations;
+
+  /// The waiting and failed messages of all conversations.
+  ValueStream<List<Outgoing>> get outbox => _engine.views.outbox;
+
+  /// What arrives while this has a listener, once it is stored. Nothing is replayed.
+  Stream<RoostEvent> get events => _engine.events.stream;
+
+  /// Who is typing, by conversation.
+  ValueStream<Map<String, Set<String>>> get typing => _engine.live.typing;
+
+  /// The connected devices of each user in [watch], as last known.
+  ValueStream<Map<String, Set<String>>> get presence => _engine.live.presence;
+
+  /// The profiles of the users in [watch].
+  ValueStream<Map<String, Profile>> get profiles => _engine.live.profiles;
+
+  /// Opens a [conversation], or the direct one with the user [to], from the store.
+  History history({String? to, String? conversation}) {
+    _checkTarget(to, conversation);
+    return OpenHistory(_engine, to, conversation);
+  }
+
+  /// Sends a message to a [conversation] or the user [to]. It completes once the message is in the outbox, also offline.
+  ///
+  /// [bytes] is a binary body, instead of [body]. [files] come from [upload]. With [keepUnread], a reply in a [thread]
+  /// leaves earlier messages unread.
+  Future<Delivery> send({
+    String? to,
+    String? conversation,
+    String body = '',
+    List<int>? bytes,
+    String? contentType,
+    List<Attachment> files = const [],
+    int? replyTo,
+    int? thread,
+    bool keepUnread = true,
+    List<String>? mentions,
+    Map<String, String>? data,
+    bool silent = false,
+    Duration? ttl,
+  }) async {
+    _checkTarget(to, conversation);
+    if (bytes != null && body.isNotEmpty) throw ArgumentError('pass either body or bytes');
+    final fields = requestFields('send', {
+      'to': ?to,
+      'conversation': ?conversation,
+      if (bytes == null) 'body': body else 'body_base64': base64.encode(bytes),
+      'content_type': ?contentType,
+      if (files.isNotEmpty) 'files': [for (final file in files) file.id],
+      'reply_to': ?replyTo,
+      if (thread != null) ...{'thread': thread, 'keep_unread': keepUnread},
+      'mentions': ?mentions,
+      'data': ?data,
+      if (silent) 'silent': true,
+      'ttl_ms': ?ttl?.inMilliseconds,
+    });
+    return _engine.outbox.accept(fields);
+  }
+
+  /// Sends a failed message again. An `unconfirmed` one may then be stored twice, and a `restored` one is refused.
+  Future<Delivery> retry(String clientId) => _engine.outbox.retry(clientId);
+
+  /// Removes a message that failed or was never transmitted. Returns false for any other.
+  Future<bool> discard(String clientId) => _engine.outbox.discard(clientId);
+
+  /// Marks a conversation as read up to [seq]. It completes once that is stored on the device, also offline.
+  Future<void> read(String conversation, int seq) async {
+    if (!isId(conversation)) throw ArgumentError.value(conversation, 'conversation');
+    final cache = _engine.cache;
+    final (row, summary) = (cache.rows[conversation], cache.rows[conversation]?.summary);
+    if (seq <= (row?.unsentRead ?? 0) || (summary != null && seq <= summary.read && !summary.markedUnread)) return;
+    await cache.write(() => cache.change(conversation).unsentRead = seq);
+  }
+
+  /// Tells the other members that the user is typing. Call it at each keystroke.
+  void sendTyping(String conversation) => _engine.live.sendTyping(conversation);
+
+  /// Keeps [presence] and [profiles] current for up to 1,000 users, instead of the previous ones.
+  void watch(Set<String> users) {
+    if (users.length > 1000 || !users.every(isId)) throw ArgumentError('watch takes up to 1,000 IDs of 1 to 64 bytes');
+    _engine.live.watched = users.toList();
+    _engine.signal();
+  }
+
+  /// Uploads a file for [send]. It continues through outages, until [cancel] completes.
+  ///
+  /// Pass the same [clientId] again to resume after a cancellation or restart.
+  Future<Attachment> upload(
+    File file, {
+    String contentType = 'application/octet-stream',
+    String? name,
+    String? clientId,
+    int? width,
+    int? height,
+    Duration? duration,
+    Attachment? thumbnail,
+    void Function(int sent, int total)? onProgress,
+    Future<void>? cancel,
+  }) {
+    final metadata = {
+      'name': name ?? file.path.split('/').last,
+      'content_type': contentType,
+      'client_id': clientId ?? randomId(),
+      'width': ?width,
+      'height': ?height,
+      'duration_ms': ?duration?.inMilliseconds,
+      'thumbnail': ?thumbnail?.id,
+    };
+    return _transfer(cancel, (life) => Upload(_engine.http, life, metadata).run(file, onProgress));
+  }
+
+  /// Downloads a file to [target], which appears once it is complete. It continues through outages, until [cancel] completes.
+  ///
+  /// Say where the user sees the file: in a message ([conversation] and [seq]), or as the picture of a [conversation] or [profile].
+  Future<void> download(
+    String id,
+    File target, {
+    String? conversation,
+    int? seq,
+    String? profile,
+    bool thumbnail = false,
+    void Function(int received)? onProgress,
+    Future<void>? cancel,
+  }) {
+    final path = Uri(
+      pathSegments: ['v1', 'files', id.replaceFirst('roost-file:', '')],
+      queryParameters: {
+        'conversation': ?conversation,
+        'seq': ?seq?.toString(),
+        'profile': ?profile,
+        'thumbnail': '$thumbnail',
+      },
+    );
+    return _transfer(cancel, (life) => downloadFile(_engine.http, life, path, target, onProgress));
+  }
+
+  /// Performs any operation of the protocol, with retries, and returns its `ok`. It does not outlast the process.
+  Future<Json> call(String operation, [Json fields = const {}]) async {
+    if (const {'connect', 'ack', 'id'}.contains(operation)) throw ArgumentError('$operation is reserved for the SDK');
+    return _engine.call(operation, requestFields(operation, fields));
+  }
+
+  /// Waits until the store has all that happened before this call. It also connects in the background.
+  Future<void> sync() => _engine.sync();
+
+  /// Disconnects once nothing waits to be sent, so that the device gets push notifications.
+  void background() {
+    _engine.isInBackground = true;
+    _engine.signal();
+  }
+
+  /// Connects at once, and stays connected. Also call it when the network returns.
+  void foreground() {
+    _engine.isInBackground = false;
+    _engine.link.wake();
+  }
+
+  /// Ends the client and its streams. The next one on this store sends what is in the outbox.
+  Future<void> close() => _engine.close(erase: false);
+
+  /// Ends the client, and erases the store with its outbox. Returns whether a node removed the push token within five seconds.
+  Future<bool> logout() async {
+    _engine.link.wake();
+    final removal = call('set_push').timeout(const Duration(seconds: 5));
+    final isRemoved = await removal.then((_) => true, onError: (Object _) => false);
+    await _engine.close(erase: true);
+    return isRemoved;
+  }
+
+  Future<T> _transfer<T>(Future<void>? cancel, Future<T> Function(Lifetime) action) {
+    final life = Lifetime(_engine.life);
+    void end() => life.end(const RoostException('cancelled', 'the transfer was cancelled'));
+    cancel?.whenComplete(end).ignore();
+    return action(life).whenComplete(end);
+  }
+
+  void _checkTarget(String? to, String? conversation) {
+    if ((to == null) == (conversation == null)) throw ArgumentError('pass either to or conversation');
+  }
+}

@@ -1,0 +1,680 @@
+// Generated from docs/reference/openapi.json by `just sdk-types`. Do not edit.
+// dart format off
+import 'json.dart';
+import 'retention.dart';
+
+/// One conversation in its member's list.
+final class Conversation {
+  /// Ignores unknown fields.
+  Conversation.fromJson(Json json) :
+    id = json['id'] as String,
+    kind = ConversationKind.fromJson(json['kind']),
+    name = json['name'] == null ? null : json['name'] as String,
+    role = Role.fromJson(json['role']),
+    tail = json['tail'] as int,
+    read = json['read'] as int,
+    unread = json['unread'] as int,
+    last = json['last'] == null ? null : Message.fromJson(json['last'] as Json),
+    peer = json['with'] == null ? null : json['with'] as String,
+    memberCount = json['member_count'] as int,
+    notifications = json['notifications'] == null ? true : json['notifications'] as bool,
+    mentions = json['mentions'] == null ? 0 : json['mentions'] as int,
+    picture = json['picture'] == null ? null : json['picture'] as String,
+    data = json['data'] == null ? const {} : Map.unmodifiable(json['data'] as Json),
+    version = json['version'] == null ? null : json['version'] as int,
+    pins = json['pins'] == null ? const [] : List<int>.unmodifiable((json['pins'] as List<Object?>).map((it) => it as int)),
+    terms = json['terms'] == null ? null : Terms.fromJson(json['terms'] as Json),
+    mutedUntilMs = json['muted_until_ms'] == null ? null : json['muted_until_ms'] as int,
+    pinned = json['pinned'] == null ? false : json['pinned'] as bool,
+    hidden = json['hidden'] == null ? false : json['hidden'] as bool,
+    markedUnread = json['marked_unread'] == null ? false : json['marked_unread'] as bool,
+    clearedTo = json['cleared_to'] == null ? 0 : json['cleared_to'] as int,
+    retention = json['retention'] == null ? Retention.forever : Retention.fromJson(json['retention']),
+    mentionsOnly = json['mentions_only'] == null ? false : json['mentions_only'] as bool;
+
+  final String id;
+
+  final ConversationKind kind;
+
+  /// Its display name.
+  final String? name;
+
+  /// The user's role.
+  final Role role;
+
+  /// The newest message's sequence.
+  final int tail;
+
+  /// The newest sequence that the user has read.
+  final int read;
+
+  /// How many visible messages after `read` are not silent.
+  final int unread;
+
+  /// The newest message that is still shown.
+  final Message? last;
+
+  /// In a direct conversation: the other user, or the user itself in a note to self.
+  final String? peer;
+
+  /// How many members it has.
+  final int memberCount;
+
+  /// Present, and false, if the user turned notifications off.
+  final bool notifications;
+
+  /// How many of the unread messages mention the user; absent if none does.
+  final int mentions;
+
+  /// Where its picture is.
+  final String? picture;
+
+  /// The application's own data. At most 2048 bytes, keys included.
+  final Map<String, String> data;
+
+  /// How often name, picture or data were changed.
+  final int? version;
+
+  /// Messages that are pinned for all, by their sequences.
+  final List<int> pins;
+
+  /// The permissions that were set.
+  final Terms? terms;
+
+  /// Until when the user may not write, in milliseconds since the Unix epoch.
+  final int? mutedUntilMs;
+
+  /// Present, and true, if the user pinned it to the top of the list.
+  final bool pinned;
+
+  /// Present, and true, if the user hid it until the next message.
+  final bool hidden;
+
+  /// Present, and true, if the user marked it as unread.
+  final bool markedUnread;
+
+  /// The newest message that is gone for this user alone.
+  final int clearedTo;
+
+  /// How long it keeps its messages; forever by default.
+  final Retention retention;
+
+  /// Present, and true, if notifications are off except for messages that mention the user.
+  final bool mentionsOnly;
+}
+
+/// A page of a conversation's messages.
+final class HistoryPage {
+  /// Ignores unknown fields.
+  HistoryPage.fromJson(Json json) :
+    messages = List<Message>.unmodifiable((json['messages'] as List<Object?>).map((it) => Message.fromJson(it as Json))),
+    more = json['more'] as bool;
+
+  /// Messages in ascending order.
+  final List<Message> messages;
+
+  /// Whether there are more in the request's direction.
+  final bool more;
+}
+
+/// The bounds in force on a connection, as `connect` answers them.
+final class Limits {
+  /// Ignores unknown fields.
+  Limits.fromJson(Json json) :
+    maxFrameBytes = json['max_frame_bytes'] == null ? 1048576 : json['max_frame_bytes'] as int,
+    maxBodyBytes = json['max_body_bytes'] == null ? 65536 : json['max_body_bytes'] as int,
+    maxIdBytes = json['max_id_bytes'] == null ? 64 : json['max_id_bytes'] as int,
+    maxContentTypeBytes = json['max_content_type_bytes'] == null ? 128 : json['max_content_type_bytes'] as int,
+    maxNameBytes = json['max_name_bytes'] == null ? 256 : json['max_name_bytes'] as int,
+    maxUsersPerRequest = json['max_users_per_request'] == null ? 1000 : json['max_users_per_request'] as int,
+    maxInFlight = json['max_in_flight'] == null ? 1024 : json['max_in_flight'] as int,
+    maxPage = json['max_page'] == null ? 500 : json['max_page'] as int,
+    window = json['window'] == null ? 256 : json['window'] as int,
+    dedupWindowMs = json['dedup_window_ms'] == null ? 86400000 : json['dedup_window_ms'] as int,
+    idleTimeoutMs = json['idle_timeout_ms'] == null ? 60000 : json['idle_timeout_ms'] as int;
+
+  /// Longest envelope, in bytes.
+  final int maxFrameBytes;
+
+  /// Longest message body, in bytes.
+  final int maxBodyBytes;
+
+  /// Longest id, in bytes.
+  final int maxIdBytes;
+
+  /// Longest content type, in bytes.
+  final int maxContentTypeBytes;
+
+  /// Longest conversation name, in bytes.
+  final int maxNameBytes;
+
+  /// Most users in one request.
+  final int maxUsersPerRequest;
+
+  /// Most requests that may wait for a reply.
+  final int maxInFlight;
+
+  /// Most elements in one page.
+  final int maxPage;
+
+  /// The window of this connection: how many items may be pushed ahead of the acknowledged one.
+  final int window;
+
+  /// How long a client id names the same send, in milliseconds.
+  final int dedupWindowMs;
+
+  /// Silence after which the connection is closed, in milliseconds.
+  final int idleTimeoutMs;
+}
+
+/// A page of a conversation's members.
+final class MembersPage {
+  /// Ignores unknown fields.
+  MembersPage.fromJson(Json json) :
+    members = List<Member>.unmodifiable((json['members'] as List<Object?>).map((it) => Member.fromJson(it as Json))),
+    more = json['more'] as bool,
+    next = json['next'] == null ? null : json['next'] as String;
+
+  /// In the order of their ids.
+  final List<Member> members;
+
+  /// Whether there are more.
+  final bool more;
+
+  /// The next page's `after`; none when there is no more.
+  final String? next;
+}
+
+/// What a user shows to others. `set_profile` replaces all of it.
+final class Profile {
+  /// Ignores unknown fields.
+  Profile.fromJson(Json json) :
+    name = json['name'] == null ? null : json['name'] as String,
+    picture = json['picture'] == null ? null : json['picture'] as String,
+    data = json['data'] == null ? const {} : Map.unmodifiable(json['data'] as Json);
+
+  /// The name that others read.
+  final String? name;
+
+  /// Where the picture is.
+  final String? picture;
+
+  /// The application's own data. At most 2048 bytes, keys included.
+  final Map<String, String> data;
+}
+
+/// How somebody reacts to a message.
+final class Reacted {
+  /// Ignores unknown fields.
+  Reacted.fromJson(Json json) :
+    seq = json['seq'] as int,
+    user = json['user'] as String,
+    text = json['text'] as String,
+    on = json['on'] as bool,
+    count = json['count'] as int;
+
+  /// The message's sequence in the conversation.
+  final int seq;
+
+  final String user;
+
+  /// An emoji, or the application's own word.
+  final String text;
+
+  /// False if the user removed the reaction.
+  final bool on;
+
+  /// How many members react so now.
+  final int count;
+}
+
+enum MemberChange {
+  joined,
+  left,
+  removed,
+
+  /// A value from a later version.
+  unknown;
+
+  /// Converts its name in the protocol.
+  factory MemberChange.fromJson(Object? json) => switch (json) {
+    'joined' => joined,
+    'left' => left,
+    'removed' => removed,
+    _ => unknown,
+  };
+}
+
+/// How far a user has read a conversation.
+final class ReadMarker {
+  /// Ignores unknown fields.
+  ReadMarker.fromJson(Json json) :
+    user = json['user'] as String,
+    seq = json['seq'] as int;
+
+  /// Who read.
+  final String user;
+
+  /// The newest message that was read.
+  final int seq;
+}
+
+/// What another user is to the user.
+final class Relation {
+  /// Ignores unknown fields.
+  Relation.fromJson(Json json) :
+    user = json['user'] as String,
+    contact = json['contact'] == null ? null : Contact.fromJson(json['contact']),
+    text = json['text'] == null ? null : json['text'] as String,
+    remark = json['remark'] == null ? null : json['remark'] as String,
+    blocked = json['blocked'] == null ? false : json['blocked'] as bool;
+
+  /// The other user.
+  final String user;
+
+  /// `asked`: the user sent a contact request. `asks`: the other user did. `yes`: they are contacts.
+  final Contact? contact;
+
+  /// The text of the contact request.
+  final String? text;
+
+  /// The user's own name for the other.
+  final String? remark;
+
+  /// Present, and true, if the user blocks the other.
+  final bool blocked;
+}
+
+/// A page of the messages that a search found.
+final class SearchPage {
+  /// Ignores unknown fields.
+  SearchPage.fromJson(Json json) :
+    hits = List<SearchHit>.unmodifiable((json['hits'] as List<Object?>).map((it) => SearchHit.fromJson(it as Json))),
+    more = json['more'] as bool,
+    next = json['next'] == null ? null : json['next'] as String,
+    complete = json['complete'] as bool;
+
+  /// The newest first.
+  final List<SearchHit> hits;
+
+  /// Whether there may be more.
+  final bool more;
+
+  /// The next page's `after`; present exactly if `more` is true.
+  final String? next;
+
+  /// False if the node's index is being built or is behind, so that matching messages may be missing.
+  final bool complete;
+}
+
+/// A message is in every recipient's queue.
+final class Sent {
+  /// Ignores unknown fields.
+  Sent.fromJson(Json json) :
+    conversation = json['conversation'] as String,
+    seq = json['seq'] as int,
+    atMs = json['at_ms'] as int,
+    duplicate = json['duplicate'] as bool;
+
+  /// The conversation that took it.
+  final String conversation;
+
+  /// The message's sequence in it.
+  final int seq;
+
+  /// The message's time, in milliseconds since the Unix epoch.
+  final int atMs;
+
+  /// Whether an earlier attempt had stored it.
+  final bool duplicate;
+}
+
+/// A member sent a signal.
+final class Signal {
+  /// Ignores unknown fields.
+  Signal.fromJson(Json json) :
+    conversation = json['conversation'] as String,
+    user = json['user'] as String,
+    device = json['device'] == null ? null : json['device'] as String,
+    type = json['type'] as String,
+    data = Map.unmodifiable(json['data'] as Json);
+
+  final String conversation;
+
+  final String user;
+
+  /// From which device; absent if a backend sent it for the user.
+  final String? device;
+
+  /// The application's own name for this kind of signal.
+  final String type;
+
+  /// The application's own data. At most 16384 bytes, keys included.
+  final Map<String, String> data;
+}
+
+enum ConversationKind {
+  direct,
+  group,
+  channel,
+
+  /// A value from a later version.
+  unknown;
+
+  /// Converts its name in the protocol.
+  factory ConversationKind.fromJson(Object? json) => switch (json) {
+    'direct' => direct,
+    'group' => group,
+    'channel' => channel,
+    _ => unknown,
+  };
+}
+
+enum Role {
+  owner,
+  admin,
+  member,
+
+  /// A value from a later version.
+  unknown;
+
+  /// Converts its name in the protocol.
+  factory Role.fromJson(Object? json) => switch (json) {
+    'owner' => owner,
+    'admin' => admin,
+    'member' => member,
+    _ => unknown,
+  };
+}
+
+/// A message. It has either `body` or `body_base64`.
+final class Message {
+  /// Ignores unknown fields.
+  Message.fromJson(Json json) :
+    seq = json['seq'] as int,
+    sender = json['sender'] as String,
+    atMs = json['at_ms'] as int,
+    body = json['body'] == null ? null : json['body'] as String,
+    bodyBase64 = json['body_base64'] == null ? null : json['body_base64'] as String,
+    contentType = json['content_type'] == null ? null : json['content_type'] as String,
+    clientId = json['client_id'] as String,
+    expiresAtMs = json['expires_at_ms'] == null ? null : json['expires_at_ms'] as int,
+    replyTo = json['reply_to'] == null ? null : json['reply_to'] as int,
+    mentions = json['mentions'] == null ? const [] : List<String>.unmodifiable((json['mentions'] as List<Object?>).map((it) => it as String)),
+    data = json['data'] == null ? const {} : Map.unmodifiable(json['data'] as Json),
+    silent = json['silent'] == null ? false : json['silent'] as bool,
+    system = json['system'] == null ? false : json['system'] as bool,
+    editedAtMs = json['edited_at_ms'] == null ? null : json['edited_at_ms'] as int,
+    reactions = json['reactions'] == null ? const [] : List<Reaction>.unmodifiable((json['reactions'] as List<Object?>).map((it) => Reaction.fromJson(it as Json))),
+    files = json['files'] == null ? const [] : List<Attachment>.unmodifiable((json['files'] as List<Object?>).map((it) => Attachment.fromJson(it as Json))),
+    thread = json['thread'] == null ? null : json['thread'] as int,
+    replyCount = json['reply_count'] == null ? 0 : json['reply_count'] as int,
+    lastReply = json['last_reply'] == null ? null : json['last_reply'] as int,
+    streaming = json['streaming'] == null ? false : json['streaming'] as bool,
+    interrupted = json['interrupted'] == null ? false : json['interrupted'] as bool,
+    notify = json['notify'] == null ? false : json['notify'] as bool;
+
+  /// Its sequence in the conversation.
+  final int seq;
+
+  final String sender;
+
+  /// When it was sent, in milliseconds since the Unix epoch.
+  final int atMs;
+
+  /// Text of at most 65536 bytes.
+  final String? body;
+
+  /// Instead of `body`, for bytes that are not text.
+  final String? bodyBase64;
+
+  final String? contentType;
+
+  /// The sender's idempotency key.
+  final String clientId;
+
+  /// When it expires, in milliseconds since the Unix epoch.
+  final int? expiresAtMs;
+
+  /// The message of the same conversation that this one replies to.
+  final int? replyTo;
+
+  /// The users that it mentions.
+  final List<String> mentions;
+
+  /// The application's own data. At most 2048 bytes, keys included.
+  final Map<String, String> data;
+
+  /// Whether it neither counts as unread nor causes a notification.
+  final bool silent;
+
+  /// Like `silent`, and it is from the application rather than the sender.
+  final bool system;
+
+  /// When it was last edited.
+  final int? editedAtMs;
+
+  final List<Reaction> reactions;
+
+  final List<Attachment> files;
+
+  /// The first message of the thread that it is a reply in.
+  final int? thread;
+
+  /// How many replies the thread that it starts has; absent for none.
+  final int replyCount;
+
+  /// The newest reply that was sent in that thread, even if it is gone.
+  final int? lastReply;
+
+  /// Whether its text is still arriving, in `piece` pushes. An edit ends that.
+  final bool streaming;
+
+  /// Whether its text stopped arriving before it was complete.
+  final bool interrupted;
+
+  /// Whether it counts as unread and causes a notification, although it is a `system` message.
+  final bool notify;
+}
+
+/// A conversation's permissions. An omitted one depends on its kind: in a channel only the owner and
+/// admins write, add and change, elsewhere all members do; and new members see the whole history.
+final class Terms {
+  /// Ignores unknown fields.
+  Terms.fromJson(Json json) :
+    write = json['write'] == null ? null : Who.fromJson(json['write']),
+    add = json['add'] == null ? null : Who.fromJson(json['add']),
+    change = json['change'] == null ? null : Who.fromJson(json['change']),
+    history = json['history'] == null ? null : Past.fromJson(json['history']),
+    join = json['join'] == null ? null : Joining.fromJson(json['join']);
+
+  /// Who writes.
+  final Who? write;
+
+  /// Who adds members.
+  final Who? add;
+
+  /// Who changes its name, picture, data and pinned messages.
+  final Who? change;
+
+  /// What new members see: all messages, or those sent after they joined.
+  final Past? history;
+
+  final Joining? join;
+}
+
+/// One member of a conversation.
+final class Member {
+  /// Ignores unknown fields.
+  Member.fromJson(Json json) :
+    user = json['user'] as String,
+    role = Role.fromJson(json['role']),
+    read = json['read'] as int,
+    mutedUntilMs = json['muted_until_ms'] == null ? null : json['muted_until_ms'] as int;
+
+  final String user;
+
+  /// The member's role.
+  final Role role;
+
+  /// The newest message that it has read.
+  final int read;
+
+  /// Until when the member is muted, in milliseconds since the Unix epoch; absent if not muted.
+  final int? mutedUntilMs;
+}
+
+enum Contact {
+  asked,
+  asks,
+  yes,
+
+  /// A value from a later version.
+  unknown;
+
+  /// Converts its name in the protocol.
+  factory Contact.fromJson(Object? json) => switch (json) {
+    'asked' => asked,
+    'asks' => asks,
+    'yes' => yes,
+    _ => unknown,
+  };
+}
+
+/// A message that a search found.
+final class SearchHit {
+  /// Ignores unknown fields.
+  SearchHit.fromJson(Json json) :
+    conversation = json['conversation'] as String,
+    message = Message.fromJson(json['message'] as Json),
+    ranges = List<List<int>>.unmodifiable((json['ranges'] as List<Object?>).map((it) => List<int>.unmodifiable((it as List<Object?>).map((it) => it as int)))),
+    files = json['files'] == null ? const [] : List<FileHit>.unmodifiable((json['files'] as List<Object?>).map((it) => FileHit.fromJson(it as Json)));
+
+  final String conversation;
+
+  /// The message, as `history` shows it.
+  final Message message;
+
+  /// What matched in its body; empty if only file names did.
+  final List<List<int>> ranges;
+
+  /// Its files whose names matched.
+  final List<FileHit> files;
+}
+
+/// A reaction to a message.
+final class Reaction {
+  /// Ignores unknown fields.
+  Reaction.fromJson(Json json) :
+    text = json['text'] as String,
+    count = json['count'] as int,
+    mine = json['mine'] == null ? false : json['mine'] as bool;
+
+  /// An emoji, or the application's own word.
+  final String text;
+
+  /// How many members react so.
+  final int count;
+
+  /// Present, and true, if the reader is one of them.
+  final bool mine;
+}
+
+/// A file that a message has.
+final class Attachment {
+  /// Ignores unknown fields.
+  Attachment.fromJson(Json json) :
+    id = json['id'] as String,
+    name = json['name'] as String,
+    contentType = json['content_type'] as String,
+    size = json['size'] as int,
+    width = json['width'] == null ? null : json['width'] as int,
+    height = json['height'] == null ? null : json['height'] as int,
+    durationMs = json['duration_ms'] == null ? null : json['duration_ms'] as int,
+    thumbnail = json['thumbnail'] == null ? false : json['thumbnail'] as bool;
+
+  /// The file's ID.
+  final String id;
+
+  /// Its name, as the uploader gave it. It is text, and never safe to use as a path.
+  final String name;
+
+  /// Its media type, as the uploader gave it.
+  final String contentType;
+
+  /// Its length in bytes.
+  final int size;
+
+  /// The width of a picture or video, in pixels.
+  final int? width;
+
+  /// Its height.
+  final int? height;
+
+  /// How long a recording lasts, in milliseconds.
+  final int? durationMs;
+
+  /// Present, and true, if it has a thumbnail.
+  final bool thumbnail;
+}
+
+enum Who {
+  members,
+  admins,
+
+  /// A value from a later version.
+  unknown;
+
+  /// Converts its name in the protocol.
+  factory Who.fromJson(Object? json) => switch (json) {
+    'members' => members,
+    'admins' => admins,
+    _ => unknown,
+  };
+}
+
+enum Past {
+  all,
+  joined,
+
+  /// A value from a later version.
+  unknown;
+
+  /// Converts its name in the protocol.
+  factory Past.fromJson(Object? json) => switch (json) {
+    'all' => all,
+    'joined' => joined,
+    _ => unknown,
+  };
+}
+
+/// Who may make a user a member: `added` (the default), only those who may add members; `anyone`, also
+/// the user itself.
+enum Joining {
+  added,
+  anyone,
+
+  /// A value from a later version.
+  unknown;
+
+  /// Converts its name in the protocol.
+  factory Joining.fromJson(Object? json) => switch (json) {
+    'added' => added,
+    'anyone' => anyone,
+    _ => unknown,
+  };
+}
+
+/// A file whose name matched.
+final class FileHit {
+  /// Ignores unknown fields.
+  FileHit.fromJson(Json json) :
+    index = json['index'] as int,
+    ranges = List<List<int>>.unmodifiable((json['ranges'] as List<Object?>).map((it) => List<int>.unmodifiable((it as List<Object?>).map((it) => it as int))));
+
+  /// Its position in the message's `files`, from 0.
+  final int index;
+
+  /// What matched in its name.
+  final List<List<int>> ranges;
+}

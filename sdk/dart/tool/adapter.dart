@@ -1,0 +1,199 @@
+// The adapter of tests/sdk/README.md.
+
+import 'dart:async';
+import 'dart:convert';
+import 'dart:io';
+
+import 'package:roost_im/roost_im.dart';
+import 'package:roost_im/src/json.dart';
+
+final tokens = <Completer<String>>[];
+final clients = <Object?, Client>{};
+
+Future<void> main() async {
+  await for (final text in stdin.transform(utf8.decoder).transform(const LineSplitter())) {
+    final line = jsonDecode(text) as Json;
+    final id = line.remove('id');
+    switch (line.keys.single) {
+      case 'token':
+        tokens.removeAt(0).complete(line.string('token'));
+      case 'start':
+        follow(await open(line.object('start')));
+      case final operation:
+        unawaited(respond(id, operation, line.object(operation)));
+    }
+  }
+  await Future.wait(clients.values.map((client) => client.roost.close()));
+}
+
+void tell(Json line) => print(jsonEncode(line));
+
+Future<Roost> open(Json fields) async {
+  final roost = await Roost.open(
+    nodes: fields.list('nodes'),
+    user: fields.string('user'),
+    device: fields['device'] as String?,
+    store: fields['store'] == null ? MemoryStore() : FileStore(fields.string('store')),
+    inBackground: fields.flag('background'),
+    token: () {
+      if (fields['token'] case final String token) return token;
+      tell({'token': true});
+      return (tokens..add(Completer())).last.future;
+    },
+  );
+  clients[fields['client']] = Client(roost);
+  return roost;
+}
+
+void follow(Roost roost) {
+  void seen(String kind, String id, Json fields) => tell({
+    'seen': {'kind': kind, 'conversation': id, ...fields},
+  });
+  roost.events.listen(
+    (event) => switch (event) {
+      MessageReceived() => seen('message', event.conversation, shown(event.message)),
+      MessageEdited() => seen('edit', event.conversation, shown(event.message)),
+      MessageRecalled() => seen('recall', event.conversation, {'seq': event.seq}),
+      MessageRead() => seen('read', event.conversation, {'seq': event.marker.seq, 'user': event.marker.user}),
+      _ => null,
+    },
+  );
+  roost.status.where((status) => status.phase == Phase.online).take(1).listen((_) => tell({'online': true}));
+}
+
+Future<void> respond(Object? id, String operation, Json fields) async {
+  try {
+    final result = await (operation == 'open' ? open(fields) : clients[fields['client']]!.perform(operation, fields));
+    tell({'id': id, 'ok': result is Json ? result : Json()});
+  } on RoostException catch (error) {
+    tell({'id': id, 'error': '$error'});
+  }
+}
+
+final class Client {
+  Client(this.roost);
+
+  final Roost roost;
+  final histories = <String, History>{};
+
+  Future<Object?> perform(String operation, Json fields) {
+    late final id = fields.string('conversation'), seq = fields.integer('seq');
+    return switch (operation) {
+      'send' => send(fields).then((one) => one.sent).then((one) => {'conversation': one.conversation, 'seq': one.seq}),
+      'accept' => send(fields).then((one) => {'client_id': one.clientId}),
+      'retry' => roost.retry(fields.string('client_id')).then((one) => one.sent),
+      'discard' => roost.discard(fields.string('client_id')).then((done) => {'done': done}),
+      'create' => roost.createConversation(fields.list('members')).then((id) => {'conversation': id}),
+      'edit' => roost.edit(id, seq, body: fields.string('body')),
+      'recall' => roost.recall(id, seq),
+      'react' => roost.react(id, seq, fields.string('reaction')),
+      'stop' => roost.stop(id, seq),
+      'read' => roost.read(id, seq),
+      'add_members' => roost.addMembers(id, fields.list('members')),
+      'remove_members' => roost.removeMembers(id, fields.list('members')),
+      'leave' => roost.leave(id),
+      'members' => roost.members(id).then((page) => {'users': page.members.map((one) => one.user).toList()}),
+      'thread' => roost.thread(id, seq).then((page) => {'messages': page.messages.map(shown).toList()}),
+      'search' =>
+        roost
+            .search(fields.string('text'))
+            .then((page) => {'messages': page.hits.map((hit) => shown(hit.message)).toList()}),
+      'history' =>
+        roost.call('history', {'conversation': id}).then((ok) => {'count': HistoryPage.fromJson(ok).messages.length}),
+      'call' => roost.call(fields.string('name'), fields.object('fields')),
+      'set_profile' => roost.setProfile(name: fields.string('name')),
+      'set_push' => roost.setPush(fields.string('token'), service: fields.string('service')),
+      'typing' => Future<void>.sync(() => roost.sendTyping(id)),
+      'watch' => Future<void>.sync(() => roost.watch(fields.list<String>('users').toSet())),
+      'upload' => upload(fields),
+      'download' => roost.download(fields.string('file'), File(fields.string('path')), conversation: id, seq: seq),
+      'view' => view(fields.integer('older', 0)),
+      'sync' => roost.sync(),
+      'background' => Future<void>.sync(roost.background),
+      'foreground' => Future<void>.sync(roost.foreground),
+      'logout' => roost.logout().then((done) => {'done': done}),
+      'close' => roost.close(),
+      _ => throw ArgumentError('unknown operation $operation'),
+    };
+  }
+
+  Future<Delivery> send(Json fields) => roost.send(
+    to: fields['to'] as String?,
+    conversation: fields['conversation'] as String?,
+    body: fields['body'] as String? ?? '',
+    bytes: fields['body_base64'] == null ? null : base64.decode(fields.string('body_base64')),
+    contentType: fields['content_type'] as String?,
+    files: fields.list<Json>('files').map(Attachment.fromJson).toList(),
+    replyTo: fields['reply_to'] as int?,
+    thread: fields['thread'] as int?,
+    mentions: fields.list('mentions'),
+    data: (fields['data'] as Json?)?.cast(),
+    silent: fields.flag('silent'),
+    ttl: fields['ttl_ms'] == null ? null : Duration(milliseconds: fields.integer('ttl_ms')),
+  );
+
+  Future<Json> upload(Json fields) async {
+    final file = await roost.upload(
+      File(fields.string('path')),
+      clientId: fields.string('client_id'),
+      onProgress: (sent, _) => tell({
+        'seen': {'kind': 'progress', 'sent': sent},
+      }),
+    );
+    return {'id': file.id, 'name': file.name, 'content_type': file.contentType, 'size': file.size};
+  }
+
+  Future<Json> view(int older) async {
+    for (final one in roost.conversations.value) {
+      final history = histories[one.id] ??= roost.history(to: one.peer, conversation: one.peer == null ? one.id : null);
+      if (older > 0) await history.older(older);
+    }
+    Json lists(Map<String, Set<String>> sets) => sets.map((key, values) => MapEntry(key, values.toList()));
+    return {
+      'conversations': [for (final one in roost.conversations.value) row(one, histories[one.id]?.timeline.value)],
+      'outbox': [
+        for (final one in roost.outbox.value) {'client_id': one.clientId, 'body': one.body, 'error': one.error?.code},
+      ],
+      'status': roost.status.value.phase.name,
+      'error': roost.status.value.error?.toString(),
+      'loss': roost.storeLoss?.message,
+      'typing': lists(roost.typing.value),
+      'presence': lists(roost.presence.value),
+      'names': roost.profiles.value.map((user, profile) => MapEntry(user, profile.name)),
+    };
+  }
+}
+
+Json row(Conversation one, Timeline? timeline) => {
+  'id': one.id,
+  'name': one.name,
+  'role': one.role.name,
+  'with': one.peer,
+  'tail': one.tail,
+  'read': one.read,
+  'unread': one.unread,
+  'mentions': one.mentions,
+  'member_count': one.memberCount,
+  'cleared_to': one.clearedTo,
+  'pinned': one.pinned,
+  'pins': one.pins,
+  'marked_unread': one.markedUnread,
+  'last': one.last == null ? null : shown(one.last!),
+  'messages': [...?timeline?.messages.map(shown)],
+  'pending': [...?timeline?.pending.map((one) => one.body)],
+};
+
+Json shown(Message one) => {
+  'seq': one.seq,
+  'sender': one.sender,
+  'body': one.body,
+  'body_base64': one.bodyBase64,
+  'client_id': one.clientId,
+  'thread': one.thread,
+  'expires_at_ms': one.expiresAtMs,
+  'reply_count': one.replyCount,
+  'streaming': one.streaming,
+  'reactions': [
+    for (final it in one.reactions) {'text': it.text, 'count': it.count, 'mine': it.mine},
+  ],
+};
