@@ -39,21 +39,27 @@ class Device:
         self.crashed = False
         self._command = command
         self._name = name
-        self._token = token
+        self.token = token
         self._numbers = itertools.count(1)
         self._answers: dict[int, asyncio.Future[Json]] = {}
         self._online = asyncio.Event()
         self._news = asyncio.Condition()
         self._process: asyncio.subprocess.Process | None = None
 
-    async def start(self) -> None:
-        """Starts the program, and waits until it is connected."""
+    async def launch(self) -> int:
+        """Starts the program without a client, and returns its process ID."""
         self._online.clear()
         self._process = await asyncio.create_subprocess_exec(
             *self._command, stdin=-1, stdout=-1, limit=LINE_BYTES, start_new_session=True
         )
         self._reading = asyncio.create_task(self._read(self._process))
-        self._tell(start={"nodes": self.wire.addresses, "user": self.user, "device": self._name})
+        return self._process.pid
+
+    async def start(self, **options: Any) -> None:
+        """Starts the program, and waits until it is connected."""
+        await self.launch()
+        fields = {"nodes": self.wire.addresses, "user": self.user, "device": self._name}
+        self._tell(start=fields | options)
         online = asyncio.create_task(self._online.wait())
         await asyncio.wait({online, self._reading}, return_when=asyncio.FIRST_COMPLETED)
         if not self._online.is_set():
@@ -74,7 +80,7 @@ class Device:
             if "id" in line:
                 self._answers.pop(line["id"]).set_result(line)
             elif "token" in line:
-                self._tell(token=await asyncio.to_thread(self._token))
+                self._tell(token=await asyncio.to_thread(self.token))
             elif "online" in line:
                 self._online.set()
             else:

@@ -29,7 +29,12 @@ from device import Json  # noqa: E402
 from invent import invent  # noqa: E402
 from play import Play  # noqa: E402
 
+SDK = HERE.resolve().parent.parent / "sdk"
+# The JVM's flags shorten its start.
+KOTLIN = [str(SDK / "kotlin/build/run"), "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 ADAPTERS = {
+    "kotlin": [*KOTLIN, "im.roost.AdapterKt"],
+    "dart": [str(SDK / "dart/build/adapter")],
     "python": [sys.executable, str(HERE / "adapters" / "python.py")],
     "javascript": ["node", str(HERE / "adapters" / "javascript.js")],
     "wechat": ["node", str(HERE / "adapters" / "javascript.js"), "wechat"],

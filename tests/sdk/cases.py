@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""Single features and bad conditions of the Kotlin and Dart SDKs, on three nodes.
+
+ROOST_BINARY=target/release/roost tests/sdk/cases.py kotlin dart --only store
+"""
+
+from __future__ import annotations
+
+import argparse
+import inspect
+import itertools
+import sys
+import time
+import traceback
+from pathlib import Path
+
+# First, since it makes `cluster` importable.
+from stored import on_cluster
+
+# isort: split
+import cases_examples
+import cases_store
+import cases_sync
+from cluster import Cluster
+from rig import rigged
+
+
+async def main(cluster: Cluster, folder: Path) -> None:
+    """Each case gets its own process and user."""
+    cases = [
+        case
+        for module in (cases_examples, cases_store, cases_sync)
+        for name, case in inspect.getmembers(module)
+        if name.startswith("case_") and any(part in name for part in chosen.only)
+    ]
+    failed = 0
+    for number, (case, adapter) in enumerate(itertools.product(cases, chosen.adapters)):
+        began, outcome = time.monotonic(), "ok"
+        try:
+            async with rigged(cluster, adapter, folder / str(number) / f"u{number}.store") as rig:
+                await case(rig)
+        except Exception:  # noqa: BLE001 - the others go on
+            traceback.print_exc()
+            failed, outcome = failed + 1, "FAILED"
+        print(
+            f"{adapter}: {case.__name__}: {outcome}, {time.monotonic() - began:.1f} s", flush=True
+        )
+    if failed or not cases:
+        sys.exit(f"{failed} failed of {len(cases) * len(chosen.adapters)}")
+
+
+if __name__ == "__main__":
+    options = argparse.ArgumentParser(description="Tests the Kotlin and Dart SDKs.")
+    options.add_argument("adapters", nargs="+", choices=["kotlin", "dart"])
+    options.add_argument("--only", nargs="+", default=[""], help="parts of the cases' names")
+    chosen = options.parse_args()
+    on_cluster(main)

@@ -1,0 +1,85 @@
+"""Cases that run the READMEs' examples and the terminal chats."""
+
+from __future__ import annotations
+
+import asyncio
+
+from cluster import DEADLINE_S, HOST, free_port
+from launcher import execute
+from rig import Rig
+from run import KOTLIN, SDK
+
+
+def example(rig: Rig, name: str) -> list[str]:
+    """The command that starts an example."""
+    if rig.adapter == "kotlin":
+        return [*KOTLIN, f"{name.title()}Kt"]
+    return ["dart", str(SDK / "dart" / "example" / f"{name}.dart")]
+
+
+def output(rig: Rig, *command: str) -> str:
+    """What a program prints. It must succeed, and end by itself."""
+    done = execute(rig.store.parent, *command, timeout=DEADLINE_S)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+async def case_readme(rig: Rig) -> None:
+    """Its first example is the file that runs here. Kotlin's also has the Java backend."""
+    folder, node = SDK / rig.adapter, rig.cluster.addresses[0]
+    readme = (folder / "README.md").read_text()
+    [source] = folder.glob("example*/[Hh]ello.*")
+    assert readme.split("```")[1] == f"{rig.adapter}\n{source.read_text()}"
+    assert "bob: hello\n" in output(
+        rig, *example(rig, "hello"), node, rig.cluster.token_of("ann")()
+    )
+    if rig.adapter == "kotlin":
+        assert (folder / "examples" / "Shop.java").read_text() in readme
+        assert "token: ey" in output(
+            rig, *KOTLIN, "Shop", node, rig.cluster.token("shop", "--backend")
+        )
+        output(
+            rig,
+            *KOTLIN,
+            "-ea",
+            "BackendCheck",
+            node,
+            rig.cluster.admin_token,
+            f"{HOST}:{free_port()}",
+        )
+
+
+async def case_terminal_chat(rig: Rig) -> None:
+    """A user types each command."""
+    folder = rig.store.parent
+    (folder / "note.txt").write_text("note")
+    command = [
+        *example(rig, "chat"),
+        ",".join(rig.cluster.addresses),
+        rig.user,
+        rig.token,
+        rig.peer,
+    ]
+    chat = await asyncio.create_subprocess_exec(*command, stdin=-1, stdout=-1, cwd=folder)
+
+    async def enter(line: str, expected: str) -> None:
+        assert chat.stdin
+        assert chat.stdout
+        chat.stdin.write(f"{line}\n".encode())
+        await asyncio.wait_for(chat.stdout.readuntil(expected.encode()), DEADLINE_S)
+
+    try:
+        await enter("helo", f"1 {rig.user}: helo")
+        await enter("/edit 1 hello", ": hello")
+        await enter("/react 1 +", "[+ 1]")
+        await enter("/file note.txt", "[note.txt]")
+        await enter("/save 2 copy.txt\n/older\n/list", f"{rig.peer} (0 unread)")
+        await rig.until((folder / "copy.txt").exists)
+        await enter("/recall 1\n/discard\n/away", "uspended")
+        await rig.receive("welcome back")
+        await enter("/back", "welcome back")
+        await enter("/logout", "removed: true")
+        assert await asyncio.wait_for(chat.wait(), DEADLINE_S) == 0
+    finally:
+        if chat.returncode is None:
+            chat.kill()

@@ -1,0 +1,230 @@
+"""Cases about the store and the outbox."""
+
+from __future__ import annotations
+
+import asyncio
+import resource
+import shutil
+import sqlite3
+import zlib
+from contextlib import closing
+
+from device import Json
+from launcher import request
+from rig import Rig, errors, refused
+from run import HERE
+from stored import Client, bodies, eventually, hosting
+
+
+async def case_golden_store(rig: Rig) -> None:
+    """A store of version 1 opens whole, offline. Never write these files again."""
+    shutil.copy(HERE / "golden" / f"{rig.adapter}-1.store", rig.store)
+    await rig.open(offline=True, user="ann")
+    view = await rig.ask("view")
+    [row] = view["conversations"]
+    assert (row["with"], row["tail"], row["read"]) == ("bob", 3, 3), row
+    assert (bodies(view), row["pending"]) == (["你好 👋", "unread"], ["waiting"]), view
+    assert errors(view) == ["not_found", None], view
+
+
+async def case_refused_stores(rig: Rig) -> None:
+    """One that is open, another user's or newer is refused by name, and stays as it is."""
+    await rig.open(offline=True)
+    with refused("store_locked"):
+        await rig.open()
+    async with hosting(rig.adapter) as other:
+        with refused("store_locked"):
+            await Client(other, rig.backend, rig.nodes, rig.store).open()
+    with refused(f"store_wrong_user: the store belongs to {rig.user}, not eve"):
+        await rig.reopen(user="eve")
+    meta = '{"version":2}'
+    record = f"0 0 {meta}".encode()
+    if rig.adapter == "kotlin":
+        with closing(sqlite3.connect(rig.store)) as database, database:
+            database.execute("REPLACE INTO records VALUES (0, 0, ?, ?)", (meta, zlib.crc32(record)))
+    else:
+        frame = len(record).to_bytes(4, "big") + record
+        rig.store.write_bytes(rig.store.read_bytes() + zlib.crc32(frame).to_bytes(4, "big") + frame)
+    before = rig.store.read_bytes()
+    with refused("store_too_new: the store has version 2"):
+        await rig.open()
+    assert rig.store.read_bytes() == before
+
+
+async def case_corrupt_store(rig: Rig) -> None:
+    """It is set aside, reported and synchronized again."""
+    await rig.begin()
+    await rig.receive("second")
+    await rig.shows(bodies, ["first", "second"])
+    await rig.ask("close")
+    good = rig.store.read_bytes()
+    flipped = [good.replace(word, word.title()) for word in (b"first", b"second", b"version")]
+    for bad in [*flipped, b"garbage" * 999, good[: len(good) // 2], good[:200] + bytes(9_000), b""]:
+        rig.store.write_bytes(bad)
+        await rig.open()
+        await rig.shows(bodies, ["first", "second"])
+        assert "may be lost" in (await rig.ask("view"))["loss"]
+        await rig.ask("close")
+        rig.store.with_suffix(".store.corrupt").unlink()
+    # This is what an interrupted write leaves.
+    rig.store.write_bytes(good + b"\0\0\0\1\0\0\1\0torn")
+    await rig.open(offline=True)
+    await rig.ask("accept", to=rig.peer, body="after")
+    await rig.reopen(offline=True)
+    await rig.shows(lambda view: (view.get("loss"), errors(view)), (None, [None]))
+
+
+async def case_full_store(rig: Rig) -> None:
+    """A send fails, nothing is acknowledged, and the client recovers by itself."""
+    await rig.begin()
+    tail = rig.backend.queue(rig.user).tail
+    limits = resource.prlimit(rig.pid, resource.RLIMIT_FSIZE)
+    resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, (1, limits[1]))
+    with refused("storage"):
+        await rig.ask("accept", to=rig.peer, body="refused")
+    await rig.receive("second")
+    await rig.shows(lambda view: str(view.get("error")).split(":")[0], "storage")
+    await asyncio.sleep(2)
+    assert rig.backend.devices(rig.user)[0].cursor <= tail
+    resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, limits)
+    await rig.ask("sync")
+    await rig.reopen(offline=True)
+    await rig.shows(lambda view: (bodies(view), errors(view)), (["first", "second"], []))
+
+
+async def case_store_reuses_space(rig: Rig) -> None:
+    """Six megabytes pass through it."""
+    await rig.begin()
+    await rig.reopen(offline=True)
+    for _ in range(100):
+        entry = await rig.ask("accept", to=rig.peer, body="x" * 60_000)
+        assert (await rig.ask("discard", **entry))["done"]
+    await rig.reopen(offline=True)
+    assert rig.store.stat().st_size < 1 << 20
+    await rig.compare()
+
+
+async def case_limits(rig: Rig) -> None:
+    """What is past a limit never enters the outbox, and what is at all limits is stored."""
+    await rig.open(offline=True)
+    large: list[Json] = [{"body": "汉" * 21_846}, {"body_base64": "////" * 21_846}]
+    large += [{"content_type": "x" * 129}, {"mentions": ["a"] * 51}, {"data": {"k": "v" * 2_048}}]
+    invalid: list[Json] = [{"to": ""}, {"to": "x" * 65}, {"ttl_ms": 10**12}]
+    for fields in large + invalid:
+        with refused("too_large" if fields in large else "bad_request"):
+            await rig.ask("accept", **{"to": rig.peer} | fields)
+    with refused("too_large"):
+        await rig.ask("call", name="ping", fields={"x": "x" * 2**20})
+    await rig.shows(errors, [])
+    await rig.ask(
+        "accept",
+        to=rig.peer,
+        body="\0" * 65_536,
+        content_type="x" * 128,
+        mentions=[f"{n:064}" for n in range(50)],
+        data={"k": "v" * 2_047},
+    )
+    await rig.ask("accept", to=rig.peer, body="half \ud83d")
+    await rig.ask("accept", to=rig.peer, body_base64="/wD+")
+    await rig.reopen()
+    await rig.shows(bodies, ["\0" * 65_536, "half \ufffd", None])
+    await rig.shows(lambda view: view["conversations"][0]["last"]["body_base64"], "/wD+")
+
+
+async def case_full_outbox(rig: Rig) -> None:
+    """It holds 1,000 messages."""
+    await rig.open(offline=True)
+    await asyncio.gather(*(rig.ask("accept", to=rig.peer, body=str(n)) for n in range(1_000)))
+    with refused("outbox_full"):
+        await rig.ask("accept", to=rig.peer, body="one more")
+
+
+async def case_refused_send(rig: Rig) -> None:
+    """It stays across a restart, holds up no other, and can be retried."""
+    await rig.begin()
+    await rig.act(rig.peer, "set_relation", user=rig.user, blocked=True)
+    with refused("blocked"):
+        await rig.ask("send", to=rig.peer, body="late")
+    await rig.act(rig.peer, "set_relation", user=rig.user, blocked=False)
+    await rig.reopen()
+    await rig.ask("send", to=rig.peer, body="second")
+    await rig.shows(errors, ["blocked"])
+    await rig.ask("retry", client_id=(await rig.ask("view"))["outbox"][0]["client_id"])
+    await rig.shows(bodies, ["first", "second", "late"])
+
+
+async def case_unknown_outcome(rig: Rig) -> None:
+    """Past the deduplication window, a send is found or unconfirmed, and never repeated."""
+    conversation = await rig.begin()
+    rig.rewrite = lambda _: []
+    await rig.ask("accept", to=rig.peer, body="stored")
+    await rig.ask("accept", to=f"{rig.peer}-2", body="expired", ttl_ms=1)
+    await rig.until(lambda: rig.requests["send"] == 3)
+    await rig.reopen(offline=True)
+    await rig.ask("accept", to=rig.peer, body="never tried")
+
+    def later(frame: Json) -> list[Json]:
+        if "server_time_ms" in frame.get("ok", {}):
+            frame["ok"]["server_time_ms"] += 2 * 86_400_000
+        for item in frame.get("items", {}).get("items", []):
+            item["kind"] = "expired"
+        return [frame]
+
+    rig.rewrite = later
+    await rig.reopen()
+    await rig.shows(errors, ["unconfirmed"])
+    assert rig.requests["send"] == 4
+    assert [one["body"] for one in await rig.history(conversation)] == [
+        "first",
+        "stored",
+        "never tried",
+    ]
+
+
+async def case_logout(rig: Rig) -> None:
+    """It removes the push token and the store. Offline it says that the token remains."""
+    await rig.begin()
+    await rig.ask("set_push", token="push-token", service="fcm")  # noqa: S106 - made up
+    route = f"/v1/users/{rig.user}/devices"
+    assert rig.backend.request("GET", route)["devices"][0].get("push")
+    assert (await rig.ask("logout"))["done"]
+    assert not rig.backend.request("GET", route)["devices"][0].get("push")
+    await rig.shows(bodies, [])
+    with refused("closed"):
+        await rig.ask("send", to=rig.peer, body="too late")
+    await rig.open(offline=True, user="next")
+    assert not (await rig.ask("logout"))["done"]
+    assert not any(path.stat().st_size for path in rig.store.parent.iterdir())
+
+
+async def case_until_delivered(rig: Rig) -> None:
+    """A new device keeps and counts what it releases, also after its queue was trimmed."""
+    group = await rig.act(
+        rig.user, "create_conversation", kind="group", members=[], retention="until_delivered"
+    )
+    conversation, texts = group["conversation"], [str(n) for n in range(170)]
+    for text in texts:
+        message = {"client_id": f"{rig.user}-{text}", "body": text, "system": True, "notify": True}
+        rig.backend.request("POST", f"/v1/conversations/{conversation}/messages", message)
+    await rig.open()
+
+    async def released() -> None:
+        assert not await rig.history(conversation)
+
+    await eventually(released)
+    await rig.ask("close")
+    for text in "abc":
+        await rig.receive(text)
+    admin = rig.cluster.admin_token
+    await asyncio.to_thread(
+        request, rig.cluster.addresses[0], "PUT", f"/v1/users/{rig.user}/queue", {"items": 1}, admin
+    )
+    await rig.until(lambda: len(rig.backend.queue(rig.user).items) == 1)
+    await rig.open()
+    await rig.ask("sync")
+    view = await rig.ask("view", older=500)
+    assert bodies(view) == [*"abc", *texts], view
+    assert [(row["unread"], row["last"]["body"]) for row in view["conversations"]] == [
+        (3, "c"),
+        (170, "169"),
+    ]

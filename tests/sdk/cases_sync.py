@@ -1,0 +1,308 @@
+"""Cases about the connection, live values and files."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+from contextlib import suppress
+from operator import itemgetter
+
+from device import Gone, Json
+from launcher import request
+from relay import Relay
+from rig import Rig, errors, refused
+from run import SDK
+from stored import bodies, eventually
+
+status = itemgetter("status")
+
+
+async def case_unknown_input(rig: Rig) -> None:
+    """Unknown items, pushes, fields and values are skipped, on the same connection."""
+
+    def future(frame: Json) -> list[Json]:
+        for item in frame.get("items", {}).get("items", []):
+            if item.get("message", {}).get("body") == "hologram":
+                item.update(kind="hologram", message=[1], conversation=7)
+        text = json.dumps(frame).replace('"role": "member"', '"role": "guest"')
+        return [{"weather": [1]}, json.loads(text, object_hook=lambda one: one | {"new": [None]})]
+
+    rig.rewrite = future
+    await rig.begin()
+    connects = rig.requests["connect"]
+    await rig.receive("hologram")
+    await rig.receive("third")
+    await rig.shows(bodies, ["first", "third"])
+    await rig.shows(lambda view: view["conversations"][0]["role"], "unknown")
+    await rig.until(
+        lambda: rig.backend.devices(rig.user)[0].cursor == rig.backend.queue(rig.user).tail
+    )
+    assert rig.requests["connect"] == connects
+
+
+async def case_golden_frames(rig: Rig) -> None:
+    """The protocol's examples of pushes and of typed responses are decoded."""
+    conversation = await rig.begin()
+    frames = {
+        path.stem: json.loads(path.read_text().splitlines()[0].removeprefix("json "))
+        for path in sorted((SDK.parent / "protocol/tests/golden").glob("*.txt"))
+    }
+    connects, seq = rig.requests["connect"], rig.backend.queue(rig.user).tail
+    pushes = [
+        one for name, one in frames.items() if name.startswith("push") and "closing" not in one
+    ]
+    for item in (item for push in pushes for item in push.get("items", {}).get("items", [])):
+        item["seq"] = seq = seq + 1
+    example: Json = {}
+
+    def replace(frame: Json) -> list[Json]:
+        is_asked = frame.get("error", {}).get("code") in ("bad_request", "too_large")
+        extra, pushes[:] = pushes[:], []
+        return [*extra, example | {"id": frame["id"]} if is_asked else frame]
+
+    rig.rewrite = replace
+    for operation in ("history", "members", "search"):
+        for name in filter(lambda name: name.startswith(f"reply_{operation}"), frames):
+            example = frames[name]
+            assert await rig.ask(operation, conversation=conversation * 9, text="x" * 9_999)
+    await rig.shows(itemgetter("typing"), {"g-0-1": [frames["push_typing"]["typing"]["user"]]})
+    assert rig.requests["connect"] == connects
+
+
+async def case_bad_frames(rig: Rig) -> None:
+    """A huge frame, a gap or a malformed item ends the connection, and nothing is lost."""
+    await rig.begin()
+    waiting: list[Json] = []
+    rig.rewrite = lambda frame: [waiting.pop(), frame] if waiting else [frame]
+    bad: list[Json] = [
+        {"huge": "x" * (5 << 20)},
+        {"items": {"items": [{"seq": 999}]}},
+        {"items": {"items": [{}]}},
+    ]
+    for frame in bad:
+        connects = rig.requests["connect"]
+        waiting.append(frame)
+        await rig.receive("more")
+        await rig.ask("sync")
+        await eventually(rig.compare)
+        assert rig.requests["connect"] > connects
+
+
+async def case_few_reads(rig: Rig) -> None:
+    """Plain messages cause no reads, and a mixed backlog a few."""
+    conversation = await rig.begin()
+    await rig.shows(bodies, ["first"])
+    rig.requests.clear()
+
+    def reads() -> int:
+        return sum(rig.requests[name] for name in ("conversation", "conversations", "history"))
+
+    for n in range(150):
+        await rig.receive(str(n))
+    await rig.ask("sync")
+    assert reads() == 0, rig.requests
+    await rig.ask("close")
+    for seq in range(2, 150):
+        await rig.act(
+            rig.peer,
+            ("edit", "recall", "react")[seq % 3],
+            conversation=conversation,
+            seq=seq,
+            body="new",
+            reaction="+",
+        )
+    await rig.open()
+    await rig.ask("sync")
+    assert reads() <= 10, rig.requests
+    await rig.compare()
+
+
+async def case_many_conversations(rig: Rig) -> None:
+    """The list has several pages, and a deleted conversation leaves it."""
+    await rig.begin()
+    for _ in range(210):
+        group = await rig.act(rig.peer, "create_conversation", kind="group", members=[rig.user])
+    await eventually(rig.compare)
+    rig.backend.request("DELETE", f"/v1/conversations/{group['conversation']}")
+    await rig.shows(lambda view: len(view["conversations"]), 210)
+
+
+async def case_restore(rig: Rig) -> None:
+    """What names a message fails, and a plain send goes on."""
+    conversation = await rig.begin()
+    await rig.reopen(offline=True)
+    await rig.ask("accept", conversation=conversation, body="quote", reply_to=1)
+    await rig.ask("accept", conversation=conversation, body="plain")
+    rig.rewrite = lambda _: []
+    await rig.reopen()
+    recall = asyncio.create_task(rig.ask("recall", conversation=conversation, seq=1))
+    await rig.ask("view")
+    once = [{"resumed": False, "restored": True}]
+
+    def restored(frame: Json) -> list[Json]:
+        if once and "resumed" in frame.get("ok", {}):
+            frame["ok"] |= once.pop()
+        return [frame]
+
+    await rig.ask("view")
+    rig.rewrite = restored
+    with refused("restored"):
+        await recall
+    await rig.shows(lambda view: (bodies(view), errors(view)), (["first", "plain"], ["restored"]))
+
+
+async def case_expiry_offline(rig: Rig) -> None:
+    """A message disappears without a node."""
+    await rig.begin()
+    await rig.receive("brief", ttl_ms=3_000)
+    await rig.ask("sync")
+    await rig.reopen(offline=True)
+    await rig.shows(lambda view: "brief" in json.dumps(view), expected=False)
+
+
+async def case_background(rig: Rig) -> None:
+    """It connects only to send, to read and to synchronize."""
+    conversation = await rig.begin(background=True)
+    await rig.shows(status, "suspended")
+    await rig.until(
+        lambda: not rig.backend.request("GET", f"/v1/users/{rig.user}/presence")["online"]
+    )
+    await rig.receive("second")
+    assert bodies(await rig.ask("view")) == ["first"]
+    await rig.ask("sync")
+    await rig.ask("read", conversation=conversation, seq=2)
+    await rig.shows(status, "suspended")
+    await eventually(rig.compare)
+    await rig.ask("foreground")
+    await rig.shows(status, "online")
+
+
+async def case_tokens(rig: Rig) -> None:
+    """An invalid token, another user's and an expiring one are each replaced."""
+    brief = rig.backend.create_token(rig.user, ttl_s=2).token
+    tokens = [rig.token, brief, rig.cluster.token_of(rig.peer)(), "invalid"]
+    rig.host.token = tokens.pop
+    conversation = await rig.begin(token=None)
+    await rig.until(lambda: not tokens)
+    await rig.ask("send", to=rig.peer, body="second")
+    assert [one["sender"] for one in await rig.history(conversation)] == [rig.user] * 2
+
+
+async def case_replaced(rig: Rig) -> None:
+    """Two clients with one device ID do not fight."""
+    await rig.begin(device="same")
+    twin = rig.other(f"{rig.user}.twin")
+    await twin.open(device="same")
+    await twin.ask("sync")
+    await rig.shows(status, "replaced")
+    with refused("replaced"):
+        await rig.ask("sync")
+    await rig.ask("foreground")
+    await twin.shows(status, "replaced")
+
+
+async def case_people(rig: Rig) -> None:
+    """Typing, presence and profiles are live, also on the next connection."""
+    conversation = await rig.begin()
+    await rig.ask("watch", users=[rig.peer])
+    await rig.ask("background")
+    await rig.shows(status, "suspended")
+    await rig.ask("foreground")
+    peer = rig.other(f"{rig.peer}.store")
+    await peer.open(device="tablet")
+    await rig.shows(itemgetter("presence"), {rig.peer: ["tablet"]})
+    await peer.ask("set_profile", name="李雷")
+    await rig.shows(itemgetter("names"), {rig.peer: "李雷"})
+    await peer.ask("typing", conversation=conversation)
+    await rig.shows(itemgetter("typing"), {conversation: [rig.peer]})
+    await peer.ask("close")
+    await rig.shows(itemgetter("typing", "presence"), ({}, {rig.peer: []}))
+
+
+async def case_operations(rig: Rig) -> None:
+    """Groups, threads, reactions and search."""
+    request(
+        rig.cluster.addresses[0],
+        "PUT",
+        "/v1/search/settings",
+        {"enabled": True},
+        rig.cluster.admin_token,
+    )
+    await rig.open()
+    group = await rig.ask("create", members=["a"])
+    await rig.ask("add_members", **group, members=["b"])
+    await rig.ask("remove_members", **group, members=["a"])
+    assert (await rig.ask("members", **group))["users"] == ["b", rig.user]
+    root = await rig.act("b", "send", **group, body="lunch?")
+    reply = await rig.ask("send", **group, body="noodles", thread=root["seq"])
+    await rig.ask("react", **reply, reaction="👍")
+    [found] = (await rig.ask("thread", **group, seq=root["seq"]))["messages"]
+    assert found["reactions"] == [{"text": "👍", "count": 1, "mine": True}]
+    await rig.shows(lambda view: [row["unread"] for row in view["conversations"]], [1])
+
+    async def indexed() -> None:
+        assert (await rig.ask("search", text="noodles"))["messages"] == [found]
+
+    await eventually(indexed)
+    await rig.ask("leave", **group)
+    await rig.shows(itemgetter("conversations"), [])
+
+
+async def case_streamed_reply(rig: Rig) -> None:
+    """Offsets count bytes, a lost piece is fetched, and the reader can stop it."""
+    place = {"conversation": await rig.begin(), "seq": 2}
+    rig.rewrite = lambda frame: [] if frame.get("piece", {}).get("body") == "丢" else [frame]
+    await rig.receive(text := "你", streaming=True)
+    for piece in ("好😀", "é", "丢", "!"):
+        await rig.act(rig.peer, "append", **place, offset=len(text.encode()), body=piece)
+        text += piece
+        if piece != "丢":
+            await rig.shows(bodies, ["first", text])
+    await rig.ask("stop", **place)
+    await rig.shows(lambda view: view["conversations"][0]["last"]["body"], text)
+
+
+async def case_files(rig: Rig) -> None:
+    """An upload resumes after a kill, and both directions after their node was killed."""
+    source, target = rig.store.with_name("照片 1.bin"), rig.store.with_name("copy")
+    source.write_bytes(content := os.urandom(3_000_000))
+    relay = Relay([rig.cluster.addresses[2]] * 3)
+    relay.limit(8_000)
+    rig.nodes = relay.addresses
+    await rig.open()
+    upload = asyncio.create_task(rig.ask("upload", path=str(source), client_id="photo"))
+    await rig.host.until_seen("progress", lambda seen: len(seen) >= 2, 60)
+    await rig.host.crash()
+    with suppress(Gone):
+        await upload
+    reached = rig.host.seen[-1]["sent"]
+    rig.host.seen.clear()
+    await rig.host.launch()
+    await rig.open()
+    upload = asyncio.create_task(rig.ask("upload", path=str(source), client_id="photo"))
+    await rig.host.until_seen("progress", bool, 60)
+    assert rig.host.seen[0]["sent"] >= reached
+    rig.cluster.kill(2)
+    file = await upload
+    sent = await rig.ask("send", to=rig.peer, files=[file])
+    assert (await rig.history(sent["conversation"]))[0]["files"] == [file]
+    download = asyncio.create_task(rig.ask("download", **sent, file=file["id"], path=str(target)))
+    await rig.until(
+        lambda: download.done() or any(one.stat().st_size for one in target.parent.glob("*.part"))
+    )
+    rig.cluster.kill(2)
+    await download
+    assert target.read_bytes() == content
+    await rig.ask("recall", **sent)
+    with refused("not_found"):
+        await rig.ask("download", **sent, file=file["id"], path=str(target))
+    with refused("storage"):
+        await rig.ask("upload", path=f"{source}.missing", client_id="missing")
+    os.truncate(source, 200 << 20)
+    with refused("too_large"):
+        await rig.ask("upload", path=str(source), client_id="large")
+    os.truncate(source, 0)
+    assert (await rig.ask("upload", path=str(source), client_id="empty"))["size"] == 0
+    await relay.close()
+    rig.cluster.wait_ready()

@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""Measures the CPU time of catching up with a store, and fails above twice the Python SDK's.
+
+    ROOST_BINARY=target/release/roost tests/sdk/catch_up.py kotlin dart
+
+Each time is that of a whole process, including its start. The JVM has its default flags.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import json
+import resource
+import shlex
+import statistics
+import sys
+from pathlib import Path
+
+# First, since it makes `cluster` importable.
+from run import command_of
+
+# isort: split
+from cluster import Cluster
+from stored import Client, hosting, on_cluster
+from websockets.asyncio.client import connect
+
+GROUPS = 20
+BATCH = 250
+PYTHON = """
+import asyncio, sys
+from roost_im import AsyncClient, MessageItem
+
+async def main(store, token, count, *nodes):
+    left = int(count)
+    async with AsyncClient(nodes, token=token, store=store) as client:
+        async for item in client:
+            left -= isinstance(item, MessageItem)
+            if not left:
+                break
+
+asyncio.run(main(*sys.argv[1:]))
+"""
+
+
+async def fill(cluster: Cluster, groups: list[str]) -> None:
+    """Sends the messages, of 100 bytes each."""
+    async with connect(f"ws://{cluster.addresses[0]}/v1/ws", max_queue=None, proxy=None) as socket:
+        hello = {"token": cluster.token_of("writer")(), "device": {"id": "d", "kind": "app"}}
+        await socket.send(json.dumps({"id": 0, "connect": hello | {"window": 0}}))
+        await socket.recv()
+        unsent = list(range(chosen.items))
+        while numbers := unsent[-BATCH:]:
+            del unsent[-BATCH:]
+            for n in numbers:
+                send = {"conversation": groups[n % GROUPS], "client_id": f"{n:032}"}
+                await socket.send(json.dumps({"id": n, "send": send | {"body": f"{n:x<100}"}}))
+            for _ in numbers:
+                response = json.loads(await socket.recv())
+                if "ok" not in response:
+                    assert response["error"]["retry"], response
+                    unsent.append(response["id"])
+
+
+async def catch_up(cluster: Cluster, adapter: str, store: Path, items: int) -> float:
+    """The CPU seconds of one process that gets all items."""
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    if adapter == "python":
+        arguments = [str(store), cluster.token_of("reader")(), str(items), *cluster.addresses]
+        process = await asyncio.create_subprocess_exec(sys.executable, "-c", PYTHON, *arguments)
+        assert await process.wait() == 0
+    else:
+        async with hosting(
+            shlex.join(word for word in command_of(adapter) if not word.startswith("-XX"))
+        ) as host:
+            client = Client(host, cluster.backend, cluster.addresses, store)
+            await client.open()
+            await client.ask("sync")
+            assert (
+                sum(row["unread"] for row in (await client.ask("view"))["conversations"]) == items
+            )
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+
+
+async def main(cluster: Cluster, folder: Path) -> None:
+    """All devices belong to one user, and take turns."""
+    created = (
+        cluster.backend.act("writer", "create_conversation", kind="group", members=["reader"])
+        for _ in range(GROUPS)
+    )
+    groups = [ok["conversation"] for ok in created]
+    times: dict[str, list[float]] = {name: [] for name in ["python", *chosen.adapters]}
+    turns = [(name, folder / f"reader.{n}") for n, name in enumerate([*times] * chosen.rounds)]
+    for name, store in turns:
+        # A new device of these would start at the tail.
+        if name != "python":
+            await catch_up(cluster, name, store, 0)
+    await fill(cluster, groups)
+    for name, store in turns:
+        times[name].append(await catch_up(cluster, name, store, chosen.items))
+    ratios = {
+        name: statistics.median(times[name]) / statistics.median(times["python"]) for name in times
+    }
+    for name, ratio in ratios.items():
+        print(f"{name}: {[round(one, 2) for one in times[name]]} s, {ratio:.2f} of Python's median")
+    assert max(ratios.values()) <= 2
+
+
+if __name__ == "__main__":
+    options = argparse.ArgumentParser(description="Measures the CPU time of catching up.")
+    options.add_argument("adapters", nargs="+", help="names, or commands in quotes")
+    options.add_argument("--items", type=int, default=100_000)
+    options.add_argument("--rounds", type=int, default=3)
+    chosen = options.parse_args()
+    on_cluster(main)

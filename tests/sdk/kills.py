@@ -1,0 +1,126 @@
+#!/usr/bin/env python3
+"""A client that is killed at random points loses no acknowledged item and no accepted send.
+
+    ROOST_BINARY=target/release/roost tests/sdk/kills.py kotlin dart --kills 200
+
+After each kill the store is opened offline, so the server cannot fill in what it lacks.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import itertools
+import random
+from contextlib import suppress
+from pathlib import Path
+
+# First, since it makes `cluster` importable.
+from stored import SEED, Client, bodies, eventually, host_of, hosting, on_cluster
+
+# isort: split
+from cluster import Cluster
+from device import Gone
+
+from roost_im import MessageItem
+
+KILLS_PER_STORE = 25
+
+
+class Victim:
+    """A client that sends and receives, and another process that inspects its store."""
+
+    def __init__(self, client: Client, inspector: Client, dice: random.Random) -> None:
+        self.client, self.inspector, self.dice = client, inspector, dice
+        self.peer = f"{client.user}-peer"
+        self.numbers = itertools.count()
+        self.accepted: list[str] = []
+        self.acknowledged: set[str] = set()
+        self.cursor = 0
+
+    async def send(self) -> None:
+        """Until it is killed."""
+        with suppress(Gone):
+            while True:
+                body = f"out {next(self.numbers)}"
+                await self.client.ask("accept", to=self.peer, body=body)
+                self.accepted.append(body)
+                await asyncio.sleep(self.dice.uniform(0, 0.06))
+
+    async def live(self) -> None:
+        """One process. One in five is killed while it starts, and the others once connected."""
+        client, dice = self.client, self.dice
+        await client.host.launch()
+        work = asyncio.create_task(client.open())
+        if dice.random() < 0.8:
+            await work
+            await client.ask("call", name="ping", fields={})
+            work = asyncio.create_task(self.send())
+        doom = asyncio.create_task(self.kill_after(dice.expovariate(4)))
+        while not doom.done():
+            await client.act(self.peer, "send", to=client.user, body=f"in {next(self.numbers)}")
+            await asyncio.sleep(0.02)
+        with suppress(Gone):
+            await work
+
+    async def kill_after(self, seconds: float) -> None:
+        """With SIGKILL."""
+        await asyncio.sleep(seconds)
+        await self.client.host.crash()
+
+    async def inspect(self) -> None:
+        """Everything acknowledged or accepted is in the store."""
+        backend, user = self.client.backend, self.client.user
+        [device] = backend.devices(user)
+        while self.cursor < device.cursor:
+            limit = min(500, device.cursor - self.cursor)
+            for item in backend.queue(user, after=self.cursor, limit=limit).items:
+                self.cursor = item.seq
+                if isinstance(item, MessageItem):
+                    self.acknowledged.add(item.message.text)
+        await self.inspector.open(offline=True)
+        view = await self.inspector.ask("view", older=100_000)
+        await self.inspector.ask("close")
+        assert not view.get("loss"), view["loss"]
+        stored, waiting = set(bodies(view)), {one["body"] for one in view["outbox"]}
+        assert not (lost := self.acknowledged - stored), f"acknowledged, but lost: {lost}"
+        assert not (lost := set(self.accepted) - stored - waiting), f"accepted, but lost: {lost}"
+
+    async def run(self, kills: int) -> None:
+        """In the end the server has each accepted send once, in order."""
+        last = self.inspector
+        await last.open()
+        sent = await last.ask("send", to=self.peer, body="first")
+        await last.ask("sync")
+        await last.ask("close")
+        for _ in range(kills):
+            await self.live()
+            await self.inspect()
+        await last.open()
+        await eventually(last.compare)
+        await last.ask("close")
+        texts = [one["body"] for one in await last.history(sent["conversation"])]
+        assert len(set(texts)) == len(texts), "a send was doubled"
+        assert [text for text in texts if text in self.accepted] == self.accepted
+
+
+async def main(cluster: Cluster, folder: Path) -> None:
+    """Tests the adapters in turn."""
+    dice = random.Random(SEED)  # noqa: S311 - guards nothing
+    for number, adapter in enumerate(chosen.adapters):
+        sends = items = 0
+        async with hosting(adapter) as inspector:
+            for done in range(0, chosen.kills, KILLS_PER_STORE):
+                place = (cluster.backend, cluster.addresses, folder / f"u{number}-{done}.store")
+                victim = Victim(Client(host_of(adapter), *place), Client(inspector, *place), dice)
+                await victim.run(min(KILLS_PER_STORE, chosen.kills - done))
+                sends, items = sends + len(victim.accepted), items + len(victim.acknowledged)
+        print(f"{adapter}: {chosen.kills} kills kept {sends} sends and {items} items", flush=True)
+
+
+if __name__ == "__main__":
+    options = argparse.ArgumentParser(description="Kills clients at random points.")
+    options.add_argument("adapters", nargs="+", help="names, or commands in quotes")
+    options.add_argument("--kills", type=int, default=200)
+    chosen = options.parse_args()
+    on_cluster(main)

@@ -1,0 +1,106 @@
+"""What a case works with: a client behind a proxy that counts requests and can change frames."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import shlex
+from collections import Counter
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+from cluster import HOST, Cluster, free_port
+from device import Json, Refused
+from run import command_of
+from stored import Client, eventually, host_of
+from websockets import ConnectionClosed, Subprotocol
+from websockets.asyncio.client import connect
+from websockets.asyncio.server import ServerConnection, serve
+
+
+class Rig(Client):
+    """A client that is not open yet."""
+
+    def __init__(self, cluster: Cluster, adapter: str, store: Path, port: int) -> None:
+        # So that a limit on the size of files acts like a full disk.
+        host = host_of(shlex.join(["env", "--ignore-signal=XFSZ", *command_of(adapter)]))
+        super().__init__(host, cluster.backend, [f"{HOST}:{port}"], store)
+        self.cluster, self.adapter, self.peer = cluster, adapter, f"{self.user}-peer"
+        self.pid = 0
+        self.requests: Counter[str] = Counter()
+        #: The frames that the client gets in place of a node's.
+        self.rewrite: Callable[[Json], list[Json]] = lambda frame: [frame]
+
+    async def proxy(self, client: ServerConnection) -> None:
+        """Serves one connection."""
+        async with connect(f"ws://{self.cluster.addresses[0]}/v1/ws", proxy=None) as node:
+
+            async def downward() -> None:
+                with suppress(ConnectionClosed):
+                    async for text in node:
+                        for frame in self.rewrite(json.loads(text)):
+                            await client.send(json.dumps(frame))
+                await client.close()
+
+            task = asyncio.create_task(downward())
+            with suppress(ConnectionClosed):
+                async for text in client:
+                    self.requests.update(json.loads(text).keys())
+                    await node.send(text)
+            task.cancel()
+
+    async def begin(self, **options: Any) -> str:
+        """Opens the client, and returns its conversation with the peer, which has "first"."""
+        await self.open(**options)
+        sent = await self.ask("send", to=self.peer, body="first")
+        await self.ask("sync")
+        return str(sent["conversation"])
+
+    async def receive(self, body: str, **fields: Any) -> Json:
+        """The peer sends a message."""
+        return await self.act(self.peer, "send", to=self.user, body=body, **fields)
+
+    async def until(self, condition: Callable[[], object]) -> None:
+        """Waits for something outside the client."""
+
+        async def check() -> None:
+            assert condition()
+
+        await eventually(check)
+
+    def other(self, name: str) -> Client:
+        """Another client in the same process, without the proxy."""
+        return Client(self.host, self.backend, self.cluster.addresses, self.store.with_name(name))
+
+
+@asynccontextmanager
+async def rigged(cluster: Cluster, adapter: str, store: Path) -> AsyncIterator[Rig]:
+    """Runs the adapter and the proxy."""
+    store.parent.mkdir()
+    port = free_port()
+    rig = Rig(cluster, adapter, store, port)
+    async with serve(rig.proxy, HOST, port, subprotocols=[Subprotocol("roost.v1.json")]):
+        rig.pid = await rig.host.launch()
+        try:
+            yield rig
+        finally:
+            await rig.host.close()
+
+
+@contextmanager
+def refused(text: str) -> Iterator[None]:
+    """Asserts that the SDK raises an error that starts so."""
+    try:
+        yield
+    except Refused as error:
+        if f": {text}" not in str(error):
+            raise
+    else:
+        raise AssertionError(f"not refused with {text}")
+
+
+def errors(view: Json) -> list[str | None]:
+    """The error of each outbox entry."""
+    return [one.get("error") for one in view["outbox"]]

@@ -1,0 +1,157 @@
+"""Clients with a store, any number in one adapter's process, and what the server says they show."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, closing
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+# First, since it makes `cluster` importable.
+from run import command_of
+
+# isort: split
+from cluster import DEADLINE_S, HOST, Cluster, free_port
+from device import Device, Json
+from wire import Wire
+
+from roost_im import Backend
+
+SEED = int(os.environ.get("ROOST_TEST_SEED") or 1)
+ROW = ("id", "name", "role", "with", "tail", "read", "unread", "mentions", "member_count")
+ARRANGED = ("cleared_to", "pinned", "pins", "marked_unread")
+MESSAGE = ("seq", "sender", "body", "client_id", "thread", "expires_at_ms", "reply_count")
+
+
+def on_cluster(main: Callable[[Cluster, Path], Awaitable[None]]) -> None:
+    """Runs a test with three nodes and a temporary folder."""
+
+    async def run() -> None:
+        with TemporaryDirectory() as folder, closing(Cluster(Path(folder))) as cluster:
+            await main(cluster, Path(folder))
+
+    asyncio.run(run())
+
+
+def host_of(adapter: str) -> Device:
+    """An adapter's process for clients that bring their own nodes and tokens."""
+    return Device(command_of(adapter), adapter, "", str, Wire())
+
+
+@asynccontextmanager
+async def hosting(adapter: str) -> AsyncIterator[Device]:
+    """The same, while it runs."""
+    host = host_of(adapter)
+    await host.launch()
+    try:
+        yield host
+    finally:
+        await host.close()
+
+
+async def eventually(check: Callable[[], Awaitable[None]]) -> None:
+    """Repeats a check until its assertions hold."""
+    ends, pause = time.monotonic() + DEADLINE_S, 0.05
+    while True:
+        try:
+            return await check()
+        except AssertionError:
+            if time.monotonic() > ends:
+                raise
+        await asyncio.sleep(pause := min(2 * pause, 2))
+
+
+class Client:
+    """One device with its store."""
+
+    def __init__(self, host: Device, backend: Backend, nodes: list[str], store: Path) -> None:
+        self.host, self.backend, self.nodes, self.store = host, backend, nodes, store
+        self.user = store.stem
+        self.token = backend.create_token(self.user, ttl_s=86_400).token
+
+    async def ask(self, operation: str, **fields: Any) -> Json:
+        """Has the SDK do something."""
+        asked = self.host.ask(operation, client=str(self.store), **fields)
+        return await asyncio.wait_for(asked, 2 * DEADLINE_S)
+
+    async def open(self, *, offline: bool = False, **options: Any) -> None:
+        """Opens the store. Offline, its only node is a reserved port on which nothing listens."""
+        nodes = [f"{HOST}:{free_port(range(28, 29))}"] if offline else self.nodes
+        fields = {"nodes": nodes, "user": self.user, "token": self.token, "store": str(self.store)}
+        await self.ask("open", **fields | options)
+
+    async def reopen(self, **options: Any) -> None:
+        """Restarts the client."""
+        await self.ask("close")
+        await self.open(**options)
+
+    async def act(self, user: str, operation: Any, /, **fields: Any) -> Json:
+        """Has the backend do something as a user."""
+        return dict(await asyncio.to_thread(self.backend.act, user, operation, **fields))
+
+    async def shows(self, look: Callable[[Json], object], expected: object) -> None:
+        """Waits until part of the view has a value."""
+
+        async def check() -> None:
+            view = await self.ask("view")
+            assert look(view) == expected, f"not {expected!r:.300} in {view!r:.2000}"
+
+        await eventually(check)
+
+    async def history(self, conversation: str) -> list[Json]:
+        """All messages that the server shows this user."""
+        messages: list[Json] = []
+        while True:
+            after = messages[-1]["seq"] if messages else 0
+            page = await self.act(
+                self.user, "history", conversation=conversation, after=after, limit=500
+            )
+            messages += page["messages"]
+            if not page["more"]:
+                return messages
+
+    async def compare(self) -> None:
+        """Asserts that the list, its order and every history equal the server's."""
+        view = await self.ask("view", older=100_000)
+        assert all(one.get("error") for one in view["outbox"]), f"unsent: {view['outbox']}"
+        listed = await self.act(self.user, "conversations", order="activity", limit=500)
+        rows = [row for row in listed["conversations"] if not row.get("hidden")]
+        rows.sort(key=lambda row: not row.get("pinned"))
+        shown = view["conversations"]
+        same("order", [row["id"] for row in shown], [row["id"] for row in rows])
+        for ours, theirs in zip(shown, rows, strict=True):
+            same("row", [plain_row(ours)], [plain_row(theirs)])
+            history = await self.history(theirs["id"])
+            same(ours["id"], [*map(plain, ours["messages"])], [*map(plain, history)])
+
+
+def same(what: str, device: list[Any], server: list[Any]) -> None:
+    """Asserts equality, and reports only the differences."""
+    assert device == server, (
+        f"{what}:\n device {[one for one in device if one not in server] or device!r:.1500}"
+        f"\n server {[one for one in server if one not in device] or server!r:.1500}"
+    )
+
+
+def plain(message: Json) -> Json:
+    """A message without defaults."""
+    reactions = {
+        one["text"]: (one["count"], bool(one.get("mine"))) for one in message.get("reactions", [])
+    }
+    return {key: message[key] for key in MESSAGE if message.get(key)} | reactions
+
+
+def plain_row(row: Json) -> Json:
+    """A conversation without defaults."""
+    return {key: row[key] for key in ROW + ARRANGED if row.get(key)} | {
+        "last": plain(row.get("last") or {})
+    }
+
+
+def bodies(view: Json) -> list[str]:
+    """The texts in all of a view's conversations."""
+    return [one.get("body") for row in view["conversations"] for one in row["messages"]]

@@ -1,0 +1,285 @@
+#!/usr/bin/env python3
+"""After random steps, with a killed node and a restore, a device shows what the server answers.
+
+    ROOST_BINARY=target/release/roost tests/sdk/views.py kotlin dart --runs 500
+
+A seed fixes the choice of steps, not their timing. Runs go side by side on three nodes.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import random
+import sys
+from collections.abc import Awaitable, Callable
+from contextlib import AsyncExitStack, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+# First, since it makes `launcher` importable.
+from stored import SEED, Client, bodies, eventually, hosting
+
+# isort: split
+from device import Json
+from launcher import Node, default_binary, until
+
+from roost_im import Backend, Refused
+
+SIDE_BY_SIDE = 25
+LONGEST_TTL_MS = 3_000
+
+
+class Run:
+    """One user's device, and two other users."""
+
+    def __init__(self, client: Client, seed: int) -> None:
+        self.client, self.user = client, client.user
+        self.dice = random.Random(seed)  # noqa: S311 - guards nothing
+        self.owner, self.third = f"{self.user}-owner", f"{self.user}-third"
+        self.users = [self.user, self.owner, self.third]
+        self.groups: list[str] = []
+        self.messages: list[tuple[str, Json]] = []
+        self.log: list[str] = []
+        self.is_open = self.is_online = False
+
+    async def act(self, user: str, operation: str, /, **fields: Any) -> Json:
+        """Many random steps are refused, such as those of a removed member."""
+        ok: Json = {}
+        with suppress(Refused):
+            ok = await self.client.act(user, operation, **fields)
+        self.log.append(f"{user} {operation} {fields}: {ok}")
+        return ok
+
+    async def begin(self) -> None:
+        """The device joins conversations that have a past, sometimes of several pages."""
+        await self.create()
+        for _ in range(self.dice.choice([0, 3, 3, 10, 70])):
+            await self.send()
+        await self.restart(online=True)
+
+    async def steps(self, count: int) -> None:
+        """Random steps, and perhaps a comparison."""
+        steps = [self.create, self.send, self.change, self.manage, self.on_device, self.restart]
+        for step in self.dice.choices(steps, [1, 12, 10, 6, 7, 2], k=count):
+            await step()
+        if self.dice.random() < 0.5:
+            await self.compare()
+
+    async def create(self) -> None:
+        """A new group."""
+        terms = self.dice.choice([{}, {"history": "joined"}])
+        name = f"group {len(self.log)}"
+        ok = await self.act(
+            self.owner,
+            "create_conversation",
+            kind="group",
+            members=self.users,
+            name=name,
+            terms=terms,
+        )
+        self.groups.append(ok["conversation"])
+
+    def message(self, sender: str) -> Json:
+        """The fields of a send."""
+        dice = self.dice
+        fields: Json = {"conversation": dice.choice(self.groups)}
+        if dice.random() < 0.25:
+            fields = {"to": dice.choice(self.users) if sender == self.user else self.user}
+        elif self.messages and dice.random() < 0.2:
+            _, place = dice.choice(self.messages[-10:])
+            fields = {"conversation": place["conversation"], "thread": place["seq"]}
+        extras = {
+            "ttl_ms": dice.randint(1, LONGEST_TTL_MS),
+            "silent": True,
+            "mentions": [self.user],
+        }
+        fields |= {key: value for key, value in extras.items() if dice.random() < 0.15}
+        return fields | {"body": f"消息 {len(self.log)}"}
+
+    async def send(self) -> None:
+        """A message from anybody, including the user's other device."""
+        sender = self.dice.choices(self.users, [1, 3, 3])[0]
+        if ok := await self.act(sender, "send", **self.message(sender)):
+            self.messages.append((sender, {key: ok[key] for key in ("conversation", "seq")}))
+
+    async def change(self) -> None:
+        """Something happens to a message."""
+        if not self.messages:
+            return
+        dice = self.dice
+        sender, place = dice.choice(self.messages[-dice.choice([2, 10, 100]) :])
+        changes: list[tuple[str, str, Json]] = [
+            (sender, "recall", {}),
+            (sender, "edit", {"body": f"edit {len(self.log)}"}),
+            (
+                dice.choice(self.users),
+                "react",
+                {"reaction": dice.choice("👍❤"), "on": dice.random() < 0.8},
+            ),
+            (dice.choice(self.users), "read", {}),
+            (self.owner, "pin", {}),
+            (self.user, "arrange", {"cleared_to": place["seq"]}),
+        ]
+        user, operation, fields = dice.choices(changes, [5, 4, 5, 4, 1, 1])[0]
+        await self.act(user, operation, **place, **fields)
+
+    async def manage(self) -> None:
+        """Something happens to a group."""
+        dice = self.dice
+        member = {"members": [dice.choice([self.user, self.third])]}
+        changes: list[tuple[str, str, Json]] = [
+            (self.owner, "add_members", {"members": self.users}),
+            (self.owner, "remove_members", member),
+            (self.user, "leave", {}),
+            (self.owner, "change_conversation", {"name": f"name {len(self.log)}"}),
+            (self.owner, "set_role", {"user": self.user, "role": dice.choice(["admin", "member"])}),
+            (
+                self.owner,
+                "set_retention",
+                {
+                    "retention": dice.choice(
+                        ["forever", {"ttl_ms": LONGEST_TTL_MS}, {"ttl_ms": 10**8}]
+                    )
+                },
+            ),
+            (
+                self.user,
+                "arrange",
+                {dice.choice(["pinned", "hidden", "unread"]): dice.random() < 0.7},
+            ),
+        ]
+        user, operation, fields = dice.choices(changes, [7, 3, 1, 1, 1, 2, 4])[0]
+        await self.act(user, operation, conversation=dice.choice(self.groups), **fields)
+
+    async def on_device(self) -> None:
+        """What works online and offline."""
+        steps = [("accept", self.message(self.user))] * 4
+        steps += [(name, {}) for name in ("view", "background", "foreground")]
+        steps += [("read", place) for _, place in self.messages[-2:]]
+        operation, fields = self.dice.choice(steps)
+        self.log.append(f"device: {operation} {fields}")
+        await self.client.ask(operation, **fields)
+
+    async def restart(self, *, online: bool = False) -> None:
+        """The client starts again, perhaps without a network."""
+        self.is_online = online or self.dice.random() < 0.5
+        self.log.append(f"device: starts, online: {self.is_online}")
+        await (self.client.reopen if self.is_open else self.client.open)(offline=not self.is_online)
+        self.is_open = True
+
+    async def compare(self) -> None:
+        """Waits until the views are equal."""
+        if not self.is_online:
+            await self.restart(online=True)
+        self.log.append("compare")
+        await self.client.ask("foreground")
+        await self.client.ask("sync")
+
+        async def check() -> None:
+            try:
+                await self.client.compare()
+            except Refused as error:
+                raise AssertionError(error) from error
+
+        await eventually(check)
+
+    async def during_outage(self) -> None:
+        """A plain send must outlast the restore."""
+        await self.client.ask("accept", to=f"{self.user}-witness", body="during the outage")
+        await self.on_device()
+
+    async def end(self) -> None:
+        """Compares after all expiry, and again from the store alone."""
+        await self.compare()
+        await asyncio.sleep(LONGEST_TTL_MS / 1_000)
+        await self.compare()
+        await self.client.reopen(offline=True)
+        await eventually(self.client.compare)
+        texts = bodies(await self.client.ask("view", older=1_000))
+        assert "during the outage" in texts, "a send was lost"
+        assert len(set(texts)) == len(texts), "a send was doubled"
+
+
+def form(nodes: list[Node]) -> None:
+    """Starts the first node, and has the others join it."""
+    first, *others = nodes
+    first.start()
+    first.wait()
+    with Backend(first.address, token=first.token("--admin")) as admin:
+        for node in others:
+            node.start("join", first.run("node", "invite").split("roost join ")[1].split()[0])
+            node.wait()
+            until(
+                "it votes",
+                lambda: all(
+                    one["voter"] for one in admin.request("GET", "/v1/cluster")["nodes"].values()
+                ),
+            )
+
+
+async def failures(adapters: list[str], seeds: range, folder: Path) -> int:
+    """Plays these seeds with each adapter, on one cluster."""
+    nodes = [Node(default_binary(), folder / f"node-{n}") for n in range(3)]
+    restored = [
+        Node(one.binary, folder / f"restored-{one.port}", address=one.address, peer=one.peer)
+        for one in nodes
+    ]
+    addresses = [node.address for node in nodes]
+    runs: dict[str, Run] = {}
+
+    async def each(phase: Callable[[Run], Awaitable[None]]) -> None:
+        results = await asyncio.gather(*map(phase, runs.values()), return_exceptions=True)
+        for name, error in zip(list(runs), results, strict=True):
+            if error:
+                print(
+                    *runs.pop(name).log,
+                    f"FAILED: {name}: {type(error).__name__} {error}",
+                    sep="\n",
+                    flush=True,
+                )
+
+    async with AsyncExitStack() as stack:
+        for node in nodes + restored:
+            stack.callback(node.kill)
+        form(nodes)
+        backend = stack.enter_context(Backend(addresses, token=nodes[0].token("shop", "--backend")))
+        for number, adapter in enumerate(adapters):
+            host = await stack.enter_async_context(hosting(adapter))
+            for seed in seeds:
+                client = Client(host, backend, addresses, folder / f"u{number}-{seed}.store")
+                runs[f"{adapter} --runs 1 --seed {seed}"] = Run(client, seed)
+        await each(Run.begin)
+        await each(lambda run: run.steps(35))
+        nodes[0].run("backup", folder / "backup")
+        nodes[seeds[0] % 3].kill()
+        await each(lambda run: run.steps(15))
+        for node in nodes:
+            node.kill()
+        await each(Run.during_outage)
+        restored[0].run("restore", folder / "backup", *restored[0].identity)
+        form(restored)
+        await each(lambda run: run.steps(25))
+        await each(Run.end)
+    return len(adapters) * len(seeds) - len(runs)
+
+
+def main() -> int:
+    """Plays all seeds, some at a time."""
+    options = argparse.ArgumentParser(description="Compares devices' views with the server's.")
+    options.add_argument("adapters", nargs="+", help="names, or commands in quotes")
+    options.add_argument("--runs", type=int, default=500, help="for each adapter")
+    options.add_argument("--seed", type=int, default=SEED, help="of the first")
+    chosen = options.parse_args()
+    seeds, failed = range(chosen.seed, chosen.seed + chosen.runs), 0
+    for at in range(0, chosen.runs, SIDE_BY_SIDE):
+        some = seeds[at : at + SIDE_BY_SIDE]
+        with TemporaryDirectory() as folder:
+            failed += asyncio.run(failures(chosen.adapters, some, Path(folder)))
+        print(f"{at + len(some)} runs of each adapter, {failed} failed", flush=True)
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
