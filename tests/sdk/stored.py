@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import os
+import socket
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, closing
@@ -15,7 +17,7 @@ from typing import Any
 from run import command_of
 
 # isort: split
-from cluster import DEADLINE_S, HOST, Cluster, free_port
+from cluster import DEADLINE_S, HOST, Cluster
 from device import Device, Json
 from wire import Wire
 
@@ -35,6 +37,14 @@ def on_cluster(main: Callable[[Cluster, Path], Awaitable[None]]) -> None:
             await main(cluster, Path(folder))
 
     asyncio.run(run())
+
+
+@functools.cache
+def unreachable() -> socket.socket:
+    """Holds a port without listening on it."""
+    held = socket.socket()
+    held.bind((HOST, 0))
+    return held
 
 
 def host_of(adapter: str) -> Device:
@@ -79,8 +89,8 @@ class Client:
         return await asyncio.wait_for(asked, 2 * DEADLINE_S)
 
     async def open(self, *, offline: bool = False, **options: Any) -> None:
-        """Opens the store. Offline, its only node is a reserved port on which nothing listens."""
-        nodes = [f"{HOST}:{free_port(range(28, 29))}"] if offline else self.nodes
+        """Opens the store. Offline, its only node refuses connections."""
+        nodes = [f"{HOST}:{unreachable().getsockname()[1]}"] if offline else self.nodes
         fields = {"nodes": nodes, "user": self.user, "token": self.token, "store": str(self.store)}
         await self.ask("open", **fields | options)
 

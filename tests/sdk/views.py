@@ -27,7 +27,7 @@ from launcher import Node, default_binary, until
 
 from roost_im import Backend, Refused
 
-SIDE_BY_SIDE = 25
+SIDE_BY_SIDE = 50
 LONGEST_TTL_MS = 3_000
 
 
