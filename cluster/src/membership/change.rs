@@ -11,7 +11,7 @@ use roost_storage::command::Command;
 use roost_storage::version;
 use tokio::time::Instant;
 
-use super::checks::{find, is_anywhere, leaves_majority};
+use super::checks::{find, is_anywhere, leaves_majority, newest_number};
 use super::handover::Handover;
 use super::request::{ask_leader, led_by};
 use super::roles;
@@ -66,6 +66,21 @@ impl Membership {
         change: NodeChange,
         deadline: Instant,
     ) -> Result<NodeChanged, NodeChangeError> {
+        let changes_members = !matches!(change, NodeChange::Lead { .. });
+        let result = self.attempt(change, deadline).await;
+        // A repeated request finds the entry of its first attempt in the log, where it may never commit.
+        let is_final = matches!(result, Ok(NodeChanged::Done) | Err(NodeChangeError::NotFound(_)));
+        if changes_members && is_final && !self.group.replica.confirm_membership(deadline).await {
+            return Err(NodeChangeError::NotAvailable);
+        }
+        result
+    }
+
+    async fn attempt(
+        &self,
+        change: NodeChange,
+        deadline: Instant,
+    ) -> Result<NodeChanged, NodeChangeError> {
         match change {
             NodeChange::Add { node, peer_addr } => {
                 roles::join(&self.group, &self.files, (node, peer_addr), false, None, deadline)
@@ -88,8 +103,13 @@ impl Membership {
             NodeChange::Demote { node } => {
                 roles::demote(&self.group, &self.files, &self.handover, node, deadline).await
             }
-            NodeChange::Remove { node } if !self.group.replica.members().contains_key(&node) => {
-                Err(NodeChangeError::NotFound(node))
+            NodeChange::Remove { node } if !self.group.replica.is_member(node) => {
+                // Only a leader knows that no such node has joined.
+                newest_number(&self.group, deadline).await?;
+                match self.group.replica.is_member(node) {
+                    true => Err(NodeChangeError::NotAvailable),
+                    false => Err(NodeChangeError::NotFound(node)),
+                }
             }
             // Another node was asked: it asks the next leader.
             NodeChange::Remove { node } if node == self.group.node_id => {

@@ -175,6 +175,17 @@ async fn a_node_of_another_cluster_is_not_added_and_stops_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_node_without_a_majority_never_reports_that_another_is_gone() {
+    let (town, net) = (Town::new(3), Arc::new(Net::default()));
+    let [one, _two, _three] = three(&town, &net).await;
+    change(&one, NodeChange::Lead { node: 1 }).await.unwrap();
+    net.cut.lock().extend([(1, 2), (1, 3)]);
+    let deadline = tokio::time::Instant::now() + Duration::from_secs(1);
+    let answer = one.change_nodes(NodeChange::Remove { node: 4 }, deadline).await;
+    assert!(answer.is_err() && !matches!(answer, Err(NodeChangeError::NotFound(_))), "{answer:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_removed_node_without_a_log_hears_it_from_any_configured_peer() {
     let (town, net) = (Town::new(3), Arc::new(Net::default()));
     let [one, two, three] = three(&town, &net).await;

@@ -72,6 +72,21 @@ impl Replica {
         committed.get_node(&id).is_none() && (is_below || self.store.retired_nodes().contains(&id))
     }
 
+    /// Waits until the newest membership known here is committed. `false` if it is not by the deadline, or if another
+    /// leader may have replaced its entry.
+    pub fn confirm_membership(&self, deadline: Instant) -> BoxFuture<'_, bool> {
+        let newest = *self.raft.server_metrics().borrow_watched().membership_config.log_id();
+        Box::pin(async move {
+            let Some(newest) = newest else { return false };
+            if !self.wait_applied(newest.index, deadline).await {
+                return false;
+            }
+            let applied = membership_of(&self.store.applied_state()).ok();
+            let applied = applied.and_then(|membership| *membership.log_id());
+            applied.is_some_and(|id| id.leader_id == newest.leader_id && id.index >= newest.index)
+        })
+    }
+
     /// Stops the replica for good: it neither votes nor leads any more.
     pub fn stop<'a>(&'a self, reason: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {
