@@ -22,6 +22,11 @@ fn other_spellings_and_orders_read_like_the_clean_form() {
         (r#""sender""#, r#""silent":0,"expires_at_ms":null,"sender""#),
         (r#"["bob"]"#, r#""[\"bob\"]""#),
         (r#""users":["bob","gone"]"#, r#""user":"gone"},{"reaction":"👍","user":"bob""#),
+        ("1500000080000", r#""2017-07-14 02:41:20 UTC""#),
+        (
+            r#""system":1"#,
+            r#""system":"base64:type16:AQ==","data":[],"files":[{"path":null,"name":null}]"#,
+        ),
     ] {
         has(&text, clean);
         text = text.replace(clean, other);
@@ -73,6 +78,13 @@ fn every_problem_is_reported_and_nothing_is_imported() {
             r#"{"conversation":{"id":3,"kind":"group","retention":"until_delivered"}}"#.into(),
             "`retention` cannot",
         ),
+        ("```json".into(), "code fence"),
+        ("// users".into(), "no comments"),
+        ("{'user': {'id': 1}}".into(), "double quotes"),
+        (r#"{"user":{"id":"好","name":NaN}}"#.into(), "no NaN"),
+        (r#"{"user":{"id":-Infinity}}"#.into(), "or Infinity"),
+        (r#"{"user":{"id":1, }}"#.into(), "trailing comma"),
+        (r#"{"user":{"id":1}},"#.into(), "trailing comma"),
         (r#"{"message":{"conv"#.into(), "invalid JSON"),
     ];
     let input = cases.iter().fold(HISTORY.to_owned(), |text, (line, _)| text + line + "\n");
@@ -86,6 +98,11 @@ fn every_problem_is_reported_and_nothing_is_imported() {
         );
     }
     has(&said, &format!("found {} problems", cases.len()));
+    has(&import(&node, "[\n{}\n]", &[]).unwrap_err(), "line 1: this is a JSON array");
+    has(
+        &import(&node, HISTORY.replace("cy joined", "base64:type252:aGk="), &["--check"]).unwrap(),
+        "BLOB",
+    );
     assert_eq!(list(&node, "bob"), json!([]));
     import(&node, &input, &["--skip-invalid"]).unwrap();
     import(&node, HISTORY, &["--verify"]).unwrap();

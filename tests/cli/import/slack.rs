@@ -49,6 +49,7 @@ fn every_entry_is_imported_or_accounted_for() {
     }
     zip.finish().unwrap();
     has(&node.failure(&["import", "slack.zip"]), "roost import slack");
+    has(&node.failure(&["import", "slack", "a"]), "is a directory");
     let said = node.lines(&["import", "slack", "slack.zip"]).join("\n");
     for part in
         ["entries: 10", "are messages: 7", "system messages: 1", "deletion: 1", "repetitions: 1"]

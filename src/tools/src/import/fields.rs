@@ -126,12 +126,20 @@ fn unquoted(json: &str) -> Option<String> {
     json.starts_with('"').then(|| serde_json::from_str(json).ok())?
 }
 
-/// A list. An outer join gives `[null]` for an empty one.
+/// Whether it is `null`, or an object with nothing else. An outer join gives these where it found no row.
+fn is_no_row(json: &str) -> bool {
+    json == "null"
+        || json.starts_with('{')
+            && serde_json::from_str(json).is_ok_and(|Object(all)| {
+                !all.is_empty() && all.iter().all(|(_, json)| *json == "null")
+            })
+}
+
 pub(super) fn list<T>(json: &str, most: usize, read: impl Fn(&str) -> Parsed<T>) -> Parsed<Vec<T>> {
     let quoted = unquoted(json);
     let mut all: Vec<&RawValue> =
         serde_json::from_str(quoted.as_deref().unwrap_or(json)).map_err(|_| "is not a list")?;
-    all.retain(|element| element.get() != "null");
+    all.retain(|element| !is_no_row(element.get()));
     within(all.len(), most, "entries")?;
     (1..).zip(all).map(|(n, it)| read(it.get()).map_err(|why| format!("entry {n} {why}"))).collect()
 }
@@ -175,10 +183,11 @@ pub(super) fn user(json: &str) -> Parsed<String> {
         .ok_or_else(|| "is reserved".to_owned())
 }
 
+/// MySQL writes a `BIT(1)` column in base64.
 pub(super) fn flag(json: &str) -> Parsed<bool> {
     match json.trim_matches('"').to_ascii_lowercase().as_str() {
-        "true" | "1" | "1.0" => Ok(true),
-        "false" | "0" | "0.0" => Ok(false),
+        "true" | "1" | "1.0" | "base64:type16:aq==" => Ok(true),
+        "false" | "0" | "0.0" | "base64:type16:aa==" => Ok(false),
         _ => Err("is not true, false, 1 or 0".to_owned()),
     }
 }
@@ -207,7 +216,7 @@ pub(super) fn time(json: &str) -> Parsed<u64> {
         }
         Ok(ms) => Ok(ms),
         Err(_) => {
-            let text = scalar(json)?;
+            let text = scalar(json)?.replace(" UTC", "Z");
             // PostgreSQL and `strftime` shorten the offset.
             let read = |text: &str| {
                 DateTime::parse_from_rfc3339(text).or_else(|_| {
@@ -237,8 +246,12 @@ pub(super) fn time(json: &str) -> Parsed<u64> {
 /// The application's own data. A value that is no text keeps its JSON.
 pub(super) fn data(json: &str) -> Parsed<BTreeMap<CompactString, CompactString>> {
     let (quoted, mut data, mut bytes) = (unquoted(json), BTreeMap::new(), 0);
-    let Object(all) =
-        serde_json::from_str(quoted.as_deref().unwrap_or(json)).map_err(|_| "is not an object")?;
+    let json = quoted.as_deref().unwrap_or(json);
+    // PHP and Lua write an empty object as a list.
+    if matches!(json, "[]" | "null") {
+        return Ok(data);
+    }
+    let Object(all) = serde_json::from_str(json).map_err(|_| "is not an object")?;
     for (name, json) in all.into_iter().filter(|(_, json)| *json != "null") {
         let text = if json.starts_with('"') { scalar(json)? } else { json.to_owned() };
         bytes += name.len() + text.len();

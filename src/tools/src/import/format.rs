@@ -281,7 +281,20 @@ impl Context {
 }
 
 fn not_json(line: &str, why: &serde_json::Error) -> String {
+    let (before, rest) = line.split_at_checked(why.column().saturating_sub(1)).unwrap_or_default();
+    let is_at = |starts: &[&str]| starts.iter().any(|start| rest.starts_with(start));
     let hint = match () {
+        () if is_at(&["```"]) => "; remove the Markdown code fence",
+        () if is_at(&["//", "/*", "#"]) => "; JSON has no comments",
+        () if is_at(&["NaN", "Infinity"]) => {
+            "; JSON has no NaN or Infinity, so write a number or null"
+        }
+        () if is_at(&["'"]) => "; JSON has double quotes, not single ones",
+        () if !why.is_eof()
+            && (rest == "," || is_at(&["}", "]"]) && before.trim_end().ends_with(',')) =>
+        {
+            "; remove the trailing comma"
+        }
         () if why.is_eof() => "; it ends early, but each record must be on one line",
         () if line.starts_with("JSON_OBJECT") => "; run the SQL client with --skip-column-names",
         () if line.contains("\\\\\"") => {

@@ -13,6 +13,7 @@ use roost_protocol::build;
 use super::findings::Findings;
 use super::format::{Context, Line, MessageLine};
 use super::spool::Sorter;
+use crate::exit::{Cause, Failure};
 use crate::limits::MAX_IMPORT_LINE_BYTES;
 use crate::lines::{self, Lines};
 use crate::progress::Progress;
@@ -98,6 +99,12 @@ impl Input {
             let is_blank = |it: char| it.is_whitespace() || matches!(it, '\u{feff}' | '\u{1a}');
             match std::str::from_utf8(&line).map(|text| text.trim_matches(is_blank)) {
                 Ok("") => continue,
+                Ok(text) if is_empty && (text == "[" || text.starts_with("[{")) => {
+                    let why = format!(
+                        "line {number}: this is a JSON array; put each record on a line, as `jq -c '.[]'` does"
+                    );
+                    return Err(Failure::new(Cause::Refused, why).into());
+                }
                 Ok(text) => self.add(findings, number, text)?,
                 Err(_) => findings
                     .problem(number, "it is not UTF-8; in MySQL, use the character set utf8mb4"),

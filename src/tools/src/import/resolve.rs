@@ -236,6 +236,9 @@ impl<'a, 'b> Resolver<'a, 'b> {
         if message.expires_at_ms.is_some_and(|ends_ms| ends_ms <= *now_ms) {
             findings.count("messages whose own lifetime has ended");
         }
+        if message.body.as_ref().is_some_and(|body| body.starts_with("base64:type")) {
+            findings.count("bodies that look like MySQL's encoding of a BLOB, kept as text; use TO_BASE64 and `body_base64`");
+        }
         head.hash = chained(head.hash, &message, &files)?;
         head.has_files |= !files.is_empty();
         plan.counts.files += files.len() as u64;

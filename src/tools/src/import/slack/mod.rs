@@ -32,6 +32,11 @@ pub(super) fn convert(
     findings: &mut Findings,
     sink: &mut Sink<'_>,
 ) -> anyhow::Result<()> {
+    ensure!(
+        !path.is_dir(),
+        "{} is a directory; name the ZIP file, or zip it again",
+        path.display()
+    );
     let file = File::open(path).with_context(|| format!("cannot open {}", path.display()))?;
     let archive = ZipArchive::new(BufReader::new(file));
     let mut archive =
