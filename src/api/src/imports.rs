@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 
 use roost_protocol::CompactString;
-use roost_protocol::current::{Attachment, ConversationKind, Profile, Retention, Role, Terms};
+use roost_protocol::current::{
+    Attachment, ConversationKind, Profile, RelationsPage, Retention, Role, Terms,
+};
 use roost_protocol::schema::{Data, PageLimit};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -314,6 +316,12 @@ pub struct ImportLookup {
     /// The disk space that the import needs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub bytes: u64,
+    /// A user whose relations are wanted. Unlike a URL, this can name every user.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub relations_of: Option<String>,
+    /// The `next` of the previous page of its relations.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub relations_after: Option<String>,
 }
 
 /// What a lookup found, in the order of its lists.
@@ -322,6 +330,9 @@ pub struct ImportLookup {
 pub struct ImportFacts {
     pub users: Vec<ImportUserFacts>,
     pub conversations: Vec<ImportState>,
+    /// A page of the relations that were asked for.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub relations: Option<RelationsPage>,
     /// Whether every voter has the disk space.
     pub has_space: bool,
     /// The setting `max_file_size`.

@@ -227,3 +227,16 @@ fn quotas_disk_space_and_retention_are_checked_beforehand() {
     import(&node, &brief, &["--verify"]).unwrap();
     assert_eq!(column(&history(&node, "bob", &list(&node, "bob")[0]), "seq"), json!([4]));
 }
+
+#[test]
+fn users_whom_no_url_can_name_are_verified_and_exported() {
+    let node = start(&[]);
+    let others = (0..500).map(|n| n.to_string()).chain(["..".to_owned()]);
+    let lines = others.map(|other| {
+        json!({ "relation": { "user": ".", "other": other, "contact": true } }).to_string()
+    });
+    let input = Vec::from_iter(lines).join("\n");
+    import(&node, &input, &[]).unwrap();
+    import(&node, &input, &["--verify"]).unwrap();
+    assert_eq!(node.lines(&["export"]).len(), 2 * 501);
+}

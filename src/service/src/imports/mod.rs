@@ -9,16 +9,18 @@ use roost_api::imports::{
     ImportUserFacts, ImportsQuery, MAX_IMPORT_ENTRIES, export_key,
 };
 use roost_cluster::SubmitError;
+use roost_protocol::current::Relations;
 use roost_protocol::{ErrorBody, build};
 use roost_storage::command::{Command, Rejection};
 use roost_storage::imports::{Import, Source, Stage};
+use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{MetadataKey, View};
 use roost_storage::{Fault, version};
 use tokio::time::Instant;
 
 use crate::conversations::conversation_kind_out;
-use crate::convert::conversation_id;
+use crate::convert::{conversation_id, user_id};
 use crate::errors::{field, submit_error};
 use crate::limits::check_count;
 use crate::profiles::stored::decode_profile;
@@ -127,7 +129,17 @@ impl Service {
             Ok((users.collect::<Result<_, _>>()?, states(view, &sources)?))
         });
         let (users, conversations) = found.await?;
+        let mut relations = None;
+        if let Some(user) = &lookup.relations_of {
+            let page = build!(Relations {
+                after: lookup.relations_after.map(Into::into),
+                limit: Some(MAX_PAGE as u32)
+            });
+            relations =
+                Some(self.reads.relations(field("relations_of", user_id(user))?, page).await?);
+        }
         Ok(build!(ImportFacts {
+            relations,
             users,
             conversations,
             has_space: self.cluster.check_space(lookup.bytes).await.is_ok(),

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use reqwest::Method;
 use roost_api::escape;
@@ -12,11 +12,10 @@ use roost_api::imports::{
     ImportLookup, ImportSource, ImportState, ImportUserFacts, MAX_IMPORT_ENTRIES,
 };
 use roost_protocol::build;
-use roost_protocol::current::{Relation, RelationsPage};
+use roost_protocol::current::Relation;
 use roost_storage::limits::MAX_PAGE;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
-use serde_json::json;
 use tokio::time::Instant;
 
 use super::plan::Head;
@@ -137,14 +136,16 @@ impl Nodes {
 
     /// All of a user's relations, in the order of the others' IDs.
     pub(super) async fn relations(&self, user: &str) -> anyhow::Result<Vec<Relation>> {
-        let (path, mut all, mut after) =
-            (roost_api::users::REQUESTS_PATH.fill([&user]), Vec::new(), None);
+        let (mut all, mut after) = (Vec::new(), None);
         loop {
-            let page: RelationsPage = self
-                .post(&path, &json!({ "relations": { "after": after, "limit": MAX_PAGE } }))
-                .await?;
+            let lookup = build!(ImportLookup {
+                relations_of: Some(user.to_owned()),
+                relations_after: after
+            });
+            let page =
+                self.look_up(lookup).await?.relations.context("invalid response from the node")?;
             all.extend(page.relations);
-            after = page.next;
+            after = page.next.map(String::from);
             if after.is_none() {
                 return Ok(all);
             }
