@@ -1,5 +1,6 @@
 //! `roost import` and `roost export`. `tests/import_check.py` has them on three nodes, with real data and kills.
 
+mod failover;
 mod input;
 mod slack;
 

@@ -91,9 +91,7 @@ impl Export {
     }
 
     async fn write(&self, out: &mut dyn Write, folder: &Path) -> anyhow::Result<()> {
-        let nodes = &Nodes::new(self.target.api()?);
-        // It fails if the nodes are too old, or the token is no administrator's.
-        nodes.space_for(0).await?;
+        let nodes = &Nodes::connect(&self.target).await?;
         let (mut sorter, messages) = self.list(nodes).await?;
         let mut exporter = Exporter {
             nodes,

@@ -37,7 +37,7 @@ pub(super) struct Cancel {
 impl Cancel {
     pub(super) async fn run(self) -> anyhow::Result<()> {
         let (nodes, mut wanted) =
-            (Nodes::new(self.target.api()?), BTreeSet::from_iter(self.conversations));
+            (Nodes::connect(&self.target).await?, BTreeSet::from_iter(self.conversations));
         let mut page = ImportStates::default();
         loop {
             page = nodes.page(IMPORTS_PATH, &[("after", page.next.as_deref())]).await?;

@@ -170,12 +170,12 @@ impl Options {
         {
             return Err(Failure::new(Cause::Usage, "--map would overwrite the input").into());
         }
-        let nodes = match self.target.api() {
+        let nodes = match self.target.access() {
             Err(why) if self.check && self.target.addr.is_empty() => {
                 note!("checking only the input, without a cluster: {why:#}");
                 None
             }
-            api => Some(Nodes::new(api?)),
+            _ => Some(Nodes::connect(&self.target).await?),
         };
         let mut context = Context::new(folder, self.prefix.as_deref().unwrap_or_default());
         if let Some(nodes) = &nodes {

@@ -21,6 +21,8 @@ use tokio::time::Instant;
 use super::plan::Head;
 use super::spool::Reader;
 use crate::api::{Api, ApiError};
+use crate::survey;
+use crate::target::Target;
 
 /// How long one node may take, and how long the cluster may be unavailable.
 const ATTEMPT: Duration = Duration::from_secs(20);
@@ -32,8 +34,22 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
-    pub(super) fn new(api: Api) -> Self {
-        Self { api: api.waiting(ATTEMPT), node: Cell::new(0) }
+    /// A data directory names only its own node, so without `--addr` the other members are added.
+    pub(super) async fn connect(target: &Target) -> anyhow::Result<Self> {
+        let (mut addresses, access) = (target.addresses()?, target.access()?);
+        let mut nodes =
+            Self { api: Api::new(&addresses, &access)?.waiting(ATTEMPT), node: Cell::new(0) };
+        // It fails if the nodes are too old, or the token is no administrator's.
+        nodes.space_for(0).await?;
+        if target.addr.is_empty() {
+            for member in survey::ask_all(addresses.clone(), &access).await? {
+                if !member.refuses && !addresses.contains(&member.address) {
+                    addresses.push(member.address);
+                }
+            }
+            nodes.api = Api::new(&addresses, &access)?.waiting(ATTEMPT);
+        }
+        Ok(nodes)
     }
 
     async fn call<T: DeserializeOwned>(

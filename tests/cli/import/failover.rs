@@ -1,0 +1,44 @@
+//! An import outlasts the node whose data directory it was given.
+
+use std::io::Write as _;
+use std::process::Stdio;
+use std::time::Duration;
+
+use roost_launcher::{Launcher, Process, Signal, free_ports, loopback};
+use tempfile::TempDir;
+
+use super::HISTORY;
+use crate::process::{roost, stdout};
+
+#[test]
+fn it_continues_at_another_member() {
+    let (temporary, port) = (TempDir::new().unwrap(), free_ports(7));
+    let folder = temporary.path();
+    std::fs::create_dir(folder.join("a")).unwrap();
+    std::fs::write(folder.join("a/cat.png"), "meow").unwrap();
+    let peers = [1, 2, 3].map(|n| format!("{n}={}", loopback(port + 3 + n))).join(",");
+    stdout(folder, &["keys", "init", "--out", "keys", "--nodes", &peers]);
+    let mut nodes = [1, 2, 3].map(|n| {
+        let mut command =
+            Launcher::serve(roost(folder), loopback(port + n), loopback(port + 3 + n)).command;
+        command.args(
+            format!("--data {n} --node-id {n} --peers {peers} --keys keys --log off").split(' '),
+        );
+        Process::start(command.stdout(Stdio::null())).unwrap()
+    });
+    for (n, node) in (1..).zip(&mut nodes) {
+        node.await_ready(loopback(port + n), Duration::from_secs(180)).unwrap();
+    }
+    let mut tool =
+        Process::start(roost(folder).args(["import", "--data", "1"]).stdin(Stdio::piped()))
+            .unwrap();
+    let mut input = tool.stdin.take().unwrap();
+    // More than a pipe holds, so the tool has begun to read.
+    input.write_all(&vec![b' '; 2 << 20]).unwrap();
+    nodes[0].stop(Signal::KILL).unwrap();
+    input.write_all(HISTORY.as_bytes()).unwrap();
+    drop(input);
+    assert!(tool.await_exit().success());
+    std::fs::write(folder.join("in"), HISTORY).unwrap();
+    stdout(folder, &["import", "in", "--verify", "--data", "2"]);
+}
