@@ -241,3 +241,15 @@ fn users_whom_no_url_can_name_are_verified_and_exported() {
     import(&node, &input, &["--verify"]).unwrap();
     assert_eq!(node.lines(&["export"]).len(), 2 * 501);
 }
+
+#[test]
+fn a_partial_dump_does_not_replace_what_is_held() {
+    let node = start(&[]);
+    import(&node, HISTORY, &["--hold"]).unwrap();
+    let first = |lines| String::from_iter(HISTORY.split_inclusive('\n').take(lines));
+    has(&import(&node, first(6), &["--reload"]).unwrap_err(), "more than twice");
+    import(&node, HISTORY, &["--hold", "--verify"]).unwrap();
+    let said = import(&node, first(7), &["--reload"]).unwrap();
+    has(&said, "to reload: 7, with 2 messages in place of 4");
+    has(&said, "still unfinished");
+}

@@ -8,7 +8,7 @@ use roost_api::imports::{IMPORTS_PATH, ImportStage, ImportState, ImportStates};
 use super::nodes::Nodes;
 use crate::directory::{Listing, cell};
 use crate::exit::{Cause, Failure};
-use crate::output::{name, say};
+use crate::output::{name, note, say};
 use crate::target::Target;
 
 pub(super) async fn status(listing: &Listing) -> anyhow::Result<()> {
@@ -17,6 +17,14 @@ pub(super) async fn status(listing: &Listing) -> anyhow::Result<()> {
         [Some(&*it.id), it.key.as_deref(), Some(stage), Some(&it.messages.to_string())].map(cell)
     };
     listing.print((IMPORTS_PATH, "imports"), &[], ["id", "key", "stage", "messages"], row).await
+}
+
+/// Says so if a cutover has left conversations behind. Nobody can write in a held one.
+pub(super) async fn mention(nodes: &Nodes) -> anyhow::Result<()> {
+    if !nodes.page::<ImportStates>(IMPORTS_PATH, &[]).await?.imports.is_empty() {
+        note!("other conversations are still unfinished; see `roost import status`");
+    }
+    Ok(())
 }
 
 /// Delete held conversations, with their messages

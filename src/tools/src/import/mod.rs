@@ -229,6 +229,9 @@ impl Options {
             let loaded = load::all(nodes, (plan, &pending), folder, self).await;
             if loaded.context("the import is unfinished; run it again to resume")? {
                 say!("{} {summary}", if self.hold { "held" } else { "imported" });
+                if !self.hold {
+                    held::mention(nodes).await?;
+                }
                 return Ok(());
             }
         }

@@ -13,7 +13,7 @@ use super::format::UserLine;
 use super::nodes::Nodes;
 use super::plan::{Head, Plan, PlannedMessage};
 use super::spool::Spool;
-use crate::output::{name, number};
+use crate::output::{name, note, number};
 
 pub(super) struct Pending {
     pub(super) users: Spool,
@@ -74,7 +74,13 @@ pub(super) async fn find(
                 findings.fatal(&format!("{place}: `retention` of {id} would delete {count} messages; confirm with --allow-expired"));
             }
             match start(plan, &head, &state, options.reload)? {
-                Ok(start) => pending.add(plan, &head, &start, options.hold)?,
+                Ok(start) => {
+                    if start.replaces.is_some() {
+                        let [held, given] = [state.messages, head.messages].map(number);
+                        note!("to reload: {id}, with {given} messages in place of {held}");
+                    }
+                    pending.add(plan, &head, &start, options.hold)?;
+                }
                 Err(why) => findings
                     .problem(head.line, format_args!("conversation {id} ({}) {why}", state.id)),
             }
@@ -120,6 +126,10 @@ fn start(
         }
     }
     Ok(match reloads {
+        // A dump that broke off, or one of only the newest messages, must not replace the bulk.
+        _ if 2 * head.messages < state.messages => Err(
+            "is held with more than twice the input's messages; if the input is complete, use `roost import cancel` first",
+        ),
         true => Ok(Start { replaces: Some(state.id.clone()), ..anew }),
         false => Err(
             "is held with messages that differ from the input; if the input is complete, use --reload",
