@@ -3,6 +3,7 @@
 mod failover;
 mod input;
 mod slack;
+mod webhooks;
 
 use std::fs;
 use std::time::UNIX_EPOCH;

@@ -1,11 +1,12 @@
 //! Sends what is pending, one small request at a time, so that live writes never wait long. Small conversations share a request.
 
+use std::collections::HashSet;
 use std::path::Path;
 use std::time::Duration;
 
 use roost_api::imports::{
     IMPORTS_PATH, ImportMember, ImportPart, ImportRelation, ImportRequest, ImportStage,
-    ImportStates, MAX_IMPORT_ENTRIES,
+    ImportStates, ImportUser, MAX_IMPORT_ENTRIES,
 };
 use roost_protocol::build;
 use roost_storage::imports::{MAX_STEP_MEMBERS, MAX_STEP_MESSAGES, MAX_STEP_REACTIONS};
@@ -46,6 +47,7 @@ pub(super) async fn all(
         options,
         progress,
         request,
+        owners: HashSet::new(),
         weight: 0,
         bytes: 0,
         began: Instant::now(),
@@ -61,6 +63,8 @@ struct Loader<'a> {
     options: &'a Options,
     progress: Progress,
     request: ImportRequest,
+    /// The owners of files who are known to exist.
+    owners: HashSet<String>,
     weight: usize,
     bytes: u64,
     began: Instant,
@@ -72,6 +76,7 @@ impl Loader<'_> {
             (pending.users.read(0), plan.relations.read(0), pending.tasks.read(0));
         while let (offset, Some(UserLine { mut user, picture })) = (users.offset, users.next()?) {
             if let Some(picture) = picture {
+                self.create_owner(&user.id).await?;
                 user.profile.picture = Some(
                     picture.upload_picture(&self.nodes.api, self.folder, &user.id).await?.into(),
                 );
@@ -102,11 +107,21 @@ impl Loader<'_> {
         self.send().await
     }
 
+    /// An upload would create its owner too, but with an event in the feed.
+    async fn create_owner(&mut self, user: &str) -> anyhow::Result<()> {
+        if self.owners.insert(user.to_owned()) {
+            let users = vec![build!(ImportUser { id: user.to_owned() })];
+            self.nodes.post::<ImportStates>(IMPORTS_PATH, &build!(ImportRequest { users })).await?;
+        }
+        Ok(())
+    }
+
     async fn messages(&mut self, plan: &Plan, head: &Head, at: &mut Start) -> anyhow::Result<()> {
         let mut body = plan.bodies.read(at.offset);
         while at.messages < head.messages {
             let PlannedMessage { hash, mut message, files, .. } = body.expect()?;
             for (place, file) in files.iter().enumerate() {
+                self.create_owner(&message.sender).await?;
                 let id = file.upload(&self.nodes.api, self.folder, &message.sender, place).await?;
                 message.files.push(id.to_string());
             }
@@ -126,6 +141,7 @@ impl Loader<'_> {
         if let Some((description, picture)) =
             description.as_mut().zip(head.conversation.picture.as_ref())
         {
+            self.create_owner(&head.uploader).await?;
             description.picture =
                 Some(picture.upload_picture(&self.nodes.api, self.folder, &head.uploader).await?);
         }
