@@ -94,6 +94,16 @@ pub(crate) fn relate(
     other: &UserId,
     wanted: RelationUpdate,
 ) -> Result<Reply, Refusal> {
+    relate_telling(tx, (user, true), (other, true), wanted)
+}
+
+/// The same, with whether each user's queue gets an item.
+pub(crate) fn relate_telling(
+    tx: &mut Tx<'_>,
+    (user, tells_user): (&UserId, bool),
+    (other, tells_other): (&UserId, bool),
+    wanted: RelationUpdate,
+) -> Result<Reply, Refusal> {
     let RelationUpdate { contact, text, remark, blocks } = wanted;
     let bytes =
         |text: &Option<_>| text.as_ref().map_or(0, |text: &compact_str::CompactString| text.len());
@@ -139,8 +149,10 @@ pub(crate) fn relate(
             user: slot(user),
             other: slot(other),
         };
-        to.refer(places[0], content(places));
-        if theirs_changed {
+        if tells_user {
+            to.refer(places[0], content(places));
+        }
+        if tells_other && theirs_changed {
             to.refer(places[1], content([places[1], places[0]]));
         }
         to.report(content(places));

@@ -164,6 +164,7 @@ fn check_member(member: &ImportedMember, messages: u64, now_ms: u64) -> Result<(
 }
 
 /// Each gets one `conversation` item. A `joined` item would move the conversation to the top of its list.
+/// No other item in a user's queue says `Created`, so bots can skip it.
 fn join(
     tx: &mut Tx<'_>,
     (id, record): Importing<'_>,
@@ -182,7 +183,7 @@ fn join(
             let membership = MembershipRecord { role, joined_at_ms, read };
             to.join_as(place, (&member.user, user), membership, record.base + member.joined_after);
             to.journals.untold_joins.push((member.user.clone(), id.clone()), to.thresholds);
-            let (conversation, change) = (slot(place), ConversationChange::Changed);
+            let (conversation, change) = (slot(place), ConversationChange::Created);
             to.refer(user, HotContent::Conversation { conversation, change });
         }
     });

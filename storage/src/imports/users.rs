@@ -10,7 +10,7 @@ use crate::conversations::MAX_NAME_BYTES;
 use crate::files::FileId;
 use crate::limits::MAX_NOTE_BYTES;
 use crate::model::UserId;
-use crate::relations::{MAX_GREETING_BYTES, RelationLookup as _, RelationUpdate, relate};
+use crate::relations::{MAX_GREETING_BYTES, RelationLookup as _, RelationUpdate, relate_telling};
 use crate::store::apply::check_size;
 use crate::store::lookup::Lookup as _;
 use crate::store::tx::{Refusal, Tx};
@@ -74,9 +74,16 @@ pub(super) fn relation(
     check_not_deleted(tx, [user, other])?;
     let fact = keys::fact(user, other, which);
     if tx.metadata_at(&fact)?.is_none() {
-        relate(tx, user, other, update.clone())?;
+        // An item would call a bot's webhook.
+        let [user, other] = [user, other].map(|id| {
+            (
+                id,
+                tx.ledger.state.feed.webhooks().all(|hook| hook.settings.user.as_ref() != Some(id)),
+            )
+        });
+        relate_telling(tx, user, other, update.clone())?;
         if which == CONTACT {
-            relate(tx, other, user, update)?;
+            relate_telling(tx, other, user, update)?;
         }
         metadata::put_value(tx, fact, Some(&()))?;
     }

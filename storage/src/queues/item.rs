@@ -63,7 +63,7 @@ pub enum ItemContent {
         /// Whether the user did.
         on: bool,
     },
-    /// A conversation was made or deleted, which the feed alone tells, or changed.
+    /// A conversation was made or deleted, or changed. In a user's queue it was changed, or made by an import.
     Conversation { conversation: ConversationId, change: ConversationChange },
     /// One user is something else to another, or calls it otherwise.
     Relation {

@@ -145,6 +145,7 @@ fn so_it_does_with_deletion_expiry_and_restores_during_imports() {
         |plan| {
             plan.upgrade();
             plan.writes_of(&[Kind::Feed, Import], 2);
+            plan.writes_of(&[Kind::SetWebhook], 3);
             for job in [Job::Expiry, Job::Erasure, Job::Release] {
                 plan.take(Step::Backup);
                 plan.writes_of(&kinds, 12);

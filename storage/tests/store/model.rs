@@ -64,6 +64,7 @@ enum Reference {
     Revision(ConversationId, usize),
     Read(ConversationId, UserId, u64),
     Changed(ConversationId),
+    Imported(ConversationId),
     /// Who reacts to which message, with which of its reactions, and whether that begins or ends.
     Reaction(ConversationId, usize, UserId, usize, bool),
     Relation(UserId, UserId),

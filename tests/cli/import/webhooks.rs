@@ -30,3 +30,8 @@ fn first_call(flags: &[&str]) -> Value {
 fn the_feed_gets_no_event_even_for_the_owners_of_files() {
     assert_eq!(first_call(&[]), json!(["message"]));
 }
+
+#[test]
+fn a_bot_gets_no_event_for_its_conversations_and_relations() {
+    assert_eq!(first_call(&["--user", "ann"]), json!(["message"]));
+}

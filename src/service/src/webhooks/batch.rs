@@ -93,6 +93,11 @@ impl Source {
     }
 
     fn tells(&self, item: &Item) -> bool {
+        // In a user's queue this is from an import, which calls no webhook.
+        if let ItemContent::Conversation { change: ConversationChange::Created, .. } = item.content
+        {
+            return self.is_feed();
+        }
         let (
             Self::Queue { user, .. },
             ItemContent::Message { message, .. }

@@ -134,9 +134,12 @@ impl Model {
         if self.imports.relations.insert((user.clone(), other.clone(), discriminant(fact)))
             && applies
         {
-            self.relate(user, other, wanted.clone()).unwrap();
+            let bots = Vec::from_iter(
+                self.feed.webhooks.values().filter_map(|it| it.settings.user.clone()),
+            );
+            self.relate_without(&bots, user, other, wanted.clone()).unwrap();
             if *fact == ImportedRelation::Contact {
-                self.relate(other, user, wanted).unwrap();
+                self.relate_without(&bots, other, user, wanted).unwrap();
             }
         }
         Ok(Reply::Done)
@@ -385,7 +388,7 @@ impl Model {
             self.reach.mentions_only.extend(it.mentions_only.then(|| own.clone()));
             self.threads.own_unread.insert(own.clone(), it.own.iter().map(|n| base + n).collect());
             self.imports.joined.insert(own, (it.joined_at_ms, self.tail(user) as usize));
-            self.tell(user, Reference::Changed(id.clone()));
+            self.tell(user, Reference::Imported(id.clone()));
         }
     }
 }

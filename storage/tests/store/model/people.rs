@@ -43,6 +43,16 @@ impl Model {
     }
 
     pub(super) fn relate(&mut self, user: &UserId, other: &UserId, wanted: Relating) -> Outcome {
+        self.relate_without(&[], user, other, wanted)
+    }
+
+    pub(super) fn relate_without(
+        &mut self,
+        untold: &[UserId],
+        user: &UserId,
+        other: &UserId,
+        wanted: Relating,
+    ) -> Outcome {
         let Relating { contact, text, remark, blocks } = wanted;
         if text.as_ref().is_some_and(|text| text.len() > MAX_GREETING_BYTES)
             || remark.as_ref().is_some_and(|remark| remark.len() > MAX_NAME_BYTES)
@@ -86,11 +96,12 @@ impl Model {
         let tells_other = theirs != old.1;
         self.relations.insert((user.clone(), other.clone()), own);
         self.relations.insert((other.clone(), user.clone()), theirs);
-        self.tell(user, Reference::Relation(user.clone(), other.clone()));
-        if tells_other {
-            self.tell(other, Reference::Relation(other.clone(), user.clone()));
-        } else {
-            self.users.entry(other.clone()).or_default();
+        for (whose, with, has_changed) in [(user, other, true), (other, user, tells_other)] {
+            if has_changed && !untold.contains(whose) {
+                self.tell(whose, Reference::Relation(whose.clone(), with.clone()));
+            } else {
+                self.users.entry(whose.clone()).or_default();
+            }
         }
         self.report(Event::Told(Reference::Relation(user.clone(), other.clone())));
         Ok(Reply::Done)

@@ -54,6 +54,9 @@ impl Model {
                 let change = ConversationChange::Changed;
                 ItemContent::Conversation { conversation, change }
             }
+            Reference::Imported(conversation) => {
+                ItemContent::Conversation { conversation, change: ConversationChange::Created }
+            }
             Reference::Relation(user, other) => ItemContent::Relation { user, other },
             Reference::Message(id, place)
             | Reference::Revision(id, place)
