@@ -28,8 +28,8 @@ impl Progress {
     pub(crate) fn new(what: &'static str, total: u64) -> Self {
         let bar = std::io::stderr().is_terminal().then(|| {
             let template = match total {
-                0 => "{msg} {human_pos} {per_sec}",
-                _ => "{msg} {wide_bar} {human_pos}/{human_len} {per_sec:>12} ETA {eta}",
+                0 => "{msg} {human_pos} {per_sec:0}",
+                _ => "{msg} {wide_bar} {human_pos}/{human_len} {per_sec:0} ETA {eta}",
             };
             let style = ProgressStyle::with_template(template)
                 .unwrap_or_else(|_| ProgressStyle::default_bar());
