@@ -132,12 +132,12 @@ export class Device {
   }
 
   /** Ends every tab's client, and removes all that is stored. */
-  async logout() {
+  async logout(clear = (/** @type {Store} */ store) => store.clear()) {
     await this.ready
     this.#tabs?.tell({ logout: true })
     this.#end(LOGGED_OUT)
     await this.#writing.catch(() => {})
-    await this.#store.clear()
+    await clear(this.#store)
   }
 
   async #open() {

@@ -14,6 +14,7 @@ import {
   useState,
   useSyncExternalStore,
 } from 'react'
+import { handOver } from './hand-over.js'
 import { Live } from './live.js'
 import { Roost } from './roost.js'
 import { userOf } from './token.js'
@@ -94,7 +95,7 @@ class Session {
   /** Another user has signed in to the site. @param {Roost} client */
   #replace(client) {
     if (client !== this.client.value) return
-    client.logout().catch(ignore)
+    handOver(client)
     this.client.set(undefined)
     this.get()
   }
@@ -139,7 +140,8 @@ export function RoostProvider({ client, children, ...options }) {
       const fresh = async () => {
         const next = await /** @type {() => string | Promise<string>} */ (latest.token)()
         first ??= userOf(next)
-        if (!user && (userOf(next) ?? first) !== first) replace()
+        // The page's own store would give the next user this one's messages, and send the outbox in that user's name.
+        if (!user && !options.store && (userOf(next) ?? first) !== first) replace()
         return next
       }
       return new Roost({ ...options, token: typeof token === 'string' ? token : fresh })

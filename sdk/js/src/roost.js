@@ -576,8 +576,11 @@ export class Roost {
     return this.#device.close()
   }
 
-  /** Ends the client in all tabs, and removes everything that this device keeps of the user; its push token too, if a node answers. */
-  async logout() {
+  /**
+   * Ends the client in all tabs, and removes everything that this device keeps of the user; its push token too, if a node answers.
+   * @param {{ clear?: (store: import('./types.js').Store) => Promise<void> }} [options] `clear` replaces the store's own
+   */
+  async logout(options) {
     const wait = this.status.value.error ? LOGOUT_OFFLINE_MS : LOGOUT_MS
     /** @type {ReturnType<typeof setTimeout> | undefined} */
     let timer
@@ -586,7 +589,7 @@ export class Roost {
     const steps = [this.setPush(null), unsubscribe(this.#device)]
     await Promise.race([Promise.all(steps.map((step) => step.catch(() => {}))), late])
     clearTimeout(timer)
-    return this.#device.logout()
+    return this.#device.logout(options?.clear)
   }
 
   // Inside

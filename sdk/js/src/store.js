@@ -217,6 +217,13 @@ export class IndexedStore {
     })
   }
 
+  clearDrafts() {
+    return this.#use(['state'], (state) => {
+      state.delete(IDBKeyRange.bound(['draft'], ['draft', []]))
+      return finished(state.transaction)
+    })
+  }
+
   lead() {
     return this.#use(['state'], async (state) => {
       const term = ((await done(state.get('term'))) ?? 0) + 1

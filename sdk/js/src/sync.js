@@ -292,7 +292,7 @@ export class Sync {
       connection.pulse.connected(platform.now())
       tokens.ahead_ms = answer.server_time_ms - Date.now()
       if (!this.#running) return
-      if (!position || !answer.resumed) return await this.#begin(connection, answer)
+      if (!position || position.emptied || !answer.resumed) return await this.#begin(connection, answer)
       // A restore may have taken a read mark. The node reports none if the backup has this device's position.
       for (const row of [...state.conversations.values()].filter(isUnconfirmed))
         this.#change(row.id, (row) => {
@@ -539,7 +539,7 @@ export class Sync {
         if (row.unsent) readUpTo(Object.assign(row, { unconfirmed: 'waiting' }), row.unsent)
       }
       const [conversations, messages] = [ranked(listed, listed), loaded.flat()]
-      const position = { ...state.position, after, mark, applied, review: undefined }
+      const position = { ...state.position, after, mark, applied, review: undefined, emptied: undefined }
       if (restored) Object.assign(position, { restores: state.restores + 1, reused: [...others] })
       return { reset: true, position, conversations, messages, outbox, settled }
     })

@@ -179,7 +179,8 @@
  * How far this device is: the queue's last item that was taken over, and what the nodes want to
  * hear with it. With `review`, items were passed whose conversations are not known. `restores` counts the
  * cluster's restores that the device has seen; the last of them gave the conversation IDs in `reused` to other groups.
- * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[] }} Position
+ * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean }} Position
+ *   `emptied`: the conversations must be read again
  */
 
 /**
@@ -213,6 +214,7 @@
  * @property {(message: Omit<Outgoing, 'place'>) => Promise<Outgoing>} enqueue
  * @property {(key: string) => Promise<unknown>} [draft]
  * @property {(key: string, draft: unknown) => Promise<void>} [setDraft]
+ * @property {() => Promise<void>} [clearDrafts]
  * @property {() => Promise<number>} [lead] the next term; a store without it belongs to one client
  * @property {() => unknown} close may return a promise, which is awaited
  * @property {() => Promise<void>} clear

@@ -20,7 +20,7 @@ const PAGE = `
   import { createRoot, hydrateRoot } from 'react-dom/client'
   import { renderToString } from 'react-dom/server'
   import * as hooks from 'roost-im/react'
-  import { Roost } from 'roost-im'
+  import { MemoryStore, Roost } from 'roost-im'
   import { App } from './react.jsx'
   import { Support } from './support.tsx'
 
@@ -49,6 +49,7 @@ const PAGE = `
   let root
   Object.assign(window, {
     seen,
+    MemoryStore,
     Roost,
     shop: (token) => createRoot(main).render(<StrictMode><Support token={token} agent="bob" /></StrictMode>),
     example() {
@@ -257,6 +258,20 @@ test("a token function that begins to answer for another user gets that user's c
   await holds('seen.own?.bodies.join() === "for sam"')
   user = 'tom'
   await holds('seen.own.bodies.join() === "for tom"')
+})
+
+test("a page's own store is never handed to another user", async (test) => {
+  const { page, holds } = await open(test)
+  await bob.send({ to: 'val', body: 'for val' })
+  let user = 'val'
+  await page.exposeFunction('fresh', () => cluster.token(user, '3s'))
+  await page.evaluate(
+    'render({ token: fresh, store: new MemoryStore() }, { name: "own", target: { to: "bob" } })',
+  )
+  await holds('seen.own?.bodies.join() === "for val"')
+  user = 'wes'
+  await holds('seen.own.client.user === "wes" || seen.own.error?.message.includes("wes")')
+  assert.equal(await page.evaluate('seen.own.client.user'), 'val')
 })
 
 test('<Chat> draws React components, which keep their state', async (test) => {

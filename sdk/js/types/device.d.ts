@@ -63,5 +63,5 @@ export declare class Device {
     store(): Promise<import("./types.js").Store>;
     close(): Promise<void>;
     /** Ends every tab's client, and removes all that is stored. */
-    logout(): Promise<void>;
+    logout(clear?: (/** @type {Store} */ store: Store) => Promise<void>): Promise<void>;
 }

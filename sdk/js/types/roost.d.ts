@@ -399,6 +399,11 @@ export declare class Roost {
     request(operation: string, fields?: object): Promise<any>;
     /** Ends this client. What waits in the outbox is sent by another tab, or next time. */
     close(): Promise<void>;
-    /** Ends the client in all tabs, and removes everything that this device keeps of the user; its push token too, if a node answers. */
-    logout(): Promise<void>;
+    /**
+     * Ends the client in all tabs, and removes everything that this device keeps of the user; its push token too, if a node answers.
+     * @param {{ clear?: (store: import('./types.js').Store) => Promise<void> }} [options] `clear` replaces the store's own
+     */
+    logout(options?: {
+        clear?: (store: import('./types.js').Store) => Promise<void>;
+    }): Promise<void>;
 }

@@ -82,6 +82,7 @@ export declare class IndexedStore implements Store {
     draft(key: string): Promise<unknown>;
     /** @param {string} key @param {unknown} draft */
     setDraft(key: string, draft: unknown): Promise<void>;
+    clearDrafts(): Promise<void>;
     lead(): Promise<number>;
     close(): void;
     /** Empties the database at once, and removes it when no tab has it open any more. */

@@ -247,6 +247,7 @@ export type Position = {
     review?: boolean;
     restores?: number;
     reused?: string[];
+    emptied?: boolean;
 };
 export type Changes = {
     /**
@@ -300,6 +301,7 @@ export type Store = {
     enqueue: (message: Omit<Outgoing, 'place'>) => Promise<Outgoing>;
     draft?: (key: string) => Promise<unknown>;
     setDraft?: (key: string, draft: unknown) => Promise<void>;
+    clearDrafts?: () => Promise<void>;
     /**
      * the next term; a store without it belongs to one client
      */
@@ -469,7 +471,8 @@ export type Stored = {
  * How far this device is: the queue's last item that was taken over, and what the nodes want to
  * hear with it. With `review`, items were passed whose conversations are not known. `restores` counts the
  * cluster's restores that the device has seen; the last of them gave the conversation IDs in `reused` to other groups.
- * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[] }} Position
+ * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean }} Position
+ *   `emptied`: the conversations must be read again
  */
 /**
  * What one transaction changes. The store writes it as a whole; then every tab hears of it.
@@ -500,6 +503,7 @@ export type Stored = {
  * @property {(message: Omit<Outgoing, 'place'>) => Promise<Outgoing>} enqueue
  * @property {(key: string) => Promise<unknown>} [draft]
  * @property {(key: string, draft: unknown) => Promise<void>} [setDraft]
+ * @property {() => Promise<void>} [clearDrafts]
  * @property {() => Promise<number>} [lead] the next term; a store without it belongs to one client
  * @property {() => unknown} close may return a promise, which is awaited
  * @property {() => Promise<void>} clear

@@ -1,6 +1,7 @@
 // The clients that elements make from their attributes. Elements with the same nodes and user share one.
 
 import { base } from '../connection.js'
+import { handOver } from '../hand-over.js'
 import { web } from '../platform.js'
 import { Roost } from '../roost.js'
 import { claims, userOf } from '../token.js'
@@ -74,7 +75,7 @@ class Shared {
   #checkUser(token) {
     const [before, now] = [this.client?.user, userOf(token)]
     if (!before || !now || before === now || !open.delete(this)) return
-    this.client.logout().catch(() => {})
+    handOver(this.client)
     this.#replaced()
   }
 

@@ -1,0 +1,2 @@
+/** Logs a user out, but keeps the messages of which this device may have the only copy. @param {import('./roost.js').Roost} client */
+export declare const handOver: (client: import('./roost.js').Roost) => Promise<void>;
