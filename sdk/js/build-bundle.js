@@ -32,13 +32,17 @@ function place(path, code) {
 function notice(name) {
   const folder = `node_modules/${name}`
   const { version } = JSON.parse(readFileSync(`${folder}/package.json`, 'utf8'))
-  const licence = readdirSync(folder).find((file) => file.startsWith('LICENSE'))
+  const licence = readdirSync(folder).find((file) => /^license/i.test(file))
   return `/*! ${name} ${version}\n\n${readFileSync(`${folder}/${licence}`, 'utf8').trim()}\n*/\n`
 }
 
 const parser = await build({
   ...COMMON,
-  stdin: { contents: "export { default } from 'markdown-it'", resolveDir: '.' },
+  stdin: {
+    contents:
+      "export { default } from 'markdown-it'; export { default as cjk } from 'markdown-it-cjk-friendly'",
+    resolveDir: '.',
+  },
 })
 const packages = Object.keys(parser.metafile.inputs).flatMap(
   (path) => /node_modules\/([^/]+)/.exec(path)?.[1] ?? [],

@@ -4,7 +4,7 @@ import { button, copy } from './controls.js'
 import { link, linked } from './links.js'
 import { h } from './render.js'
 
-/** @import MarkdownIt, { Token } from '../vendor/markdown-it.js' */
+/** @import MarkdownIt, { InlineState, Token } from '../vendor/markdown-it.js' */
 /** @import { Context } from './context.js' */
 /** @import { Mention } from './links.js' */
 /** @import { Content } from './render.js' */
@@ -15,6 +15,8 @@ const [MOST_TOKENS, DEEPEST] = [20_000, 30]
 /** The pause before the parser is requested again, and how long a button says "Copied", in milliseconds. */
 const [RETRY_MS, COPIED_MS] = [5_000, 2_000]
 const TAGS = new Set(['p', 'ul', 'li', 'blockquote', 'thead', 'tbody', 'tr', 'strong', 'em', 's'])
+/** Underscores before a word of a web address, as in `https://example.org/__init__.py`. */
+const IN_ADDRESS = /(?=_)(?<=(?:https?:\/\/|www\.)[\w./:?#&=%+~@-]{1,300})_{1,3}(?=[a-z\d])/iy
 
 /** @type {MarkdownIt | undefined} */
 let parser
@@ -25,12 +27,23 @@ const waiting = new Set()
 /** @type {WeakMap<Message, Token[] | undefined>} */
 const parsed = new WeakMap()
 
+/** As emphasis, those underscores would cut the link short. @param {InlineState} state @param {boolean} silent */
+function keepInAddress(state, silent) {
+  IN_ADDRESS.lastIndex = state.pos
+  const marks = IN_ADDRESS.exec(state.src)?.[0] ?? ''
+  if (!silent) state.pending += marks
+  state.pos += marks.length
+  return marks !== ''
+}
+
 async function load() {
   isRequested = true
   try {
-    const { default: Parser } = await import('../vendor/markdown-it.js')
+    const { default: Parser, cjk } = await import('../vendor/markdown-it.js')
     // The parser drops what is nested deeper than its limit, so that is above ours.
     parser = new Parser({ html: false, maxNesting: DEEPEST + 2 })
+    cjk(parser)
+    parser.inline.ruler.before('emphasis', 'address', keepInAddress)
   } catch {
     hasFailed = true
     setTimeout(() => (isRequested = false), RETRY_MS)
@@ -63,7 +76,8 @@ function completed(text) {
     .trimEnd()
   if (isOdd(last, /`/)) last += '`'
   else last = last.replace(/!?\[([^[\]]*)\]\([^()]*$/, '$1')
-  const prose = last.replace(/`[^`]*`|\s\*+\s|^\* /g, '')
+  // Code, a bullet and arithmetic open no emphasis.
+  const prose = last.replace(/`[^`]*`|\s\*+\s|^\* |(?<=\w)\*(?=\w)|(?<=\d)\*\*(?=\d)/g, '')
   if (isOdd(prose, /(?<!\*)\*(?!\*)/)) last += '*'
   if (isOdd(prose, /\*\*/)) last += '**'
   if (isOdd(prose, /~~/)) last += '~~'
