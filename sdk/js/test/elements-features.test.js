@@ -2,8 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { cluster, files, NODE } from './embedding.js'
+import { until } from './cluster.js'
+import { bob, cluster, files, NODE } from './embedding.js'
 import { testFeatures } from './features.js'
+import { Source } from './source.js'
 import { MARKDOWN, Visitor } from './visitor.js'
 
 testFeatures(0)
@@ -63,6 +65,11 @@ test('no message runs script, loads a resource or hides where a link goes', asyn
       MARKDOWN,
       [],
     ],
+    [
+      'https://a.test/__init__.py _https://b.test/x_',
+      MARKDOWN,
+      ['https://a.test/__init__.py', 'https://b.test/x'],
+    ],
     ['<img src=x onerror=x><script>x</script><style>*{}</style><a href=x>a</a>', MARKDOWN, []],
     [`${'> '.repeat(5_000)}https://deep.test`, MARKDOWN, ['https://deep.test']],
     [`${'*'.repeat(9_000)}a${'*'.repeat(9_000)}`, MARKDOWN, []],
@@ -93,4 +100,105 @@ test("the next user finds nothing of the last, on the screen or in the browser's
   await ann.holds(
     `indexedDB.databases().then((all) => !all.some(({ name }) => name.endsWith('/${ann.user}')))`,
   )
+})
+
+test('a change of user keeps only the messages that have no other copy, for their own user', async () => {
+  const ann = await Visitor.create('desktop')
+  const { page, user } = ann
+  const { conversation } = await cluster.act('bob', 'create_conversation', {
+    kind: 'group',
+    members: [user],
+    retention: 'until_delivered',
+  })
+  await ann.gets('secret results')
+  await ann.open()
+  await bob.send({ conversation, body: 'only here' })
+  const hasCopy = `chat.client.history('${conversation}').value[0]?.body === 'only here'`
+  await ann.holds(hasCopy)
+  await page.evaluate(`{
+    const { send } = WebSocket.prototype
+    WebSocket.prototype.send = function (frame) { frame.includes('unsent words') || send.call(this, frame) }
+  }; window.first = chat.client; 0`)
+  await ann.write('unsent words')
+  await ann.message(/unsent words.*sending/).waitFor()
+  await ann.field.fill('secret draft')
+  files['/token'] = cluster.token('next')
+  await page.evaluate('document.dispatchEvent(new Event("visibilitychange"))')
+  await ann.sees('you are not a member')
+  assert.doesNotMatch(await page.evaluate('chat.shadowRoot.innerHTML'), /secret|unsent/)
+  await ann.holds('first.status.value.error?.code === "logged_out"')
+  const stored = () =>
+    page.evaluate(async (name) => {
+      /** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
+      const done = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)))
+      const db = await done(indexedDB.open(name))
+      const all = [...db.objectStoreNames].map((one) => done(db.transaction(one).objectStore(one).getAll()))
+      db.close()
+      return JSON.stringify(await Promise.all(all))
+    }, `roost//${user}`)
+  await until('history and draft are deleted', async () => !(await stored()).includes('secret'))
+  assert.match(await stored(), /only here.*unsent words/)
+  await ann.open()
+  assert.equal((await ann.delivered(({ body }) => body === 'unsent words')).sender, user)
+  await ann.sees('secret results')
+  await ann.holds(hasCopy)
+  assert.equal((await ann.summary()).tail, 2)
+})
+
+test('text survives a slow beforeSend, one that names no target, and a full storage', async () => {
+  const ann = await Visitor.create('desktop')
+  await ann.open()
+  await ann.page.evaluate(
+    'void (chat.beforeSend = () => new Promise((resolve) => (window.decide = resolve)))',
+  )
+  await ann.field.pressSequentially('one\ntwo')
+  assert.equal(await ann.field.inputValue(), 'onetwo')
+  await ann.page.evaluate('decide({ body: "ONE" })')
+  await ann.delivered(({ body }) => body === 'ONE')
+  assert.equal(await ann.field.inputValue(), 'two')
+  await ann.page.evaluate(`IDBObjectStore.prototype.add = () => { throw new DOMException('', 'QuotaExceededError') }
+    chat.beforeSend = undefined`)
+  await ann.press('Send')
+  await ann.sees('QuotaExceededError')
+  assert.equal(await ann.field.inputValue(), 'two')
+})
+
+test('a reply whose thread is gone can be sent to the conversation', async () => {
+  const ann = await Visitor.create('phone')
+  const root = await ann.gets('Lunch?')
+  await ann.open()
+  await ann.choose('Open thread', 'Lunch')
+  await bob.recall(root)
+  await ann.sees('Message no longer available')
+  await ann.write('Noon')
+  await ann.press('Edit')
+  await ann.press('Send')
+  assert.equal((await ann.delivered(({ body }) => body === 'Noon')).thread, undefined)
+})
+
+test('emphasis ends at Chinese punctuation', async () => {
+  const ann = await Visitor.create('desktop')
+  await ann.gets('**注意：**请带上**“门票”**和水', MARKDOWN)
+  await ann.open()
+  await ann.page.locator('.markdown').waitFor()
+  assert.deepEqual(await ann.page.locator('strong').allTextContents(), ['注意：', '“门票”'])
+})
+
+test('a product stays one while it streams', async () => {
+  const ann = await Visitor.create('desktop')
+  await ann.open()
+  const source = new Source()
+  const streamed = bob.stream(ann.conversation, source, MARKDOWN)
+  source.push('It costs 2*3 euros')
+  assert.equal(await ann.page.locator('.markdown', { hasText: 'euros' }).textContent(), 'It costs 2*3 euros')
+  source.end()
+  await streamed
+})
+
+test('a deleted user has a label in place of an ID', async () => {
+  const ann = await Visitor.create('desktop')
+  await cluster.act('zed', 'send', { to: ann.user, body: 'Goodbye' })
+  await ann.open({ hasList: true })
+  await cluster.call('DELETE', '/v1/users/zed')
+  await ann.page.getByRole('option', { name: /Deleted user/ }).waitFor()
 })

@@ -219,6 +219,10 @@ export class ChatView {
       search: () => this.search(this.talk.row?.id),
       jump: (seq) => this.jumpTo(seq, true),
       openThread: (root) => this.#openThread(root),
+      showConversation: () => {
+        this.#closeThread()
+        return this.talk
+      },
       closeThread: () => this.#closeThread(),
       annotate: (message) => state.annotate?.(message),
     }

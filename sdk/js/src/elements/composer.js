@@ -4,6 +4,7 @@
 
 import { button, iconButton } from './controls.js'
 import { el, icon, isComposing, isTouch } from './dom.js'
+import { joined } from './draft.js'
 import { textOf } from './facts.js'
 import { fileChooser } from './file-input.js'
 import { splitMentions } from './links.js'
@@ -19,7 +20,7 @@ import { Tray } from './tray.js'
  * @typedef {import('./extensions.js').Outgoing} Outgoing
  * @typedef {object} Actions
  * @property {() => import('../types.js').Conversation | undefined} row
- * @property {(message: Outgoing, isOpen: boolean) => void} send `isOpen` unless the user has left its conversation
+ * @property {(message: Outgoing, isOpen: boolean) => Promise<unknown>} send `isOpen` unless the user has left its conversation
  * @property {() => boolean} leave Escape was pressed with nothing to cancel; returns whether that did something
  * @property {() => Message | undefined} lastOwn the newest message that the user may edit
  * @property {(seq: number) => Message | null | undefined} find a message as it is now: `null` if it is gone, `undefined` until it is read
@@ -95,7 +96,7 @@ export class Composer {
     if (input.ariaLabel !== name) input.ariaLabel = name
     input.ariaDescription = about || null
     input.enterKeyHint = isTouch() ? 'enter' : 'send'
-    input.readOnly = draft.isBusy
+    input.readOnly = draft.isBusy && Boolean(edit)
     input.hidden = Boolean(recording)
     const send = say(edit ? 'save' : 'send')
     const tool = (/** @type {string} */ part) => ({
@@ -171,14 +172,13 @@ export class Composer {
     const draft = this.#place?.draft
     await draft?.loaded
     if (draft !== this.#place?.draft || !this.#isFree()) return false
-    const { body, answered, files = [], mentions = [] } = this.#written
-    this.#begin({
-      edit: undefined,
-      body: [body, message.body].filter(Boolean).join('\n'),
-      answered: answered ?? message.reply_to,
-      files: [...files, ...(message.files ?? [])],
-      mentions: mentions.concat(message.mentions?.map((user) => [user, this.#context.nameOf(user)]) ?? []),
+    const both = joined(this.#written, {
+      body: message.body,
+      answered: message.reply_to,
+      files: message.files,
+      mentions: message.mentions?.map((user) => [user, this.#context.nameOf(user)]),
     })
+    this.#begin({ ...both, edit: undefined })
     return true
   }
 
@@ -363,7 +363,22 @@ export class Composer {
     const beforeSend = this.#context.host.extension('beforeSend')
     const verdict = beforeSend && (await beforeSend(message))
     if (verdict === false || verdict === null || this.#context.isClosed) return
-    this.#actions.send(typeof verdict === 'object' ? verdict : message, draft === this.#place?.draft)
-    this.#set({ body: '', answered: undefined, mentions: [], files: [] }, draft)
+    const chosen = typeof verdict === 'object' ? verdict : message
+    const { files } = message
+    // Without a target, it would be refused where nobody sees it.
+    const addressed = chosen.to || chosen.conversation ? chosen : Object.assign({}, chosen, address)
+    this.#actions.send(addressed, draft === this.#place?.draft).catch((error) => {
+      // A full storage has not taken it into the outbox, so it has no row.
+      if (!(error instanceof DOMException)) return
+      this.#set(joined({ body, answered, mentions, files }, draft.value), draft)
+      draft.failure = this.#context.why(error.message || error.name)
+    })
+    // The user may have typed on during the wait.
+    const now = draft.value.body ?? ''
+    const rest = now.startsWith(body) ? now.slice(body.length) : now
+    this.#set(
+      { body: rest, answered: undefined, mentions: rest ? draft.value.mentions : [], files: [] },
+      draft,
+    )
   }
 }

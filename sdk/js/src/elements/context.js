@@ -12,6 +12,9 @@ import { h, render } from './render.js'
 /** The names that the page's `findPeople` gave, which all elements of a client share. @type {WeakMap<object, Map<string, string>>} */
 const found = new WeakMap()
 
+/** The ID that takes a deleted user's place. */
+const DELETED = /^deleted-[\da-f]+$/
+
 export class Context {
   /** @type {(() => void)[]} */
   #stops = []
@@ -80,7 +83,10 @@ export class Context {
 
   /** The profile's name, or the application's name for the user, or the ID. @param {string} user */
   nameOf = (user) =>
-    this.#profile(user).name || this.host.extension('names')?.(user) || this.foundNames.get(user) || user
+    this.#profile(user).name ||
+    this.host.extension('names')?.(user) ||
+    this.foundNames.get(user) ||
+    (DELETED.test(user) ? this.say('deletedUser') : user)
 
   /** The URL of a user's picture; empty for none. @param {string} user */
   pictureOf(user) {

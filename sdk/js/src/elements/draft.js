@@ -14,6 +14,14 @@
 /** @type {WeakMap<Roost, Map<string, Draft>>} */
 const drafts = new WeakMap()
 
+/** Two unsent messages as one. @param {Written} first @param {Written} second @returns {Written} */
+export const joined = (first, second) => ({
+  body: [first.body, second.body].filter(Boolean).join('\n'),
+  answered: first.answered ?? second.answered,
+  files: [...(first.files ?? []), ...(second.files ?? [])],
+  mentions: [...(first.mentions ?? []), ...(second.mentions ?? [])],
+})
+
 export class Draft {
   /** @type {Written} */
   value = {}

@@ -24,6 +24,7 @@ import { showUnread, unreadBadge } from './unread.js'
  * @property {() => void} search
  * @property {(seq: number) => void} jump shows a message in the conversation's pane
  * @property {(root: number) => Talk} openThread
+ * @property {() => Talk} showConversation closes a thread
  * @property {() => boolean} closeThread returns whether one was open
  * @property {(message: Message) => import('./chat.js').Annotation | undefined} annotate
  */
@@ -141,10 +142,7 @@ export class Talk {
     return {
       answer: (message) => this.#composer.answer(message),
       edit: (message) => this.#composer.edit(message),
-      rewrite: (message) =>
-        this.#retry(message, () =>
-          (message.thread ? chat.openThread(message.thread) : this).#composer.restore(message),
-        ),
+      rewrite: (message) => this.#retry(message, () => this.#paneFor(message).#composer.restore(message)),
       resend: (message) =>
         this.#retry(message, async () => {
           const { conversation: _, seq, place, client_id, error, error_message, ...written } = message
@@ -294,7 +292,8 @@ export class Talk {
     const isLoading = row ? list?.more : !target.to || client.status.value.state !== 'online'
     this.#empty.hidden = messages.length > 0
     this.#empty.role = isRefused ? 'alert' : null
-    render(this.#empty, [say(isRefused ? 'notMember' : isLoading ? 'loading' : 'nothing')])
+    const nothing = thread && this.find(thread) === null ? 'absent' : 'nothing'
+    render(this.#empty, [say(isRefused ? 'notMember' : isLoading ? 'loading' : nothing)])
     const typists = (row?.typing ?? []).map(nameOf).map(isolate).join(', ')
     this.#typing.classList.toggle('nobody', !typists)
     if (typists) this.#typist.textContent = say('typing', { name: typists })
@@ -385,6 +384,13 @@ export class Talk {
       this.showNewest()
     }
     host.emit('roost-send', { message, sent })
+    return sent
+  }
+
+  /** Where a refused message is edited. A thread takes no replies once its first message is gone. @param {Message} message @returns {Talk} */
+  #paneFor({ thread }) {
+    if (!thread) return this
+    return this.find(thread) === null ? this.#chat.showConversation() : this.#chat.openThread(thread)
   }
 
   /** Removes a refused message once its content is elsewhere. @param {Message} message @param {() => Promise<boolean>} move */

@@ -7,6 +7,7 @@ export const en = {
   newGroup: 'New group',
   backToChats: 'Chats',
   self: 'Note to self',
+  deletedUser: 'Deleted user',
   group: 'Group',
   unread: '{n} unread',
   online: 'online',

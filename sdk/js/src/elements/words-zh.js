@@ -8,6 +8,7 @@ export const zh = {
   newGroup: '新建群组',
   backToChats: '会话',
   self: '给自己的笔记',
+  deletedUser: '已注销用户',
   group: '群组',
   unread: '{n} 条未读',
   online: '在线',

@@ -22,6 +22,8 @@ export type Written = {
      */
     unreadFrom?: number;
 };
+/** Two unsent messages as one. @param {Written} first @param {Written} second @returns {Written} */
+export declare const joined: (first: Written, second: Written) => Written;
 export declare class Draft {
     #private;
     loaded: Promise<void>;

@@ -20,6 +20,7 @@ export declare class RoostElement extends Base {
         newGroup: string;
         backToChats: string;
         self: string;
+        deletedUser: string;
         group: string;
         unread: string;
         online: string;

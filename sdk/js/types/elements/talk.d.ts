@@ -16,6 +16,10 @@ export type Chat = {
     jump: (seq: number) => void;
     openThread: (root: number) => Talk;
     /**
+     * closes a thread
+     */
+    showConversation: () => Talk;
+    /**
      * returns whether one was open
      */
     closeThread: () => boolean;

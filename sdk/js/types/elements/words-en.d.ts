@@ -4,6 +4,7 @@ export declare const en: {
     newGroup: string;
     backToChats: string;
     self: string;
+    deletedUser: string;
     group: string;
     unread: string;
     online: string;
