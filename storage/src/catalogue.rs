@@ -101,6 +101,8 @@ pub mod version {
 
     /// History can be imported.
     pub const IMPORTS: u32 = 15;
+    /// Files can move to a bucket.
+    pub const FILE_BUCKETS: u32 = IMPORTS;
 
     /// The newest version that this build supports.
     pub const NEWEST: u32 = IMPORTS;
@@ -200,6 +202,10 @@ pub(crate) enum Kind {
     FinishedImport = 124,
     ImportRestart = 125,
     ImportedFact = 126,
+    FileBucket = 127,
+    FilePlacement = 128,
+    PlacementByStage = 129,
+    ObjectDeletion = 130,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

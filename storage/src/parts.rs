@@ -157,6 +157,20 @@ impl Parts {
         Ok(names.iter().filter_map(|name| PartName::parse(name)).collect())
     }
 
+    /// Whether all of these parts of one file are here, and stay after a power loss.
+    ///
+    /// # Errors
+    /// What the disk says.
+    pub fn are_durable(&self, names: &[PartName]) -> io::Result<bool> {
+        let Some(first) = names.first() else { return Ok(false) };
+        for name in names {
+            if !self.disk.exists(&name.path())? {
+                return Ok(false);
+            }
+        }
+        self.disk.sync_dir(&folder(first.file.0[0])).map(|()| true)
+    }
+
     /// Stores a part durably, in the place of a corrupt one of the same name.
     ///
     /// # Errors

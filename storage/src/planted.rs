@@ -119,6 +119,10 @@ bugs! {
     BatchAppliedTwice = "batch-applied-twice",
     /// A restored cluster assigns the IDs that the lost history has used.
     RestoreReusesIds = "restore-reuses-ids",
+    /// Nodes drop their parts of a file while it is still being copied to the bucket.
+    PartsDroppedEarly = "parts-dropped-early",
+    /// A file counts as moved without being read back from the bucket.
+    ObjectNotVerified = "object-not-verified",
 }
 
 #[cfg(feature = "planted")]

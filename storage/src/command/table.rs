@@ -16,6 +16,7 @@ use super::{
 use crate::bots::{self, Answer, FullAnswer};
 use crate::conversations::{self, ConversationKind, ConversationUpdate, Creation, create};
 use crate::devices::{self, DeviceKind};
+use crate::files::bucket::BucketCommand;
 use crate::files::{FileCommand, FileId, Part, Upload, holders, uploads};
 use crate::imports::{self, Import};
 use crate::limits::GARBAGE_PER_ENTRY;
@@ -453,5 +454,10 @@ commands! { |tx|
     Import(import: Box<Import>) => {
         version: IMPORTS, reach: Users(import.work()), adds: !matches!(**import, Import::Cancel(_)), retry: Repeats,
         apply: imports::apply::import(tx, *import),
+    }
+    /// Changes the bucket for files, or which files are in it.
+    Bucket(command: BucketCommand) => {
+        version: FILE_BUCKETS, reach: Users(command.work()), adds: false, retry: Repeats,
+        apply: command.apply(tx),
     }
 }

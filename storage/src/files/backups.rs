@@ -9,10 +9,10 @@ use std::ops::RangeInclusive;
 use serde::{Deserialize, Serialize};
 
 use super::due::entry_index;
-use super::keys;
 use super::limits::{DROPPED_PARTS, FILES_PER_STEP, MAX_BACKUP_HOLDS};
 use super::model::{FileId, FileRecord, Keeping, Part};
 use super::query::{FileLookup as _, decode};
+use super::{bucket, keys};
 use crate::catalogue::Kind;
 use crate::command::{Effect, Reply};
 use crate::parts::PartName;
@@ -117,6 +117,7 @@ fn keep_or_erase(tx: &mut Tx<'_>, id: FileId, kept: Kept) -> Result<(), Fault> {
         |hold: &BackupHold| hold.begun <= kept.deleted && hold.entries.contains(&kept.completed);
     if let Some((hold, _)) = holds(tx)?.into_iter().find(|(_, hold)| needs(hold)) {
         let kept = Kept { hold, ..kept };
+        bucket::apply::remove(tx, id, true)?;
         put_value(tx, keys::kept_by(hold, kept.completed, id), Some(&kept))?;
         return put_value(tx, keys::of_file(Kind::KeptFile, id), Some(&kept));
     }
@@ -129,6 +130,7 @@ fn keep_or_erase(tx: &mut Tx<'_>, id: FileId, kept: Kept) -> Result<(), Fault> {
 
 fn erase(tx: &mut Tx<'_>, id: FileId, parts: u32) -> Result<(), Fault> {
     tx.write(|to| to.emit(Effect::FileChanged { id }));
+    bucket::apply::remove(tx, id, false)?;
     (0..parts).try_for_each(|number| metadata::put(tx, keys::part(id, number), None))
 }
 

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use super::backups::Kept;
 use super::model::{Delivered, FileId, FileRecord, FileUsage, Keeping, Part};
 use super::query::decode;
-use super::{due, keys};
+use super::{bucket, due, keys};
 use crate::catalogue::Kind;
 use crate::cold::Pairs;
 use crate::messages::Message;
@@ -28,7 +28,7 @@ fn wrong(id: FileId, what: &str) -> Fault {
 }
 
 /// Visits the records whose keys begin so.
-fn each<T: DeserializeOwned>(
+pub(super) fn each<T: DeserializeOwned>(
     cold: &dyn Pairs,
     prefix: Vec<u8>,
     mut visit: impl FnMut(&[u8], T) -> Result<(), Fault>,
@@ -70,6 +70,7 @@ impl FileCheck {
             *received.entry(id).or_default() += u64::from(part.len);
             Ok(())
         })?;
+        bucket::check::check(cold, &received)?;
         each(cold, keys::all_unheld(), |key, due_ms: u64| {
             unheld.insert(keys::last_file(key)?, due_ms);
             Ok(())

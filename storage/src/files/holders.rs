@@ -5,7 +5,7 @@ use super::limits::{DELIVERED_FILE_MS, FILES_PER_STEP, MAX_FILES_PER_MESSAGE};
 use super::model::{Attachment, Delivered, FileId, FileRecord, FileRef, Files, Keeping};
 use super::query::FileLookup as _;
 use super::uploads::{no_file, put_record};
-use super::{due, keys, uploads};
+use super::{bucket, due, keys, uploads};
 use crate::catalogue::Kind;
 use crate::command::{Rejection, Reply};
 use crate::members::Role;
@@ -101,7 +101,10 @@ pub(crate) fn hold_all(
     if !files.attached().is_empty() {
         due::list(tx, keys::message(id, seq))?;
     }
-    files.attached().iter().try_for_each(|file| hold(tx, file.id))
+    files.attached().iter().try_for_each(|file| {
+        hold(tx, file.id)?;
+        bucket::apply::sent(tx, file.id)
+    })
 }
 
 /// Releases the files of a message whose content goes.

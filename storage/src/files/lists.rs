@@ -31,7 +31,7 @@ pub struct ConversationFiles {
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct FileSpace {
-    /// The bytes that messages and pictures hold.
+    /// The bytes that messages and pictures hold, except those that a bucket takes.
     pub held: u64,
     /// The unsent files that may be evicted, with their bytes, the oldest first.
     pub idle: Vec<(FileId, u64)>,
@@ -126,7 +126,9 @@ impl View<'_> {
             for record in &page {
                 match record.keeping {
                     Keeping::Held(_) => {
-                        held += space(record);
+                        if !self.leaves_disk(record.upload.file.id)? {
+                            held += space(record);
+                        }
                         continue;
                     }
                     Keeping::Unsent(until_ms) if removal::is_idle(record, now_ms) => {

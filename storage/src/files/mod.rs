@@ -9,6 +9,7 @@ mod attempts;
 pub(crate) mod holders;
 mod removal;
 pub(crate) mod backups;
+pub mod bucket;
 pub(crate) mod query;
 mod lists;
 pub(crate) mod due;

@@ -162,7 +162,9 @@ impl View<'_> {
     /// One holder's share of a file's length.
     fn share_of(&self, id: FileId) -> Result<u64, Fault> {
         Ok(match self.any_file(id)? {
-            Some(FileRecord { keeping: Keeping::Held(holders), received, .. }) => {
+            Some(FileRecord { keeping: Keeping::Held(holders), received, .. })
+                if !self.leaves_disk(id)? =>
+            {
                 received / holders
             }
             _ => 0,

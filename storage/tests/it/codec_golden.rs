@@ -263,6 +263,7 @@ fn commands(vectors: &mut Vectors) {
             ReportMessage: application::report_message(),
             PostKeepingUnread: application::post_keeping_unread(),
             Import: Command::Import(imports::cancel()),
+            Bucket: Command::Bucket(roost_storage::files::bucket::BucketCommand::Index),
         }
     );
     variants!(
@@ -480,6 +481,7 @@ fn every_stored_or_sent_type_keeps_its_bytes() {
     files::files(&mut vectors);
     application::records(&mut vectors);
     imports::imports(&mut vectors);
+    files::bucket(&mut vectors);
     let found = concat!(env!("CARGO_TARGET_TMPDIR"), "/codec.hex");
     std::fs::write(found, &vectors.0).unwrap();
     for (found, golden) in vectors.0.lines().zip(GOLDEN.lines()) {

@@ -223,6 +223,33 @@ fn so_it_does_with_the_life_of_files() {
     );
 }
 
+#[test]
+fn so_it_does_with_files_in_a_bucket() {
+    use Kind::{
+        AddParts, BeginFile, Bucket, DeleteUser, DropFiles, File, Post, Revise, SetProfile,
+    };
+    let sending = [BeginFile, AddParts, AddParts, Post, Post];
+    cases(
+        6,
+        |_| &[Medium::Memory],
+        |plan| {
+            plan.writes_of(&sending, 25);
+            plan.writes_of(&[SetProfile], 2);
+            plan.upgrade();
+            for _ in 0..3 {
+                plan.writes_of(&sending, 20);
+                plan.writes_of(&[Bucket], 20);
+                plan.take(Step::Check);
+                plan.writes_of(&[Bucket, Bucket, File, Revise, DropFiles], 15);
+                plan.mix(3);
+                plan.run(Job::Files);
+            }
+            plan.writes_of(&[DeleteUser, Bucket], 3);
+            plan.delete_all();
+        },
+    );
+}
+
 /// A burst between other commands; then all jobs, and all tiers.
 fn after_a_burst(plan: &mut Plan<'_>, burst: Burst, count: usize) {
     plan.upgrade();

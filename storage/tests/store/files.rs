@@ -1,7 +1,9 @@
 //! When files go, and what finding them costs.
 
-use roost_storage::command::{Actor, Command, Rejection};
+use roost_storage::command::{Actor, Attempt, Command, Rejection, Target, Wanted};
+use roost_storage::files::bucket::{BucketCommand, Destination, MoveStep, Stage};
 use roost_storage::files::*;
+use roost_storage::model::Extras;
 use roost_storage::version;
 
 use crate::due::node_under;
@@ -160,4 +162,101 @@ fn an_attempt_that_newer_ones_replaced_neither_commits_nor_ends_the_upload() {
     node.run_at(1, Command::File(FileCommand::Abandon { id, attempt: 0 })).unwrap();
     node.run_at(1, add(1)).unwrap();
     assert_eq!(collect(&mut node, 1), (1, 0));
+}
+
+fn attach(node: &mut Node, numbers: std::ops::Range<u32>) {
+    complete(node, numbers.clone());
+    for number in numbers {
+        let extras = Extras {
+            files: Files::Asked(vec![FileRef { id: id(number), from: None }]),
+            ..Extras::default()
+        };
+        let wanted = Wanted::Message {
+            target: Target::User(user("bob")),
+            body: "a".into(),
+            content_type: None,
+            ttl_ms: None,
+            extras,
+        };
+        let client_id = number.to_string().parse().unwrap();
+        node.run_at(
+            1,
+            Command::Post {
+                user: user("ann"),
+                client_id,
+                attempt: Attempt(0),
+                asked: None,
+                wanted,
+            },
+        )
+        .unwrap();
+    }
+}
+
+fn set_bucket(node: &mut Node, is_on: bool) {
+    let version = node.store.view(|view| view.bucket()).unwrap().version;
+    let to = is_on.then(|| Destination::new("s3://a".to_owned(), 1, None).into());
+    node.run_at(
+        1,
+        Command::Bucket(BucketCommand::Set { version, to, after_ms: 0, abandons: false }),
+    )
+    .unwrap();
+}
+
+/// Takes steps of one move of file 0; returns where that is then.
+fn take_steps(node: &mut Node, number: u32, steps: &[MoveStep]) -> Stage {
+    for &step in steps {
+        let moves = vec![(id(0), number - u32::from(step == MoveStep::Begin))];
+        node.run_at(1, Command::Bucket(BucketCommand::Step { step, moves })).unwrap();
+    }
+    node.store.view(|view| view.placement(id(0))).unwrap().unwrap().stage
+}
+
+#[test]
+fn older_files_move_except_pictures_and_never_cause_eviction() {
+    let (mut node, count) = (node_under(version::FILES), FILES_PER_STEP as u32 + 9);
+    attach(&mut node, 0..9);
+    attach(&mut node, 9..count);
+    complete(&mut node, count..count + 2);
+    node.run_at(
+        1,
+        Command::SetProfile { user: user("ann"), profile: "{}".into(), picture: id(count) },
+    )
+    .unwrap();
+    node.run_at(1, Command::Rules { version: version::NEWEST }).unwrap();
+    set_bucket(&mut node, true);
+    node.apply_at(1, vec![Command::Bucket(BucketCommand::Index); 5]);
+    let (state, space) = node.store.view(|view| Ok((view.bucket()?, view.file_space(1)?))).unwrap();
+    assert_eq!(
+        (state.is_indexing(), state.waiting().files, space.held),
+        (false, count.into(), 4_096)
+    );
+    assert_whole(&node);
+}
+
+#[test]
+fn late_steps_of_an_earlier_move_change_nothing_and_a_backup_keeps_the_objects() {
+    use MoveStep::{Begin, BeginReturn, Cancel, Finish, FinishReturn};
+    let mut node = node_under(version::NEWEST);
+    attach(&mut node, 0..1);
+    set_bucket(&mut node, true);
+    assert_eq!(take_steps(&mut node, 1, &[Begin, Finish, BeginReturn]), Stage::Moved);
+    set_bucket(&mut node, false);
+    assert_eq!(take_steps(&mut node, 1, &[FinishReturn, BeginReturn, Cancel]), Stage::Returning);
+    set_bucket(&mut node, true);
+    assert_eq!(take_steps(&mut node, 1, &[FinishReturn, Begin, Finish]), Stage::Disk);
+    take_steps(&mut node, 2, &[Begin]);
+    assert_eq!(take_steps(&mut node, 1, &[Finish]), Stage::Copying);
+    assert_eq!(take_steps(&mut node, 2, &[Finish]), Stage::Moved);
+
+    let hold = FileCommand::Hold { id: LOG_HOLD, entries: 0..=u64::MAX, ttl_ms: 9 };
+    node.apply_at(
+        1,
+        [hold, FileCommand::Remove { actor: Actor::Admin, id: id(0) }].map(Command::File).into(),
+    );
+    for (now_ms, ended) in [(1, vec![1]), (10, vec![1, 2])] {
+        collect(&mut node, now_ms);
+        let deletions = node.store.view(|view| view.object_deletions(None, 9)).unwrap();
+        assert_eq!(Vec::from_iter(deletions.iter().map(|it| it.of.1)), ended);
+    }
 }

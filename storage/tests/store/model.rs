@@ -5,6 +5,7 @@
 //! looking at the time.
 
 mod batches;
+mod bucket;
 mod causes;
 mod clocks;
 mod conditions;
@@ -235,6 +236,7 @@ impl Model {
         self.forget_notes();
         self.forget_reach();
         self.settle_files();
+        self.settle_bucket();
         self.settle_threads();
         self.clocks.begun(self.now_ms);
         outcome
@@ -366,6 +368,7 @@ impl Model {
                 self.imports.is_known |= version >= version::IMPORTS;
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);
+                self.raise_for_bucket(version);
                 if version >= version::EPOCHS { self.second_rules() } else { Ok(Reply::Done) }
             }
             Command::Clock { shared, ran_ms } => self.hear_clock(shared, ran_ms),
@@ -421,6 +424,7 @@ impl Model {
                 self.set_profile(user, profile, picture)
             }
             Command::EndDelivered { messages } => self.end_delivered(messages),
+            Command::Bucket(command) => self.bucket_command(command),
             Command::File(command) => self.file_command(command),
             Command::DropFiles { files } => self.drop_files(&files),
             Command::IndexUsers { found, done } => self.index_users(found, done),

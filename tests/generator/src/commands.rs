@@ -108,6 +108,7 @@ impl Generator {
             Kind::EndStreaming => self.streaming_end(),
             Kind::ReportMessage => self.message_report(),
             Kind::PostKeepingUnread => self.post_keeping_unread(),
+            Kind::Bucket => Command::Bucket(self.bucket_command()),
             Kind::Import => self.import(now_ms),
             Kind::Join => self.joining(),
             Kind::Report => self.report(),

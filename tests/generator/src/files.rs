@@ -78,7 +78,7 @@ impl KnownFiles {
 
 impl Generator {
     /// Mostly a file that exists.
-    fn any_file(&mut self) -> FileId {
+    pub(crate) fn any_file(&mut self) -> FileId {
         let known = self.rng.any(self.known.files.0.keys()).copied();
         known.filter(|_| !self.errs(10)).unwrap_or_else(|| self.new_file())
     }

@@ -125,6 +125,7 @@ kinds! {
     ReportMessage: User, 12;
     PostKeepingUnread: User, 20;
     Import: BackEnd, 40;
+    Bucket: Node, 16;
 }
 
 impl Kind {

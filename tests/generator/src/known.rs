@@ -13,6 +13,7 @@ use roost_storage::model::{
 use roost_storage::note::About;
 use roost_storage::store::Store;
 
+use crate::bucket::KnownBucket;
 use crate::files::KnownFiles;
 use crate::imports::KnownImports;
 
@@ -65,6 +66,7 @@ pub(crate) struct Known {
     pub(crate) feed: Option<FeedKept>,
     pub(crate) files: KnownFiles,
     pub(crate) imports: KnownImports,
+    pub(crate) bucket: KnownBucket,
     pub(crate) notes: BTreeMap<About, Bytes>,
     pub(crate) settings_version: u64,
     pub(crate) eviction_version: u64,
@@ -110,6 +112,7 @@ impl Known {
             let deletion = store.view(|view| view.deletion(user))?;
             *is_done = deletion.is_none_or(|(_, step)| step.is_none());
         }
+        self.bucket = store.view(KnownBucket::of)?;
         self.observe_imports(store)
     }
 

@@ -8,7 +8,7 @@
 //! there. `tests/coverage` then checks that it takes all of its values.
 //!
 //! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `reach`, `files`,
-//! `application`, `imports`, `burst`.
+//! `application`, `imports`, `bucket`, `burst`.
 
 mod rng;
 mod kind;
@@ -20,6 +20,7 @@ mod reach;
 mod files;
 mod application;
 mod imports;
+mod bucket;
 mod burst;
 
 use std::collections::VecDeque;

@@ -1,6 +1,7 @@
 //! The vectors of files.
 
 use roost_storage::command::{Actor, Command};
+use roost_storage::files::bucket::{BucketCommand, Destination, MoveStep, ObjectName, Stage};
 use roost_storage::files::{FileCommand, FileDetails};
 use roost_storage::model::{
     Attachment, Extras, FileId, FileRecord, FileRef, FileUsage, Files, Holder, Keeping, Part, Tone,
@@ -84,4 +85,23 @@ pub(super) fn files(vectors: &mut Vectors) {
     let mut details = FileDetails::default();
     (details.attempts, details.completed, details.metadata) = (Some(vec![attempt]), 7, "a".into());
     vectors.add("FileDetails", &details);
+}
+
+pub(super) fn bucket(vectors: &mut Vectors) {
+    use MoveStep::{Begin, BeginReturn, Cancel, Finish, FinishReturn};
+    let to = Destination::new("s3://chat/files".to_owned(), 300, Some([7; 32]));
+    vectors.add("An object's address", &format!("{to}/{}", ObjectName::new((ID, 2), 300)));
+    vectors.add("Stage", &Stage::ALL);
+    vectors.add("MoveStep", &[Begin, Finish, Cancel, BeginReturn, FinishReturn]);
+    for (name, command) in [
+        (
+            "Set",
+            BucketCommand::Set { version: 2, to: Some(to.into()), after_ms: 300, abandons: true },
+        ),
+        ("Step", BucketCommand::Step { step: Finish, moves: vec![(ID, 2)] }),
+        ("Deleted", BucketCommand::Deleted(vec![(300, (ID, 2))])),
+        ("Restore", BucketCommand::Restore(None)),
+    ] {
+        vectors.add(&format!("BucketCommand::{name}"), &command);
+    }
 }

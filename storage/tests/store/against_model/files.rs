@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use roost_storage::Fault;
+use roost_storage::files::bucket::Stage;
 use roost_storage::model::{FileRecord, FileUsage, Holder, Keeping, UserId};
 use roost_storage::store::{Store, View};
 
@@ -17,6 +18,7 @@ pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) 
         same(&format!("parts: of {id}"), &store.view(|view| view.parts(id)).unwrap(), parts);
     }
     let places = model.file_places();
+    store.view(|view| bucket(view, model)).unwrap();
     store.view(|view| lifecycle(view, model, users, now_ms)).unwrap();
     for reader in users.iter().copied().map(Some).chain([None]) {
         let own = due.iter().filter(|record| reader.is_none() || record.owner.as_ref() == reader);
@@ -50,6 +52,36 @@ pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) 
             assert_eq!(may_read(id, None), due, "readable: {id} by {reader:?} without a holder");
         }
     }
+}
+
+/// The bucket's setting, where each file is, and which objects are to be deleted.
+fn bucket(view: &View<'_>, model: &Model) -> Result<(), Fault> {
+    let (known, state) = (&model.lifecycle.bucket, view.bucket()?);
+    assert_eq!(
+        ((state.version, state.is_on, state.after_ms), &state.destination),
+        (known.setting, &known.destination),
+        "bucket"
+    );
+    for stage in Stage::ALL {
+        let there = known.placed.iter().filter(|(_, it)| it.stage == stage);
+        let mut due = Vec::from_iter(there.map(|(id, it)| (it.sent_ms, *id, it.moves, it.size)));
+        due.sort_unstable();
+        let found = view.placements_at(stage, None, usize::MAX)?;
+        assert_eq!(
+            Vec::from_iter(found.iter().map(|it| (it.sent_ms, it.file, it.moves, it.size))),
+            due,
+            "placements: {stage:?}"
+        );
+        let total = FileUsage { files: due.len() as u64, bytes: due.iter().map(|it| it.3).sum() };
+        assert_eq!(state.total(&[stage]), total, "total: {stage:?}");
+    }
+    let deletions = view.object_deletions(None, usize::MAX)?;
+    assert_eq!(
+        known.deletions,
+        deletions.iter().map(|it| (it.entry, it.of)).collect(),
+        "deletions of objects"
+    );
+    Ok(())
 }
 
 /// Attempts, quotas, holds, and the lists of users and conversations.

@@ -7,6 +7,7 @@ use roost_storage::command::{Outcome, Rejection, Reply};
 use roost_storage::files::*;
 use roost_storage::model::{ConversationId, UserId};
 
+use super::bucket::Bucket;
 use super::files::no_file;
 use super::{Model, forbidden, not_yet, too_large};
 
@@ -38,6 +39,7 @@ pub(crate) struct Lifecycle {
     pub(super) removed: BTreeSet<FileId>,
     pub(crate) holds: BTreeMap<u64, Hold>,
     pub(crate) kept: BTreeMap<FileId, Kept>,
+    pub(crate) bucket: Bucket,
 }
 
 impl Lifecycle {

@@ -230,6 +230,7 @@ impl Seen {
             Command::Report { reporter, subject, reason } => self.report(reporter, subject, reason),
             Command::EndStreaming(end) => self.streaming_end(end),
             Command::ReportMessage(report) => self.message_report(report),
+            Command::Bucket(command) => self.bucket_command(command),
             Command::Import(import) => self.import(import),
             Command::CloseReport(id) => self.number("id", *id),
             Command::Seen(users) => self.size("users", users.len(), MAX_MEMBERS_PER_COMMAND),

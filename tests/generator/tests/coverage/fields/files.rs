@@ -1,5 +1,6 @@
 //! The fields of uploads, and of the files of a message.
 
+use roost_storage::files::bucket::{BucketCommand, Destination, MAX_BUCKET_URL_BYTES, MoveStep};
 use roost_storage::files::{FILES_PER_STEP, FileCommand, MAX_UPLOAD_METADATA_BYTES};
 use roost_storage::limits::{
     MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE, MAX_PART_BYTES, MAX_PARTS,
@@ -33,6 +34,36 @@ impl Seen {
             FileCommand::ReleaseKept { files } => self.size("released", files.len(), FILES_PER_STEP),
             _ => assert_eq!(*command, FileCommand::Index),
         );
+    }
+
+    pub(super) fn bucket_command(&mut self, command: &BucketCommand) {
+        variant!(self, "command", command,
+            BucketCommand::Set { version, to, after_ms, abandons } => {
+                self.number("version", *version);
+                variant!(self, "to", to, None, Some(to) => self.destination(to));
+                self.number("after_ms", *after_ms);
+                self.flag("abandons", *abandons);
+            },
+            BucketCommand::Step { step, moves } => {
+                variant!(self, "step", step, MoveStep::Begin, MoveStep::Finish, MoveStep::Cancel, MoveStep::BeginReturn, _);
+                self.size("moves", moves.len(), FILES_PER_STEP);
+                for (_, number) in moves {
+                    variant!(self, "move", *number, 0, 1..u32::MAX, u32::MAX);
+                }
+            },
+            BucketCommand::Deleted(moves) => {
+                self.size("deleted", moves.len(), FILES_PER_STEP);
+                moves.iter().for_each(|(entry, _)| self.number("entry", *entry));
+            },
+            BucketCommand::Restore(to) => variant!(self, "restored to", to, None, Some(to) => self.destination(to)),
+            _ => assert_eq!(*command, BucketCommand::Index),
+        );
+    }
+
+    fn destination(&mut self, to: &Destination) {
+        self.size("url", to.url.len(), MAX_BUCKET_URL_BYTES);
+        self.number("folder", to.folder);
+        self.flag("has a key", to.key.is_some());
     }
 
     pub(super) fn upload(&mut self, Upload { file, part_bytes, is_resumable, client_id }: &Upload) {

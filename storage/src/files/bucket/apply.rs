@@ -1,0 +1,219 @@
+//! Applies the bucket's commands, and keeps placements in step with their files.
+
+use super::keys;
+use super::model::{
+    BucketCommand, BucketState, Deletion, Destination, IndexPass, MAX_BUCKET_URL_BYTES, Move,
+    MoveStep, Placement, Stage,
+};
+use super::query::{at_stage, placement, state};
+use crate::catalogue::Kind;
+use crate::command::{Effect, Rejection, Reply};
+use crate::files::due::entry_index;
+use crate::files::keys::{all_files, all_pictures, of_file, root};
+use crate::files::limits::FILES_PER_STEP;
+use crate::files::model::{FileId, FileRecord, Keeping};
+use crate::files::query::{FileLookup as _, decode};
+use crate::store::apply::check_size;
+use crate::store::lookup::Lookup as _;
+use crate::store::metadata::{self, put_value};
+use crate::store::tx::{Refusal, Tx};
+use crate::users::ERASE_WORK;
+use crate::{Fault, version};
+
+impl BucketCommand {
+    /// The number of users that stands for its cost.
+    pub(crate) fn work(&self) -> usize {
+        match self {
+            Self::Step { moves, .. } => moves.len(),
+            Self::Deleted(moves) => moves.len(),
+            _ => ERASE_WORK as usize,
+        }
+    }
+
+    pub(crate) fn apply(self, tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
+        if let Self::Set { to: Some(to), .. } | Self::Restore(Some(to)) = &self {
+            check_size("bytes of `to`", to.url.len(), MAX_BUCKET_URL_BYTES)?;
+        }
+        match self {
+            Self::Set { version, to, after_ms, abandons } => {
+                set(tx, version, to.map(|to| *to), after_ms, abandons)?;
+            }
+            Self::Step { step, moves } => {
+                check_size("files in one command", moves.len(), FILES_PER_STEP)?;
+                moves.into_iter().try_for_each(|of| take_step(tx, step, of))?;
+            }
+            Self::Deleted(moves) => {
+                check_size("files in one command", moves.len(), FILES_PER_STEP)?;
+                moves.into_iter().try_for_each(|(entry, of)| deleted(tx, entry, of))?;
+            }
+            Self::Index => index_older(tx)?,
+            Self::Restore(to) => restore(tx, to.map(|to| *to))?,
+        }
+        Ok(Reply::Done)
+    }
+}
+
+fn change(tx: &mut Tx<'_>, change: impl FnOnce(&mut BucketState)) -> Result<(), Fault> {
+    let mut state = state(tx)?;
+    change(&mut state);
+    put_value(tx, root(Kind::FileBucket), Some(&state).filter(|it| **it != BucketState::default()))
+}
+
+fn set(
+    tx: &mut Tx<'_>,
+    version: u64,
+    to: Option<Destination>,
+    after_ms: u64,
+    abandons: bool,
+) -> Result<(), Refusal> {
+    let old = state(tx)?;
+    if old.version != version {
+        return Err(Rejection::Changed.into());
+    }
+    let is_another = to.is_some() && to != old.destination;
+    if is_another {
+        old.check_empty(abandons).map_err(Rejection::BadRequest)?;
+    }
+    if is_another || abandons {
+        forget_deletions(tx)?;
+    }
+    Ok(change(tx, |state| {
+        (state.version, state.is_on, state.after_ms) = (version + 1, to.is_some(), after_ms);
+        state.destination = to.or(old.destination);
+    })?)
+}
+
+fn forget_deletions(tx: &mut Tx<'_>) -> Result<(), Fault> {
+    metadata::forget_all(tx, root(Kind::ObjectDeletion))?;
+    change(tx, |state| state.deleting = 0)
+}
+
+/// Replaces a file's placement, with its index entry and the totals. If that ends a move, its objects are to be deleted.
+fn replace(tx: &mut Tx<'_>, old: Option<Placement>, new: Option<Placement>) -> Result<(), Fault> {
+    let Some(Placement { file: id, size, .. }) = old.or(new) else { return Ok(()) };
+    let [from, to] = [old, new].map(|it| it.map_or(Stage::Disk, |it| it.stage));
+    let mut is_listed_anew = false;
+    if let Some(old) = old.filter(|_| from != Stage::Disk && to == Stage::Disk) {
+        let deletion = Deletion { entry: 0, of: old.current(), parts: old.parts };
+        is_listed_anew = tx.metadata_at(&keys::deletion(0, deletion.of))?.is_none();
+        put_value(tx, keys::deletion(0, deletion.of), Some(&deletion))?;
+    }
+    old.map_or(Ok(()), |old| metadata::put(tx, keys::listed(&old), None))?;
+    new.map_or(Ok(()), |new| put_value(tx, keys::listed(&new), Some(&new)))?;
+    put_value(tx, of_file(Kind::FilePlacement, id), new.as_ref())?;
+    if from != to {
+        tx.write(|to| to.emit(Effect::FileChanged { id }));
+    }
+    change(tx, |state| {
+        state.deleting += u64::from(is_listed_anew);
+        if let Some(total) = old.map(|_| &mut state.totals[from as usize]) {
+            (total.files, total.bytes) = (total.files - 1, total.bytes - size);
+        }
+        if let Some(total) = new.map(|_| &mut state.totals[to as usize]) {
+            (total.files, total.bytes) = (total.files + 1, total.bytes + size);
+        }
+    })
+}
+
+/// A deleted file that waits for a backup does not move again.
+fn put_on_disk(tx: &mut Tx<'_>, old: Placement) -> Result<(), Fault> {
+    let new = tx.any_file(old.file)?.map(|_| Placement { stage: Stage::Disk, ..old });
+    replace(tx, Some(old), new)
+}
+
+fn take_step(tx: &mut Tx<'_>, step: MoveStep, of: Move) -> Result<(), Fault> {
+    let Some(old) = placement(tx, of.0)?.filter(|it| it.current() == of) else { return Ok(()) };
+    let state = state(tx)?;
+    let (stage, moves) = match (step, old.stage, state.is_on) {
+        (MoveStep::Begin, Stage::Disk, true) if !state.is_indexing() && old.moves < u32::MAX => {
+            (Stage::Copying, old.moves + 1)
+        }
+        (MoveStep::Finish, Stage::Copying, true) => (Stage::Moved, old.moves),
+        (MoveStep::BeginReturn, Stage::Moved, false) => (Stage::Returning, old.moves),
+        (MoveStep::Cancel, Stage::Copying, false)
+        | (MoveStep::FinishReturn, Stage::Returning, _) => {
+            return put_on_disk(tx, old);
+        }
+        _ => return Ok(()),
+    };
+    replace(tx, Some(old), Some(Placement { moves, stage, ..old }))
+}
+
+fn deleted(tx: &mut Tx<'_>, entry: u64, of: Move) -> Result<(), Fault> {
+    let Some(done) = tx.file_metadata::<Deletion>(&keys::deletion(entry, of))? else {
+        return Ok(());
+    };
+    metadata::put(tx, keys::deletion(entry, of), None)?;
+    if entry > 0 {
+        return Ok(());
+    }
+    let again = Deletion { entry: entry_index(tx).max(1), ..done };
+    put_value(tx, keys::deletion(again.entry, of), Some(&again))?;
+    change(tx, |state| state.deleting -= 1)
+}
+
+fn restore(tx: &mut Tx<'_>, to: Option<Destination>) -> Result<(), Fault> {
+    let moved = to.is_none().then_some(Stage::Moved);
+    for stage in [Stage::Copying, Stage::Returning].into_iter().chain(moved) {
+        for old in at_stage(tx, stage, None, usize::MAX)? {
+            put_on_disk(tx, old)?;
+        }
+    }
+    forget_deletions(tx)?;
+    change(tx, |state| (state.is_on, state.destination) = (state.is_on && to.is_some(), to))
+}
+
+fn add(tx: &mut Tx<'_>, record: &FileRecord, sent_ms: u64) -> Result<(), Fault> {
+    let (file, size, parts) = (record.upload.file.id, record.received, record.parts());
+    if size == 0 || placement(tx, file)?.is_some() {
+        return Ok(());
+    }
+    replace(tx, None, Some(Placement { file, moves: 0, stage: Stage::Disk, sent_ms, size, parts }))
+}
+
+/// Notes that a message has a file, which may move from now on.
+pub(in crate::files) fn sent(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
+    let (is_known, now_ms) = (tx.ledger.state.since(version::FILE_BUCKETS), tx.now_ms());
+    tx.any_file(id)?.filter(|_| is_known).map_or(Ok(()), |record| add(tx, &record, now_ms))
+}
+
+/// Ends a file's placement, unless the bucket has the file and a backup still needs it.
+pub(in crate::files) fn remove(tx: &mut Tx<'_>, id: FileId, is_kept: bool) -> Result<(), Fault> {
+    let old = placement(tx, id)?.filter(|it| !(is_kept && it.stage.is_in_bucket()));
+    replace(tx, old, None)
+}
+
+/// Records that there are older files, if this version is the first with placements.
+pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
+    let is_first =
+        version >= version::FILE_BUCKETS && !tx.ledger.state.since(version::FILE_BUCKETS);
+    if is_first && tx.usage(None)?.files > 0 {
+        change(tx, |state| state.indexing = Some((IndexPass::AddHeld, Vec::new())))?;
+    }
+    Ok(())
+}
+
+fn index_older(tx: &mut Tx<'_>) -> Result<(), Fault> {
+    let Some((pass, after)) = state(tx)?.indexing else { return Ok(()) };
+    let (prefix, next) = match pass {
+        IndexPass::AddHeld => (all_files(), Some(IndexPass::RemoveThumbnails)),
+        IndexPass::RemoveThumbnails => (all_files(), Some(IndexPass::RemovePictures)),
+        IndexPass::RemovePictures => (all_pictures(), None),
+    };
+    let entries = tx.metadata_after(prefix, &after, FILES_PER_STEP)?;
+    for (_, value) in &entries {
+        let stays = match pass {
+            IndexPass::AddHeld => {
+                if let record @ FileRecord { keeping: Keeping::Held(_), .. } = decode(value)? {
+                    add(tx, &record, 0)?;
+                }
+                None
+            }
+            IndexPass::RemoveThumbnails => decode::<FileRecord>(value)?.upload.file.thumbnail,
+            IndexPass::RemovePictures => Some(decode(value)?),
+        };
+        stays.map_or(Ok(()), |id| remove(tx, id, true))?;
+    }
+    let rest = entries.get(FILES_PER_STEP - 1).map(|(key, _)| (pass, key.clone()));
+    change(tx, |state| state.indexing = rest.or(next.map(|pass| (pass, Vec::new()))))
+}
