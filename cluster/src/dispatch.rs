@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use crate::authority::{self, Authority};
 use crate::barrier::ReadIndex;
 use crate::disk::Disks;
+use crate::files::bucket::peers;
 use crate::files::local::Files;
 use crate::files::members;
 use crate::files::transfer::Transfer;
@@ -119,6 +120,7 @@ impl Answers for Dispatcher {
             | Call::ExtendPart { shard, .. }
             | Call::FetchPart { shard, .. }
             | Call::Filled { shard, .. }
+            | Call::Bucket { shard, .. }
             | Call::Live { shard, .. }
             | Call::Text { shard, .. }
                 if shard != self.group.shard =>
@@ -166,6 +168,9 @@ impl Answers for Dispatcher {
             Call::FetchPart { name, part, .. } => self.transfer.give(name, part).await,
             Call::Filled { index, ttl_ms, .. } => {
                 Answer::Filled(members::fills(&self.files, index, deadline(ttl_ms)).await)
+            }
+            Call::Bucket { call, .. } => {
+                Answer::Bucket(Box::pin(peers::answer(&self.group, &self.files, *call)).await)
             }
             Call::Live { applied, events, .. } => {
                 live::told(&self.group, Arc::clone(&self.observer), applied, events).await

@@ -58,6 +58,8 @@ pub fn samples() -> Vec<Vec<u8>> {
     calls.push(Call::StorePart { shard, name, part, bytes: bytes.clone() });
     calls.push(Call::FetchPart { shard, name, part });
     calls.push(Call::Filled { shard, index: 300, ttl_ms: 3_000 });
+    let holds = crate::wire::BucketCall::Holds { index: 300, files: vec![name.file] };
+    calls.push(Call::Bucket { shard, call: holds.into() });
     let mut online = Vec::new();
     if let (Ok(user), Ok(device)) = (UserId::new("bob"), DeviceId::new("web")) {
         let web = OnlineDevice { device: device.clone(), kind: DeviceKind::Web, since_ms: 300 };

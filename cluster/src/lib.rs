@@ -73,6 +73,8 @@ pub use disk::space::DiskSpace;
 pub use eviction::Forecast;
 pub use facade::Cluster;
 pub use facade::start::StartError;
+pub use files::bucket::check::BucketCheck;
+pub use files::bucket::store::ObjectStore;
 pub use files::error::FileError;
 pub use files::ledger::FileStatus;
 pub use files::writer::FileWriter;

@@ -5,6 +5,7 @@ mod log;
 mod status;
 mod membership;
 mod storage;
+mod bucket;
 mod soft_state;
 
 use std::sync::{Arc, OnceLock};
@@ -14,6 +15,7 @@ use crate::claims::Claims;
 use crate::clock::ClusterClock;
 use crate::disk::Disks;
 use crate::eviction::Evictor;
+use crate::files::bucket::mover::Mover;
 use crate::files::fill::Filler;
 use crate::files::local::Files;
 use crate::files::transfer::Transfer;
@@ -46,6 +48,7 @@ struct Components {
     fitness: Arc<Fitness>,
     handover: Arc<Handover>,
     filler: Arc<Filler>,
+    mover: Arc<Mover>,
     collector: Arc<Collector>,
     evictor: Arc<Evictor>,
 

@@ -25,6 +25,7 @@ use crate::clock::{self, ClusterClock};
 use crate::disk::Disks;
 use crate::dispatch::Dispatcher;
 use crate::eviction::{self, Evictor};
+use crate::files::bucket::mover::Mover;
 use crate::files::fill::{self, Filler};
 use crate::files::local::Files;
 use crate::files::transfer::Transfer;
@@ -266,6 +267,7 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
         files: files.clone(),
         disks: disks.clone(),
         reachability: reachability.clone(),
+        barrier: barrier.clone(),
     });
     let handover = Handover { group: group.clone(), latencies: latencies.clone() };
     let membership = Arc::new(Membership {
@@ -298,8 +300,14 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
             group: group.clone(),
             files: files.clone(),
             transfer: transfer.clone(),
-            barrier: barrier.clone(),
             fault: fault.clone(),
+        }),
+        mover: Arc::new(Mover {
+            group: group.clone(),
+            files: files.clone(),
+            transfer: transfer.clone(),
+            submitter: submitter.clone(),
+            deletes_again: options.expire_every / 4,
         }),
         collector: Arc::new(Collector {
             group: group.clone(),

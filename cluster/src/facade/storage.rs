@@ -44,7 +44,7 @@ impl Cluster {
         self.inner.group.replica.keep_for_backup(first);
     }
 
-    /// The bytes of a part, from this node's disk or else from a peer. They match its checksum.
+    /// The bytes of a part, from this node's disk, the bucket or a peer. They match its checksum.
     ///
     /// # Errors
     /// [`FileError::Unavailable`].

@@ -23,4 +23,10 @@ pub enum FileError {
     /// More bytes came than the file has.
     #[error("there are more bytes than the declared length")]
     TooLong,
+    /// Why the bucket cannot be used now. The text is for operators.
+    #[error("{0}")]
+    Bucket(String),
+    /// The bucket has no intact object for a part.
+    #[error("part {} of file {} is missing or corrupt in the bucket", .0.number, .0.file)]
+    Lost(PartName),
 }

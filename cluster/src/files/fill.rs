@@ -2,7 +2,7 @@
 //!
 //! A file's record is committed before any of its parts is written, and its ID is never used again. So a part that was on
 //! the disk before a read barrier, and has no record after it, belongs to a deleted file. No clock is needed for that. The same
-//! holds for an uncommitted part whose attempt the state does not admit.
+//! holds for an uncommitted part whose attempt the state does not admit, and for a part of a file that has moved to the bucket.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock, Weak};
@@ -11,6 +11,7 @@ use std::time::Duration;
 use futures_util::stream::{self, StreamExt as _};
 use roost_raft::host;
 use roost_storage::files::FileDetails;
+use roost_storage::files::bucket::Stage;
 use roost_storage::limits::MAX_PART_BYTES;
 use roost_storage::model::{FileId, FileRecord, Keeping, Part};
 use roost_storage::parts::PartName;
@@ -18,10 +19,10 @@ use roost_storage::planted::{self, Bug};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::error::FileError;
 use super::ledger::Left;
 use super::local::Files;
 use super::transfer::{PARTS_PER_LANE, Transfer};
-use crate::barrier::Barrier;
 use crate::group::Group;
 
 /// After what failed.
@@ -30,7 +31,6 @@ const RETRY: Duration = Duration::from_secs(5);
 const RETRY_UNAVAILABLE: Duration = Duration::from_secs(60);
 /// How long the task waits at most before it looks whether the node is gone.
 const IDLE: Duration = Duration::from_secs(60);
-const BARRIER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Files that are compared at a time. Together they fetch no more bytes at once than one lane carries.
 const FILES_AT_ONCE: usize = 16;
 /// How long the newest part of a running upload may take to get here after its commit.
@@ -46,7 +46,6 @@ pub(crate) struct Filler {
     pub(crate) group: Group,
     pub(crate) files: Arc<Files>,
     pub(crate) transfer: Arc<Transfer>,
-    pub(crate) barrier: Barrier,
     pub(crate) fault: Arc<OnceLock<String>>,
 }
 
@@ -135,7 +134,10 @@ impl Filler {
             let with_parts = |record: FileRecord| {
                 let id = record.upload.file.id;
                 let is_needed = record.keeping != Keeping::Over || view.needs_parts(id)?;
-                Ok((id, if is_needed { view.parts(id)? } else { Vec::new() }))
+                Ok((
+                    id,
+                    if is_needed && !view.is_moved(id)? { view.parts(id)? } else { Vec::new() },
+                ))
             };
             view.files(after, PAGE)?.into_iter().map(with_parts).collect()
         });
@@ -176,7 +178,7 @@ impl Filler {
         listed.retain(|name| name.file == id);
         let mut wanted = self.wanted(id).await?;
         if listed.iter().any(|name| wanted.excludes(name) && !is_superseded(name, &wanted.parts)) {
-            self.barrier.wait(self.group.deadline(BARRIER_TIMEOUT)).await.ok()?;
+            self.transfer.refresh().await.ok()?;
             wanted = self.wanted(id).await?;
         }
         let is_arriving = |name: &PartName| {
@@ -205,8 +207,8 @@ impl Filler {
             left.unavailable += u64::from(!is_there?);
         }
         if left.unavailable > 0 {
-            // The peers may have applied its deletion, or a longer version of its last part, before this node did.
-            self.barrier.wait(self.group.deadline(BARRIER_TIMEOUT)).await.ok()?;
+            // The peers may have applied its deletion, its move, or a longer version of its last part, before this node did.
+            self.transfer.refresh().await.ok()?;
             self.wanted(id).await.filter(|now| now.is_needed && now.parts == wanted.parts)?;
             left.retry_in = Some(RETRY_UNAVAILABLE);
         }
@@ -216,6 +218,12 @@ impl Filler {
     async fn wanted(&self, id: FileId) -> Option<Wanted> {
         let forgets_kept = planted::is(Bug::OnlyLeaderKeepsParts) && !self.group.is_leader();
         let read = self.group.view(move |view| {
+            let stage = view.placement(id)?.map(|it| it.stage);
+            if stage == Some(Stage::Moved)
+                || stage == Some(Stage::Copying) && planted::is(Bug::PartsDroppedEarly)
+            {
+                return Ok(Wanted { details: None, parts: Vec::new(), is_needed: false });
+            }
             // Before the parts: an attempt may commit some and end between the two reads.
             let details = view.file(id)?.map(|_| view.file_details(id)).transpose()?;
             let parts =
@@ -225,21 +233,26 @@ impl Filler {
         read.await.ok()
     }
 
-    /// Copies a part from a peer; `false` if a majority lacks it, and `None` if that is unknown.
+    /// Copies a part from a peer or the bucket; `false` if a majority and the bucket lack it, and `None` if that is unknown.
     async fn fetch(&self, name: PartName, part: Part, fetching: &Semaphore) -> Option<bool> {
         let _bytes = fetching.acquire_many(part.len).await.ok()?;
-        match self.transfer.fetch(name, part).await {
-            Ok(bytes) => {
-                self.transfer.keep(name, None, bytes).await.ok()?;
-                self.files.ledger.fetched();
-                Some(true)
-            }
-            Err(mut lacking) => {
-                // A majority had it once. While most have not answered, one of them may still have it.
-                lacking.insert(self.group.node_id);
-                self.group.replica.is_majority(&lacking).then_some(false)
-            }
-        }
+        let moved = self.transfer.read_moved(name, part).await;
+        let bytes = match moved {
+            Ok(Some(bytes)) => bytes,
+            _ => match self.transfer.fetch(name, part).await {
+                Ok(bytes) => bytes,
+                Err(mut lacking) => {
+                    // A majority had it once. While most have not answered, one of them may still have it.
+                    lacking.insert(self.group.node_id);
+                    let is_certain = matches!(moved, Ok(None) | Err(FileError::Lost(_)));
+                    return (is_certain && self.group.replica.is_majority(&lacking))
+                        .then_some(false);
+                }
+            },
+        };
+        self.transfer.keep(name, None, bytes).await.ok()?;
+        self.files.ledger.fetched();
+        Some(true)
     }
 
     async fn remove(&self, names: Vec<PartName>) -> Option<()> {

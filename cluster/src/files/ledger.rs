@@ -32,6 +32,8 @@ pub struct FileStatus {
     pub failed: u64,
     /// How many more parts the inodes of the file system allow, if it limits them.
     pub free_inodes: Option<u64>,
+    /// Objects that this node has found missing or corrupt in the bucket.
+    pub lost_objects: u64,
 }
 
 /// A file that is to be compared.
@@ -208,6 +210,20 @@ impl Ledger {
         let mut missing =
             state.due.values().map(|due| due.from).chain(state.comparing.values().copied());
         !state.needs_pass() && state.noted >= index && missing.all(|from| from > index)
+    }
+
+    /// Whether a file was compared with the state at this entry or a later one, and no comparison runs or finds it lacking.
+    pub(super) fn is_settled(&self, id: FileId, index: u64) -> bool {
+        let state = self.state.lock();
+        !state.needs_pass()
+            && state.noted >= index
+            && !state.comparing.contains_key(&id)
+            && !state.unavailable.contains_key(&id)
+            && state.due.get(&id).is_none_or(|due| due.from == u64::MAX)
+    }
+
+    pub(super) fn is_unavailable(&self, id: FileId) -> bool {
+        self.state.lock().unavailable.contains_key(&id)
     }
 
     pub(super) fn status(&self) -> FileStatus {

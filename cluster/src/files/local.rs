@@ -10,6 +10,7 @@ use roost_storage::model::FileId;
 use roost_storage::parts::Parts;
 use tokio::sync::Semaphore;
 
+use super::bucket::store::Bucket;
 use super::ledger::{FileStatus, Ledger};
 use super::pace::Pace;
 use crate::disk::shortage::DiskUsage;
@@ -25,6 +26,7 @@ const UPLOADS_TO: u64 = 95;
 pub(crate) struct Files {
     pub(crate) parts: Parts,
     pub(crate) ledger: Ledger,
+    pub(crate) bucket: Bucket,
     /// Bounds the parts on their way to each member.
     pub(super) lanes: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
     attempts: AtomicU64,
@@ -40,8 +42,17 @@ impl Files {
     pub(crate) fn new(parts: Parts, first_attempt: u64) -> Self {
         // Neighbouring numbers must not lead to overlapping ranges.
         let first_attempt = first_attempt.wrapping_mul(0xd6e8_feb8_6659_fd93);
-        let (ledger, lanes, resting, pace, measured_bytes) = Default::default();
-        Self { parts, ledger, lanes, resting, pace, attempts: first_attempt.into(), measured_bytes }
+        let (ledger, bucket, lanes, resting, pace, measured_bytes) = Default::default();
+        Self {
+            parts,
+            ledger,
+            bucket,
+            lanes,
+            resting,
+            pace,
+            attempts: first_attempt.into(),
+            measured_bytes,
+        }
     }
 
     /// A number that no other attempt has.
@@ -95,6 +106,7 @@ impl Files {
         FileStatus {
             bytes: self.parts.bytes(),
             free_inodes: self.parts.inodes().map(|(free, _)| free),
+            lost_objects: self.bucket.lost.lock().len() as u64,
             ..self.ledger.status()
         }
     }

@@ -9,7 +9,9 @@
 //! | [`ledger`] | which files this node has yet to compare with its disk |
 //! | [`fill`] | that comparison: fetching what is missing, deleting what no record names, and rereading the rest |
 //! | [`members`] | changes of the membership wait for parts |
+//! | [`bucket`] | files in object storage |
 
+pub(crate) mod bucket;
 pub(crate) mod fill;
 pub(crate) mod ledger;
 pub(crate) mod members;

@@ -13,6 +13,8 @@ use tokio::time::{Instant, sleep_until};
 const PARTS_AT_ONCE: usize = 8;
 /// What a node's uploads store in a second while messages are sent.
 const BYTES_PER_SECOND: u32 = 32 * 1024 * 1024;
+/// What the leader copies to a bucket in a second meanwhile.
+const MOVED_PER_SECOND: u32 = 16 * 1024 * 1024;
 /// How long that lasts after a message.
 const QUIET: Duration = Duration::from_millis(250);
 
@@ -25,6 +27,7 @@ pub(crate) struct Pace {
     last_message: Mutex<Option<Instant>>,
     /// When the next part may begin.
     next: Mutex<Option<Instant>>,
+    next_move: Mutex<Option<Instant>>,
 }
 
 impl Default for Pace {
@@ -34,6 +37,7 @@ impl Default for Pace {
             disk: Semaphore::new(1),
             last_message: None.into(),
             next: None.into(),
+            next_move: None.into(),
         }
     }
 }
@@ -63,17 +67,28 @@ impl Pace {
 
     /// Waits until a part of this length may be stored. It has its place until the result is dropped.
     pub(super) async fn turn(&self, len: u32) -> Option<OwnedSemaphorePermit> {
-        let (place, now) = (self.places.clone().acquire_owned().await.ok(), Instant::now());
+        let place = self.places.clone().acquire_owned().await.ok();
+        self.space_out(&self.next, Duration::from_secs(len.into()) / BYTES_PER_SECOND).await;
+        place
+    }
+
+    /// Waits until a part of this length may be copied to the bucket. A short one counts as a slice.
+    pub(super) async fn move_turn(&self, len: u32) {
+        let len = u64::from(len).max(SLICE_BYTES as u64);
+        self.space_out(&self.next_move, Duration::from_secs(len) / MOVED_PER_SECOND).await;
+    }
+
+    async fn space_out(&self, next: &Mutex<Option<Instant>>, takes: Duration) {
+        let now = Instant::now();
         let begins = {
-            let mut next = self.next.lock();
+            let mut next = next.lock();
             let begins = next.filter(|_| self.has_messages()).map_or(now, |next| next.max(now));
-            *next = Some(begins + Duration::from_secs(len.into()) / BYTES_PER_SECOND);
+            *next = Some(begins + takes);
             begins
         };
         if begins > now {
             sleep_until(begins).await;
         }
-        place
     }
 }
 

@@ -1,4 +1,4 @@
-//! Storing and reading one part, on this node's disk or at a peer.
+//! Storing and reading one part, on this node's disk, at a peer or in the bucket.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,13 +6,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use roost_raft::{MemberNode, NodeId, host};
+use roost_storage::files::bucket::ObjectName;
 use roost_storage::model::Part;
 use roost_storage::parts::{Found, PartName};
 use roost_storage::planted::{self, Bug};
 use tokio::sync::{Semaphore, mpsc};
 
+use super::bucket::store::READING;
 use super::error::FileError;
 use super::local::Files;
+use crate::barrier::Barrier;
 use crate::disk::Disks;
 use crate::disk::space::DiskSpace;
 use crate::group::Group;
@@ -23,6 +26,7 @@ use crate::wire::{Answer, Call};
 pub(super) const PARTS_PER_LANE: usize = 4;
 /// How long a peer may take for a part, behind the others of its lane.
 const PART_TIMEOUT: Duration = Duration::from_secs(20);
+const BARRIER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Moves parts between this node and its peers.
 pub(crate) struct Transfer {
@@ -30,6 +34,7 @@ pub(crate) struct Transfer {
     pub(crate) files: Arc<Files>,
     pub(crate) disks: Arc<Disks>,
     pub(crate) reachability: Arc<Reachability>,
+    pub(crate) barrier: Barrier,
 }
 
 impl Transfer {
@@ -241,11 +246,56 @@ impl Transfer {
         }
     }
 
-    /// Reads a part, here or at a peer.
-    pub(crate) async fn read(&self, name: PartName, part: Part) -> Result<Bytes, FileError> {
-        match self.read_here(name, part).await {
-            Some(bytes) => Ok(bytes),
-            None => self.fetch(name, part).await.map_err(|_| FileError::Unavailable(name)),
+    /// Waits until this node has applied all that is committed.
+    pub(super) async fn refresh(&self) -> Result<(), FileError> {
+        self.barrier.wait(self.group.deadline(BARRIER_TIMEOUT)).await?;
+        Ok(())
+    }
+
+    /// Reads a part from the bucket; `None` if its file is not there, or no longer.
+    pub(super) async fn read_moved(
+        &self,
+        name: PartName,
+        part: Part,
+    ) -> Result<Option<Bytes>, FileError> {
+        // A backup may ask for a version of the part that was never committed.
+        let locate = || {
+            self.group.view(move |view| match view.bucket_copy(name.file)? {
+                Some(copy) if view.part(name.file, name.number)? == Some(part) => Ok(Some(copy)),
+                _ => Ok(None),
+            })
+        };
+        let Some((from, of)) = locate().await? else { return Ok(None) };
+        let (bucket, object) = (&self.files.bucket, ObjectName::new(of, name.number));
+        let read = bucket.read(&from, object, part).await;
+        bucket.report(READING, read.as_ref().err());
+        if let Ok(None) = read {
+            self.refresh().await?;
+            if locate().await? == Some((from, of)) {
+                bucket.note_lost(object);
+                return Err(FileError::Lost(name));
+            }
         }
+        read
+    }
+
+    /// Reads a part, here, in the bucket or at a peer.
+    pub(crate) async fn read(&self, name: PartName, part: Part) -> Result<Bytes, FileError> {
+        if let Found::Intact(bytes) = self.find(name, part).await {
+            return Ok(bytes);
+        }
+        if let Some(bytes) = self.read_moved(name, part).await? {
+            return Ok(bytes);
+        }
+        // It may have returned meanwhile.
+        if let Some(bytes) = self.read_here(name, part).await {
+            return Ok(bytes);
+        }
+        if let Ok(bytes) = self.fetch(name, part).await {
+            return Ok(bytes);
+        }
+        // The peers may have applied its move before this node did.
+        self.refresh().await.map_err(|_| FileError::Unavailable(name))?;
+        self.read_moved(name, part).await?.ok_or(FileError::Unavailable(name))
     }
 }

@@ -1,5 +1,6 @@
 //! What nodes say to each other, as bytes: versioned by the store's codec, and capped.
 
+mod bucket;
 mod handshake;
 mod health;
 mod membership;
@@ -21,6 +22,7 @@ use roost_storage::{Fault, codec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::bucket::{BucketAnswer, BucketCall};
 pub(crate) use self::handshake::{Greeting, Hello, Run};
 pub(crate) use self::health::{Health, Point, Report};
 pub use self::membership::{
@@ -115,6 +117,8 @@ pub(crate) enum Call {
     ExtendPart { shard: ShardId, name: PartName, part: Part, shorter: Part, rest: Bytes },
     /// To the leader, once it has applied this index. It needs [`STOPS`](roost_storage::version::STOPS).
     Text { shard: ShardId, applied: u64, message: (ConversationId, u64), request: TextRequest },
+    /// It needs [`FILE_BUCKETS`](roost_storage::version::FILE_BUCKETS).
+    Bucket { shard: ShardId, call: Box<BucketCall> },
 }
 
 /// Why a leader's work was not done.
@@ -179,6 +183,8 @@ pub(crate) enum Answer {
     Gaps(Vec<Gap>),
     /// To [`Call::Text`].
     Text(Option<String>),
+    /// To [`Call::Bucket`].
+    Bucket(BucketAnswer),
 }
 
 /// Which kind of call [`Call::Raft`] is, as `serde` counts them.
@@ -374,6 +380,8 @@ mod tests {
             (hex(&Call::Filled { shard, index: 300, ttl_ms: 5 }), "011700fb2c0105"),
             (hex(&Answer::Part(Some(bytes))), "011301026869"),
             (hex(&Answer::Filled(true)), "011401"),
+            (hex(&Call::Bucket { shard, call: BucketCall::Problems.into() }), "011c0002"),
+            (hex(&Answer::Bucket(BucketAnswer::default())), "01170000"),
         ]);
     }
 

@@ -5,6 +5,7 @@
 mod attempts;
 mod backups;
 pub(crate) mod causes;
+pub(crate) mod moves;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -36,6 +37,9 @@ use crate::world::World;
 const BARRIER: Duration = Duration::from_secs(3);
 /// A bit flips in one of so many turns.
 const TURNS_PER_FLIP: u64 = 400;
+
+/// How often the copies of files are counted, in milliseconds.
+const COUNT_EVERY_MS: u64 = 200;
 
 /// The uploader, and whom it sends its files to.
 fn users() -> [UserId; 2] {
@@ -268,8 +272,19 @@ fn message_without_its_file(
 }
 
 impl World {
+    /// Checks and disturbs files, in one turn with faults.
+    pub(crate) fn test_files(&mut self) {
+        if self.plan.work.has_files
+            && self.now_ms % COUNT_EVERY_MS < self.plan.tick_ms
+            && let Err(what) = self.check_copies()
+        {
+            self.trace.violate("files", what.to_string());
+        }
+        self.flip_in_a_part();
+    }
+
     /// Now and then, flips a bit of a part that all nodes have: each part once, so that an intact copy is left.
-    pub(crate) fn flip_in_a_part(&mut self) {
+    fn flip_in_a_part(&mut self) {
         let Some((random, flipped)) = &mut self.part_flips else { return };
         if random.within(1, TURNS_PER_FLIP) > 1 {
             return;
@@ -307,6 +322,7 @@ impl World {
         {
             anyhow::bail!("message {seq} has lost its file");
         }
+        self.check_bucket()?;
         let files = stored(&self.reference.store)?;
         let kept = backups::kept_parts(&self.reference.store)?;
         for node in self.nodes.iter().filter(|node| node.is_able()) {
@@ -322,7 +338,8 @@ impl World {
                     record.keeping != Keeping::Over,
                     "nothing holds {id}, and it stays"
                 );
-                for (name, part) in parts {
+                let is_moved = self.reference.store.view(|view| view.is_moved(id))?;
+                for (name, part) in parts.iter().filter(|_| !is_moved) {
                     let first = u64::from(name.number) * u64::from(record.upload.part_bytes);
                     let uploaded = content(id, first..first + u64::from(name.len));
                     let found = disk.read(*name, part);

@@ -16,7 +16,7 @@ use crate::webhooks::URL;
 /// Commands that the generator must not issue here: they would lie to the nodes about their clocks, leaders, members and
 /// disks, and about the bytes of files, or end the feed that is checked.
 /// The nodes and [`space`](crate::space) issue them, and [`coverage`](crate::coverage) checks that they do.
-const LEFT_TO_OTHERS: [Kind; 9] = [
+const LEFT_TO_OTHERS: [Kind; 10] = [
     Kind::Feed,
     Kind::Clock,
     Kind::Life,
@@ -24,6 +24,7 @@ const LEFT_TO_OTHERS: [Kind; 9] = [
     Kind::SetEviction,
     Kind::Evict,
     Kind::AddParts,
+    Kind::Bucket,
     Kind::Forwarded,
     Kind::Restored,
 ];

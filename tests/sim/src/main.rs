@@ -42,6 +42,7 @@ mod client;
 mod backend;
 mod generated;
 mod delivery;
+mod bucket;
 mod files;
 mod clocks;
 

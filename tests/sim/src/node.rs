@@ -25,6 +25,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Notify;
 use tokio::time::{Instant, advance, sleep};
 
+use crate::bucket::SimBucket;
 use crate::feed;
 use crate::link::SimLink;
 use crate::net::{Net, Place};
@@ -53,6 +54,7 @@ pub(crate) struct Surroundings {
     pub(crate) receiver: Receiver,
     /// How full their disks are.
     pub(crate) disks: Disks,
+    pub(crate) bucket: SimBucket,
 }
 
 /// A node that runs.
@@ -281,6 +283,7 @@ impl Node {
         )
         .await
         .map_err(|error| error.to_string())?;
+        cluster.use_object_store(Arc::new(around.bucket.clone()));
         if plan.has_feed {
             tokio::spawn(feed::want(cluster.clone(), store.clone()));
         }

@@ -8,7 +8,7 @@ use crate::client::{
     Client, Clients, Editor, GUEST, HOST, LISTENER, Leaver, Leaving, STREAMER, Streamer,
     toggle_member,
 };
-use crate::files::Uploader;
+use crate::files::{Uploader, moves};
 use crate::generated::Generated;
 use crate::plan::CALM_MS;
 use crate::random::Random;
@@ -145,6 +145,10 @@ impl World {
             self.start(
                 Uploader::new(backend.clone(), random.fork("files"), self.trace.clone()).live(),
             );
+            let (bucket, mut moves) = (self.surroundings.bucket.clone(), random.fork("bucket"));
+            if moves.percent(60) {
+                self.start(moves::operate(backend.clone(), bucket, moves, self.trace.clone()));
+            }
             self.part_flips = Some((random.fork("part flips"), BTreeSet::new()));
         }
         if let Some(generated) = generated {

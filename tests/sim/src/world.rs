@@ -138,7 +138,7 @@ impl World {
             lives: Vec::new(),
             backend,
             reference,
-            surroundings: Surroundings { keys, receiver, disks },
+            surroundings: Surroundings { keys, receiver, disks, bucket: Default::default() },
             clocks: Clocks::default(),
         };
         for process in 1..=world.plan.clients {
@@ -162,7 +162,7 @@ impl World {
             self.net.set_calm(self.now_ms < CALM_MS);
             self.end_faults();
             self.begin_faults();
-            self.flip_in_a_part();
+            self.test_files();
             self.record.coverage.count(!self.active.is_empty());
             self.turn();
         }

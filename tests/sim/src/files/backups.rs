@@ -32,7 +32,7 @@ pub(super) fn kept_parts(store: &Store) -> Result<Vec<(PartName, Part)>, Fault> 
     store.view(|view| {
         let mut parts = Vec::new();
         for id in view.kept_files(None, usize::MAX)? {
-            if view.needs_parts(id)? {
+            if view.needs_parts(id)? && !view.is_moved(id)? {
                 parts.extend(named(view, id)?);
             }
         }
@@ -74,7 +74,9 @@ impl Uploader {
                 (self.backups.saved, self.backups.unsaved) = (self.backups.newest, Vec::new());
                 drop(self.backend.submit(hold(LOG_HOLD, self.backups.saved, u64::MAX)).await);
             }
-            Some(Err(why @ FileError::Erased(_))) => self.trace.violate("files", why.to_string()),
+            Some(Err(why @ (FileError::Erased(_) | FileError::Lost(_)))) => {
+                self.trace.violate("files", why.to_string())
+            }
             Some(Err(_)) | None => {}
         }
     }

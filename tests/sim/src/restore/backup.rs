@@ -7,6 +7,7 @@ use anyhow::{Context as _, bail, ensure};
 use bytes::Bytes;
 use roost::node::begin_restored_history;
 use roost_cluster::{MemberNode, replay, state_part};
+use roost_storage::files::bucket::ObjectName;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 use roost_storage::fs::{Disk, OpenMode};
 use roost_storage::log::{Log, LogOptions};
@@ -64,7 +65,19 @@ impl Backup {
         running.cluster.keep_for_backup(Some(last.index + 1));
         let mut parts = Vec::new();
         for (name, part) in stored(&running.store)?.into_iter().flat_map(|(_, parts)| parts) {
-            let Found::Intact(bytes) = disk.read(name, &part) else {
+            let moved = running.store.view(|view| view.bucket_copy(name.file))?;
+            let moved = moved.and_then(|(_, of)| {
+                world
+                    .surroundings
+                    .bucket
+                    .0
+                    .lock()
+                    .objects
+                    .get(&ObjectName::new(of, name.number))
+                    .cloned()
+            });
+            let Found::Intact(bytes) = moved.map_or_else(|| disk.read(name, &part), Found::Intact)
+            else {
                 bail!("node {node} lacks {name}")
             };
             parts.push((name, bytes));
@@ -130,6 +143,11 @@ impl Backup {
         begin_restored_history(node.id, own, &log, &store)?;
         ensure!(counts() == saved, "{saved:?} were restored as {:?}", counts());
 
+        let bucket = store.view(|view| view.bucket())?;
+        ensure!(
+            bucket.destination.is_none() && !bucket.is_in_use(),
+            "it uses the old cluster's objects: {bucket:?}"
+        );
         import(&new.reference.store, &new.reference.disk, &export(&store)?)?;
         new.reference.succeed(&mut world.reference);
         drop((log, store));

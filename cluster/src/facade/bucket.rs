@@ -1,0 +1,60 @@
+//! Files in a bucket.
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use roost_raft::host;
+use roost_storage::files::bucket::{Destination, ObjectName};
+
+use super::Cluster;
+use crate::files::bucket::check::{self, BucketCheck};
+use crate::files::bucket::store::ObjectStore;
+use crate::files::bucket::{jobs, peers};
+use crate::files::error::FileError;
+use crate::wire::BucketCall;
+
+impl Cluster {
+    /// Gives this node its access to buckets. Only the first call counts.
+    pub fn use_object_store(&self, store: Arc<dyn ObjectStore>) {
+        if self.inner.files.bucket.store.set(store).is_ok() {
+            host::spawn(host::job(jobs::run(Arc::downgrade(&self.inner.mover))));
+        }
+    }
+
+    /// Tests that every member can write, read, list and delete at a destination.
+    ///
+    /// # Errors
+    /// The first node that cannot, and why.
+    pub fn probe_bucket<'a>(&'a self, at: &'a Destination) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(peers::probe_all(&self.inner.group, &self.inner.files, at))
+    }
+
+    /// Refuses to bring so many bytes back from the bucket if a member has too little disk space.
+    ///
+    /// # Errors
+    /// [`FileError::Bucket`], with both figures.
+    pub fn check_space_for_return(&self, bytes: u64) -> Result<(), FileError> {
+        self.inner.mover.check_space(bytes)
+    }
+
+    /// What fails with the bucket now, at the members that answer.
+    pub fn bucket_problems(&self) -> BoxFuture<'_, Vec<String>> {
+        Box::pin(async {
+            peers::problems(
+                &peers::ask_all(&self.inner.group, &self.inner.files, BucketCall::Problems).await,
+            )
+        })
+    }
+
+    /// Compares the next objects with the state: by their lengths, or if it `reads`, by their checksums.
+    ///
+    /// # Errors
+    /// Why the bucket or the state cannot be read.
+    pub fn check_bucket(
+        &self,
+        after: Option<ObjectName>,
+        reads: bool,
+    ) -> BoxFuture<'_, Result<BucketCheck, FileError>> {
+        Box::pin(check::page(&self.inner.mover, after, reads))
+    }
+}

@@ -1,0 +1,196 @@
+//! The leader copies files to the bucket, and reads each object back before the nodes may drop their parts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures_util::stream::{self, StreamExt as _};
+use roost_raft::host;
+use roost_storage::files::bucket::{
+    BucketCommand, BucketState, MoveStep, ObjectName, Placement, Stage,
+};
+use roost_storage::files::{FILES_PER_STEP, FileId};
+use roost_storage::parts::PartName;
+use roost_storage::planted::{self, Bug};
+use tokio::time::Instant;
+
+use super::mover::{AT_ONCE, BATCH_FILES, Mover, batch};
+use super::peers;
+use crate::disk::space::DiskSpace;
+use crate::files::error::FileError;
+use crate::outcome::SubmitError;
+use crate::wire::BucketCall;
+
+/// The bytes after which a batch takes no further file. Their space returns when all of it has moved.
+const BATCH_BYTES: u64 = 16 * 1024 * 1024;
+/// How long it counts that the members could read an object.
+const CONFIRMED: Duration = Duration::from_secs(10);
+/// How long a file is skipped of which no node gave a part.
+const SKIPPED: Duration = Duration::from_secs(10);
+
+/// What this leader has done so far. The next one copies unfinished files again.
+#[derive(Default)]
+pub(super) struct Copier {
+    verified: BTreeSet<ObjectName>,
+    skipped: BTreeMap<FileId, Instant>,
+    confirmed: Option<Instant>,
+    /// The file at which the last round failed. The next begins after it, so that one refused file holds up no other.
+    failed: Option<FileId>,
+}
+
+impl Copier {
+    /// Moves one batch; whether there may be more.
+    pub(super) async fn round(
+        &mut self,
+        mover: &Mover,
+        state: &BucketState,
+    ) -> Result<bool, FileError> {
+        if state.total(&[Stage::Copying]).files == 0 {
+            return begin(mover, state).await;
+        }
+        let mut files = mover
+            .group
+            .view(|view| view.placements_at(Stage::Copying, None, FILES_PER_STEP))
+            .await?;
+        if !state.is_on {
+            return mover.step(MoveStep::Cancel, &files).await;
+        }
+        let has_capacity = files.len() + BATCH_FILES <= FILES_PER_STEP;
+        let moves: BTreeSet<_> = files.iter().map(Placement::current).collect();
+        self.verified.retain(|name| moves.contains(&name.of));
+        self.skipped.retain(|_, since| since.elapsed() < SKIPPED);
+        files.retain(|it| !self.skipped.contains_key(&it.file));
+        let failed = files.iter().position(|it| Some(it.file) == self.failed);
+        files.rotate_left(failed.map_or(0, |place| place + 1));
+
+        let copied = self.copy_all(mover, &files).await;
+        let is_alone = files.len() == 1;
+        files.retain(|it| it.objects().all(|name| self.verified.contains(&name)));
+        if let Some(first) = files.first() {
+            self.confirm(mover, ObjectName::new(first.current(), first.parts - 1)).await?;
+        }
+        let has_moved = mover.step(MoveStep::Finish, &files).await?;
+        let has_begun = has_capacity
+            && (copied.is_ok() || has_moved || is_alone)
+            && begin(mover, &mover.state().await?).await?;
+        copied.map(|()| has_moved || has_begun)
+    }
+
+    /// After a failure it begins no request, but awaits the running ones: a put that is dropped may arrive at any time.
+    async fn copy_all(&mut self, mover: &Mover, files: &[Placement]) -> Result<(), FileError> {
+        let names: Vec<_> = files
+            .iter()
+            .flat_map(|it| it.objects())
+            .filter(|it| !self.verified.contains(it))
+            .collect();
+        let (has_failed, mut result) = (&AtomicBool::new(false), Ok(()));
+        let copy = |name| async move {
+            (
+                name,
+                if has_failed.load(Ordering::Relaxed) {
+                    Ok(false)
+                } else {
+                    copy(mover, name).await
+                },
+            )
+        };
+        let mut copies = stream::iter(names).map(copy).buffer_unordered(AT_ONCE);
+        while let Some((name, copied)) = copies.next().await {
+            match copied {
+                Ok(is_verified) => self.verified.extend(is_verified.then_some(name)),
+                Err(FileError::Unavailable(_)) => {
+                    self.skipped.insert(name.of.0, Instant::now());
+                }
+                Err(why) => {
+                    has_failed.store(true, Ordering::Relaxed);
+                    (self.failed, result) = (Some(name.of.0), Err(why));
+                }
+            }
+        }
+        result
+    }
+
+    /// Fails unless every member that answers can read an object, and those are a majority. A node may have joined or
+    /// restarted with other `AWS_*` variables, and so may this one.
+    async fn confirm(&mut self, mover: &Mover, name: ObjectName) -> Result<(), FileError> {
+        if self.confirmed.is_some_and(|at| at.elapsed() < CONFIRMED) {
+            return Ok(());
+        }
+        let found = mover
+            .group
+            .view(move |view| Ok(view.part(name.of.0, name.part)?.zip(view.bucket()?.destination)));
+        let (part, at) = found.await?.ok_or(FileError::Submit(SubmitError::NotAvailable))?;
+        let answers = peers::ask_all(
+            &mover.group,
+            &mover.files,
+            BucketCall::Probe { at, name, part, writes: false },
+        )
+        .await;
+        if let Some(why) = peers::problems(&answers).into_iter().next() {
+            if answers.values().flatten().all(|answer| !answer.problems.is_empty()) {
+                // The bucket may have lost what was verified.
+                self.verified.clear();
+            }
+            return Err(FileError::Bucket(why));
+        }
+        let readers =
+            answers.iter().filter(|(_, answer)| answer.is_some()).map(|(node, _)| *node).collect();
+        if !mover.group.replica.is_majority(&readers) {
+            return Err(FileError::Bucket(
+                "too few nodes confirm that they can read the bucket".to_owned(),
+            ));
+        }
+        self.confirmed = Some(Instant::now());
+        Ok(())
+    }
+}
+
+/// Begins the moves of the next files that are old enough. While a voter is short of disk space, all are.
+async fn begin(mover: &Mover, state: &BucketState) -> Result<bool, FileError> {
+    if state.is_on && state.is_indexing() {
+        return mover.commit(BucketCommand::Index).await.map(|()| true);
+    }
+    if !state.is_on || state.total(&[Stage::Disk]).files == 0 {
+        return Ok(false);
+    }
+    let mut files =
+        mover.group.view(|view| view.placements_at(Stage::Disk, None, BATCH_FILES)).await?;
+    let mut voters = mover.group.replica.status().voters.into_iter();
+    if !voters.any(|node| mover.transfer.disks.of(node).is_some_and(DiskSpace::is_scarce)) {
+        files.retain(|it| host::unix_ms().saturating_sub(it.sent_ms) >= state.after_ms);
+    }
+    mover.step(MoveStep::Begin, &batch(files, BATCH_BYTES)).await
+}
+
+/// Writes an object and reads it back; `false` if its move is no longer this node's to finish.
+async fn copy(mover: &Mover, name: ObjectName) -> Result<bool, FileError> {
+    let (id, bucket) = (name.of.0, &mover.files.bucket);
+    let wanted = || {
+        mover.group.view(move |view| {
+            // The destination after the placement: if it has changed in between, this move has ended.
+            let lasts = view
+                .placement(id)?
+                .is_some_and(|it| (it.current(), it.stage) == (name.of, Stage::Copying));
+            let state = view.bucket()?;
+            Ok(state.destination.zip(view.part(id, name.part)?).filter(|_| lasts && state.is_on))
+        })
+    };
+    let Some((_, part)) = wanted().await?.filter(|_| mover.group.is_leader()) else {
+        return Ok(false);
+    };
+    mover.files.pace.move_turn(part.len).await;
+    let bytes = mover.transfer.read(PartName::new(id, name.part, &part), part).await?;
+    // A deposed leader must not write what its successor has deleted.
+    mover.transfer.refresh().await?;
+    let Some((to, _)) = wanted().await? else { return Ok(false) };
+    bucket.store()?.put(&to, name, bytes).await.map_err(FileError::Bucket)?;
+    if planted::is(Bug::ObjectNotVerified) || bucket.read(&to, name, part).await?.is_some() {
+        return Ok(true);
+    }
+    match wanted().await? {
+        Some(_) => Err(FileError::Bucket(
+            "an object that was just written is missing or has other bytes".to_owned(),
+        )),
+        None => Ok(false),
+    }
+}

@@ -1,0 +1,83 @@
+//! What the bucket's jobs share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use roost_storage::command::Command;
+use roost_storage::files::bucket::{BucketCommand, BucketState, Move, MoveStep, Placement};
+
+use crate::files::error::FileError;
+use crate::files::local::Files;
+use crate::files::transfer::Transfer;
+use crate::group::Group;
+use crate::submit::Submitter;
+
+/// How long a command may take.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// Most files in one batch.
+pub(super) const BATCH_FILES: usize = 128;
+/// Requests that a job makes at a time.
+pub(super) const AT_ONCE: usize = 4;
+/// Returning files fill a disk to this share, in percent, which is below where eviction begins.
+const RETURNS_TO: u64 = 80;
+
+/// Moves files between the nodes and the bucket.
+pub(crate) struct Mover {
+    pub(crate) group: Group,
+    pub(crate) files: Arc<Files>,
+    pub(crate) transfer: Arc<Transfer>,
+    pub(crate) submitter: Submitter,
+    /// Between the two deletions of an object, at least.
+    pub(crate) deletes_again: Duration,
+}
+
+impl Mover {
+    pub(super) async fn state(&self) -> Result<BucketState, FileError> {
+        Ok(self.group.view(|view| view.bucket()).await?)
+    }
+
+    /// Commits a command, and waits until this node has applied it.
+    pub(super) async fn commit(&self, command: BucketCommand) -> Result<(), FileError> {
+        let deadline = self.group.deadline(TIMEOUT);
+        let done = self.submitter.submit(Command::Bucket(command), deadline).await?;
+        Ok(self.group.wait_applied(done.index, deadline).await?)
+    }
+
+    /// Takes a step for these files; whether there were any.
+    pub(super) async fn step(
+        &self,
+        step: MoveStep,
+        files: &[Placement],
+    ) -> Result<bool, FileError> {
+        let moves: Vec<Move> = files.iter().map(Placement::current).collect();
+        if !moves.is_empty() {
+            self.commit(BucketCommand::Step { step, moves }).await?;
+        }
+        Ok(!files.is_empty())
+    }
+
+    /// Refuses to bring so many bytes back if a member's disk has too little space for them.
+    pub(crate) fn check_space(&self, bytes: u64) -> Result<(), FileError> {
+        let unmeasured = self.files.parts.bytes().saturating_sub(self.files.measured_bytes());
+        for node in self.group.replica.members().into_keys() {
+            let Some(space) = self.transfer.disks.of_any(node) else { continue };
+            let free = (space.most / 100 * RETURNS_TO).saturating_sub(space.used + unmeasured);
+            if bytes > free {
+                return Err(FileError::Bucket(format!(
+                    "the files need {bytes} bytes of disk space, and node {node} has {free} for them; add space or raise max_disk"
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The first of these files, until they have so many bytes.
+pub(super) fn batch(mut files: Vec<Placement>, bytes: u64) -> Vec<Placement> {
+    let mut sum = 0;
+    files.retain(|it| {
+        sum += it.size;
+        sum - it.size < bytes
+    });
+    files
+}
