@@ -150,6 +150,18 @@ tests:
               to_do: 'Start the nodes that are down. The log names the files; a backup may still have them'
   - interval: 30s
     input_series:
+      - {series: 'roost_file_objects_lost{instance="a"}', values: '2x40'}
+      - {series: 'roost_file_objects_lost{instance="b"}', values: '0x40'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: RoostFileObjectsLost
+        exp_alerts:
+          - exp_labels: {instance: 'a', severity: 'critical'}
+            exp_annotations:
+              summary: 'a finds 2 objects of files missing or corrupt in the bucket'
+              to_do: "roost files check lists them. Check the bucket's lifecycle rules; a backup may still have the files"
+  - interval: 30s
+    input_series:
       - {series: 'roost_fsync_seconds_bucket{instance="a", le="1"}', values: '0+60x40'}
       - {series: 'roost_fsync_seconds_bucket{instance="a", le="2"}', values: '0+120x40'}
       - {series: 'roost_fsync_seconds_bucket{instance="a", le="+Inf"}', values: '0+120x40'}

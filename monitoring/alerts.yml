@@ -53,6 +53,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} finds no intact copy of {{ $value }} parts of files"
           to_do: "Start the nodes that are down. The log names the files; a backup may still have them"
+      - alert: RoostFileObjectsLost
+        expr: roost_file_objects_lost > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} finds {{ $value }} objects of files missing or corrupt in the bucket"
+          to_do: "roost files check lists them. Check the bucket's lifecycle rules; a backup may still have the files"
       - alert: RoostSlowDisk
         expr: histogram_quantile(0.99, rate(roost_fsync_seconds_bucket[5m])) > 0.5
         for: 5m

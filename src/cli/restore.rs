@@ -8,13 +8,13 @@ use std::time::UNIX_EPOCH;
 
 use anyhow::Context as _;
 use clap::Args;
-use roost_backups::{KEY_FILE, name_of_keys, open_keys, write_keys};
+use roost_backups::{KEY_FILE, bucket_url, name_of_keys, open_keys, write_keys};
 use roost_config::path_parser;
 use roost_node::{Restored, check_empty};
 use roost_storage::model::FileId;
 use roost_tools::output::{note, number, say, time};
 
-use self::chosen::{Chosen, fetch};
+use self::chosen::{Chosen, MovedFiles, fetch};
 use super::backup::{interruption, reach_buckets};
 use super::serve::Serve;
 
@@ -50,6 +50,9 @@ pub(crate) struct Restore {
     /// Also restore the old cluster's keys, which `roost backup --with-keys` saved next to the backup
     #[arg(long)]
     with_keys: bool,
+    /// Put the files that had moved to a bucket into a new folder here, instead of on the disk
+    #[arg(long, value_name = "s3://BUCKET/PREFIX", value_parser = bucket_url)]
+    files_to: Option<String>,
     #[command(flatten)]
     node: Serve,
 }
@@ -97,8 +100,14 @@ impl Restore {
             .ancestors()
             .find(|it| it.is_dir())
             .context("no parent of the data directory exists")?;
-        let Restored { counts, token_keys, missing_files, .. } =
-            chosen.restore(&config, &key, near).await?;
+        let Restored { counts, token_keys, missing_files, .. } = chosen
+            .restore(
+                &config,
+                &key,
+                near,
+                self.files_to.clone().map_or(MovedFiles::Disk, MovedFiles::Bucket),
+            )
+            .await?;
         list_missing(&missing_files);
         if let Some(old_keys) = &old_keys {
             write_keys(old_keys, &keys)?;

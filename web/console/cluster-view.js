@@ -2,6 +2,7 @@
 
 import { el } from '../shared/dom.js'
 import { chart, LEAST } from './chart.js'
+import { fileTotals } from './file-totals.js'
 import { findings } from './findings.js'
 import { Findings } from './findings-view.js'
 import { rate } from './metrics.js'
@@ -18,6 +19,7 @@ export function clusterView({ api, watch }) {
   const summary = el('p', { class: 'summary numbers' })
   const problems = new Findings()
   const figures = ledger()
+  const files = fileTotals()
   const table = new NodeTable(api)
   const node = el(
     'div',
@@ -26,6 +28,7 @@ export function clusterView({ api, watch }) {
     summary,
     problems.node,
     figures.node,
+    files.node,
     table.node,
   )
 
@@ -37,6 +40,7 @@ export function clusterView({ api, watch }) {
     write(summary, sum(cluster))
     problems.show(found)
     figures.show(cluster)
+    files.show(cluster)
     table.show(cluster)
   })
   return { node, stop, title: say('cluster') }

@@ -39,6 +39,9 @@ export function reading(metrics) {
     written_total: sum('process_written_bytes') ?? 0,
     memory: sum('process_resident_memory_bytes'),
     data: sum('roost_data_bytes'),
+    files_on_disk: sum('roost_files_bytes'),
+    files_in_bucket: sum('roost_files_bucket_bytes'),
+    files_waiting: sum('roost_files_waiting_bytes'),
     disk_free: sum('roost_disk_bytes', { kind: 'free' }),
     disk_size: sum('roost_disk_bytes', { kind: 'size' }),
   }

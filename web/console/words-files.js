@@ -5,6 +5,7 @@ import { words } from '../shared/language.js'
 export const { say } = words(
   {
     files: 'Files',
+    totals: 'Files: {disk} on disk per node · {bucket} in the bucket · {waiting} waiting to move',
     no_files: 'No files.',
     uploading: 'Uploading',
     unsent: 'Not sent',
@@ -22,6 +23,7 @@ export const { say } = words(
   },
   {
     files: '文件',
+    totals: '文件：每个节点磁盘 {disk} · 存储桶 {bucket} · 等待迁移 {waiting}',
     no_files: '没有文件。',
     uploading: '上传中',
     unsent: '未发送',

@@ -28,6 +28,7 @@ use serde::{Deserialize, Serialize};
 
 use limits::MAX_SAVED_KEYS_BYTES;
 
+pub use bucket::objects::{S3Objects, bucket_url, new_destination};
 pub use bucket::{ABORT_GRACE, reach_buckets};
 pub use catalog::{Catalog, Chain, Span, up_to};
 pub use check::{SHARD, check_backup, check_part};

@@ -117,6 +117,7 @@ fn attachments() -> String {
         ("Uploads at a node", count(service::MAX_TRANSFERS), &format!("Others wait, if they are longer than {}", bytes(service::SMALL_TRANSFER_BYTES))),
         ("Requests that add to one upload", count(roost_storage::files::MAX_UPLOAD_ATTEMPTS), "The oldest ends"),
         ("`Upload-Metadata` that `HEAD` returns", bytes(roost_storage::files::MAX_UPLOAD_METADATA_BYTES), "Of a longer one, only the name and the type"),
+        ("Address of the bucket for files", bytes(roost_storage::files::bucket::MAX_BUCKET_URL_BYTES), "`bad_request`"),
         ("Running backups that hold files", count(roost_storage::files::MAX_BACKUP_HOLDS), ""),
         ("Slowest transfer", pace, "A slower one is closed; a resumable upload keeps what arrived"),
     ])

@@ -1,15 +1,24 @@
 //! The files that an address stands for, and restoring them: for `roost restore` and `roost backup verify` alike.
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
+use bytes::Bytes;
 use roost_backups::{
-    Chain, Key, NO_CLUSTER, Name, Place, SavedFiles, Scratch, Source, is_cluster_id, up_to,
+    Chain, Key, NO_CLUSTER, Name, Place, S3Objects, SavedFiles, Scratch, Source, is_cluster_id,
+    up_to,
 };
-use roost_cluster::host;
+use roost_cluster::{ObjectStore as _, host};
 use roost_config::{NodeConfig, Settings};
-use roost_node::{Restored, Saved, restore_in_batches};
+use roost_node::{PutObject, Restored, Saved, restore_to_bucket};
+use roost_storage::files::bucket::{Destination, ObjectName};
 use tokio::runtime::Handle;
+
+/// A restore cannot resume, so once its bucket has worked, it outlasts a minute of failures.
+const PUT_ATTEMPTS: u32 = 13;
+const PUT_PAUSE: Duration = Duration::from_secs(5);
 
 /// Finds the key file; it is asked only for encrypted files.
 pub(in crate::cli) type KeyFile<'a> = &'a dyn Fn() -> anyhow::Result<PathBuf>;
@@ -22,6 +31,36 @@ pub(in crate::cli) struct Chosen {
     /// The oldest first.
     pub(in crate::cli) log: Vec<String>,
     until_ms: u64,
+}
+
+/// Where the files go that were in a bucket.
+pub(in crate::cli) enum MovedFiles {
+    Disk,
+    Bucket(String),
+    /// They are only verified, since they need not fit on any disk.
+    Nowhere,
+}
+
+/// Stores an object and reads it back.
+async fn put(
+    objects: &S3Objects,
+    to: &Destination,
+    name: ObjectName,
+    bytes: Bytes,
+    attempts: u32,
+) -> anyhow::Result<()> {
+    let attempt = async || {
+        objects.put(to, name, bytes.clone()).await?;
+        let is_equal = objects.get(to, name).await?.as_ref() == Some(&bytes);
+        is_equal.then_some(()).ok_or_else(|| "an object was read back with other bytes".to_owned())
+    };
+    for _ in 1..attempts {
+        if attempt().await.is_ok() {
+            return Ok(());
+        }
+        tokio::time::sleep(PUT_PAUSE).await;
+    }
+    attempt().await.map_err(|why| anyhow!("{to} can't be written: {why}"))
 }
 
 /// Reads the value of `--cluster`.
@@ -102,6 +141,7 @@ impl Chosen {
         config: &NodeConfig,
         key: KeyFile<'_>,
         near: &Path,
+        moved: MovedFiles,
     ) -> anyhow::Result<Restored> {
         let mut downloads = None;
         let file = fetch(&self.place, &self.backup, key, &mut downloads, near).await?;
@@ -115,10 +155,33 @@ impl Chosen {
         let key = files.is_sealed().then(|| Key::read(&key()?)).transpose()?;
         let (runtime, near) = (Handle::current(), near.to_owned());
         host::apart(move || {
-            restore_in_batches(&config, &saved, &|parts| {
-                let reads = parts.iter().map(|part| files.read(*part, key.as_ref(), &near));
-                runtime.block_on(futures_util::future::try_join_all(reads))
-            })
+            let (objects, attempts) = (S3Objects::default(), AtomicU32::new(1));
+            let upload: PutObject<'_> = &|to, name, bytes| {
+                runtime.block_on(put(
+                    &objects,
+                    to,
+                    name,
+                    bytes.into(),
+                    attempts.load(Ordering::Relaxed),
+                ))?;
+                attempts.store(PUT_ATTEMPTS, Ordering::Relaxed);
+                Ok(())
+            };
+            let discard: PutObject<'_> = &|_, _, _| Ok(());
+            let bucket = match &moved {
+                MovedFiles::Disk => None,
+                MovedFiles::Bucket(url) => Some((url.as_str(), upload)),
+                MovedFiles::Nowhere => Some(("", discard)),
+            };
+            restore_to_bucket(
+                &config,
+                &saved,
+                &|parts| {
+                    let reads = parts.iter().map(|part| files.read(*part, key.as_ref(), &near));
+                    runtime.block_on(futures_util::future::try_join_all(reads))
+                },
+                bucket,
+            )
         })
         .await?
     }
@@ -128,7 +191,7 @@ impl Chosen {
         let near = std::env::temp_dir();
         let scratch = Scratch::new(&near)?;
         let settings = Settings { data: Some(scratch.file("data")), ..Settings::default() };
-        self.restore(&settings.resolve()?, key, &near).await
+        self.restore(&settings.resolve()?, key, &near, MovedFiles::Nowhere).await
     }
 }
 

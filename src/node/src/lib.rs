@@ -25,6 +25,7 @@ mod repair;
 mod quarantine;
 mod rejoin;
 mod repair_history;
+mod restore_files;
 mod restore;
 mod slow_disk;
 mod stopped;
@@ -64,9 +65,10 @@ pub use quarantine::release as release_quarantine;
 pub use released::is_mending_due;
 pub use repair::{MetDamage, is_due as is_repair_due};
 pub use restore::{
-    Restored, Saved, SavedPart, SavedParts, begin_restored_history, check_empty, restore,
-    restore_in_batches, restore_with_files,
+    Restored, Saved, SavedPart, begin_restored_history, check_empty, restore, restore_in_batches,
+    restore_to_bucket, restore_with_files,
 };
+pub use restore_files::{PutObject, SavedParts};
 pub use stopped::StoppedNode;
 pub use successor::Renumbered;
 

@@ -21,14 +21,16 @@ use roost_service::files::url_key_setting;
 use roost_service::signers::valid_in as valid_token_keys;
 use roost_storage::command::Command;
 use roost_storage::feed::PAUSED_BY_RESTORE;
+use roost_storage::files::bucket::{BucketCommand, Destination};
 use roost_storage::fs::Disk;
 use roost_storage::limits::MAX_SKIPPED_IDS;
 use roost_storage::log::{Log, LogOptions, PartEnds, read_part};
-use roost_storage::model::{FileId, Keeping, LogPosition, Part};
-use roost_storage::parts::{self, Found, PartName, Parts};
+use roost_storage::model::{FileId, LogPosition, Part};
+use roost_storage::parts::{self, PartName, Parts};
 use roost_storage::store::{Counts, Lineage, Store};
 use roost_storage::version;
 
+use super::restore_files::{FileSource, PutObject, RestoredFiles, SavedParts, restore_files};
 use super::{BOOT_FILE, IDENTITY_FILE, lock, open_disk, open_store, shard_folder, write_identity};
 
 /// More IDs than the lost history has assigned.
@@ -69,9 +71,6 @@ impl Saved {
 
 /// Gives the bytes of a part of an uploaded file, which match it; `None` if the backups lack them.
 pub type SavedPart<'a> = &'a dyn Fn(PartName, Part) -> anyhow::Result<Option<Vec<u8>>>;
-
-/// The same for several parts, which it may read at once.
-pub type SavedParts<'a> = &'a dyn Fn(&[(PartName, Part)]) -> anyhow::Result<Vec<Option<Vec<u8>>>>;
 
 /// What a restore brought back.
 #[derive(Debug)]
@@ -128,6 +127,19 @@ pub fn restore_in_batches(
     saved: &Saved,
     part: SavedParts<'_>,
 ) -> anyhow::Result<Restored> {
+    restore_to_bucket(config, saved, part, None)
+}
+
+/// [`restore_in_batches`], which gives the files that had moved to `bucket`, with its address.
+///
+/// # Errors
+/// The same, and those of `bucket`.
+pub fn restore_to_bucket(
+    config: &NodeConfig,
+    saved: &Saved,
+    part: SavedParts<'_>,
+    bucket: Option<(&str, PutObject<'_>)>,
+) -> anyhow::Result<Restored> {
     let parts = saved.check()?;
     let data = config.data.as_path();
     let is_new = !data.exists();
@@ -137,7 +149,7 @@ pub fn restore_in_batches(
     // Again, now that nobody else can write there: a failure removes the shard.
     check_empty(data)?;
     let had_files = data.join(parts::FOLDER).exists();
-    build(config, &disk, (saved, part), &parts).inspect_err(|_| {
+    build(config, &disk, (saved, FileSource { saved: part, bucket }), &parts).inspect_err(|_| {
         // Whatever cannot be removed is refused by the next attempt, with the reason.
         let _ = remove_folder(&data.join(shard_folder()));
         let _ = fs::remove_dir(data.join(shard_folder()).with_file_name(""));
@@ -153,7 +165,7 @@ pub fn restore_in_batches(
 fn build(
     config: &NodeConfig,
     disk: &Arc<dyn Disk>,
-    (saved, part): (&Saved, SavedParts<'_>),
+    (saved, source): (&Saved, FileSource<'_>),
     parts: &[(PartEnds, Option<Lineage>)],
 ) -> anyhow::Result<Restored> {
     let unusable = || format!("{} can't be restored", saved.file.address);
@@ -182,7 +194,8 @@ fn build(
     if store.digest() != (last, digest) {
         bail!("{}: its content does not match its digest", unusable());
     }
-    let (mut files, mut missing_files) = restore_files(&store, &Parts::open(disk.clone())?, part)?;
+    let RestoredFiles { count: mut files, missing: mut missing_files, destination } =
+        restore_files(&store, &Parts::open(disk.clone())?, source)?;
     // Backups need not have all of an upload that was under way. Its client starts it again.
     let mut cancelled = Vec::new();
     for id in missing_files.clone() {
@@ -202,7 +215,7 @@ fn build(
         replica: false,
     };
     let log = Log::open(disk.clone(), &shard_folder().join("log"), LogOptions::default())?;
-    begin_history_with(config.node_id, own, &log, &store, cancelled)?;
+    begin_history_with(config.node_id, own, &log, &store, cancelled, destination)?;
     write_identity(disk.as_ref(), config.node_id, store_id)?;
     Ok(Restored { last, counts, token_keys: valid_token_keys(&store)?, files, missing_files })
 }
@@ -217,7 +230,7 @@ pub fn begin_restored_history(
     log: &Log,
     store: &Store,
 ) -> anyhow::Result<()> {
-    begin_history_with(node_id, own, log, store, Vec::new())
+    begin_history_with(node_id, own, log, store, Vec::new(), None)
 }
 
 fn begin_history_with(
@@ -226,6 +239,7 @@ fn begin_history_with(
     log: &Log,
     store: &Store,
     commands: Vec<Command>,
+    destination: Option<Destination>,
 ) -> anyhow::Result<()> {
     // From its first entry on, this history differs from every other one that continues the backup.
     let mut first = vec![
@@ -233,6 +247,7 @@ fn begin_history_with(
         Command::Life { id: rand::random() },
         Command::Restored(rand::random_range(MIN_SKIPPED_IDS..=MAX_SKIPPED_IDS)),
     ];
+    first.push(Command::Bucket(BucketCommand::Restore(destination.map(Box::new))));
     first.extend(commands);
     first.extend(silence(store)?);
     first.extend(new_backup_identity(store)?);
@@ -245,48 +260,6 @@ fn begin_history_with(
     }
     recovery::restored(node_id, own, (log, store), first)?;
     Ok(())
-}
-
-/// Writes the parts of the state's files; returns how many files there are, and those that are incomplete.
-fn restore_files(
-    store: &Store,
-    to: &Parts,
-    saved: SavedParts<'_>,
-) -> anyhow::Result<(u64, BTreeSet<FileId>)> {
-    const PAGE: usize = 256;
-    const AT_ONCE: usize = 16;
-    let (mut count, mut missing, mut after) = (0, BTreeSet::new(), None);
-    loop {
-        let page = store.view(|view| view.files(after, PAGE))?;
-        let Some(last) = page.last() else { return Ok((count, missing)) };
-        after = Some(last.upload.file.id);
-        let mut lacking = Vec::new();
-        for id in page.iter().filter(|it| it.keeping != Keeping::Over).map(|it| it.upload.file.id) {
-            count += 1;
-            for (number, part) in (0..).zip(store.view(|view| view.parts(id))?) {
-                let name = PartName::new(id, number, &part);
-                if !matches!(to.read(name, &part), Found::Intact(_)) {
-                    lacking.push((name, part));
-                }
-            }
-        }
-        for batch in lacking.chunks(AT_ONCE) {
-            let mut found = saved(batch)?.into_iter();
-            let written = std::thread::scope(|scope| {
-                let mut writes = Vec::new();
-                for &(name, _) in batch {
-                    match found.next().flatten() {
-                        Some(bytes) => writes.push(scope.spawn(move || to.write(name, &bytes))),
-                        None => drop(missing.insert(name.file)),
-                    }
-                }
-                writes.into_iter().try_for_each(|write| {
-                    write.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-                })
-            });
-            written.context("cannot write a file")?;
-        }
-    }
 }
 
 /// Whether a state and a part of the log that leaves no gap after it can be of one history. Without the part's lineage only

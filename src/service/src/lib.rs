@@ -170,6 +170,9 @@ impl Service {
         let (network, health) = (network.map_err(StartError::Authority)?, Health::default());
         let client = delivery::Caller::new(&network, &options).map_err(StartError::Authority)?;
         roost_backups::reach_buckets(network.clone(), health.of(outbound::BUCKET, ""));
+        cluster.use_object_store(Arc::new(roost_backups::S3Objects::new(
+            health.of(outbound::FILE_BUCKET, ""),
+        )));
         let traces =
             options.otlp.as_ref().map(|otlp| Traces::start(otlp, &cluster, &network, &health));
         let traces = traces.transpose().map_err(StartError::Traces)?;

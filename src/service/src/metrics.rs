@@ -390,6 +390,9 @@ impl Metrics {
     /// Notes how the files stand, with so many transfers running.
     pub(crate) fn files(&self, cluster: &Cluster, transfers: usize) {
         self.files.refresh(cluster.file_status(), transfers);
+        if let Some(Ok(bucket)) = cluster.store().try_view(|view| view.bucket()) {
+            self.files.refresh_bucket(&bucket);
+        }
     }
 
     /// The exposition.

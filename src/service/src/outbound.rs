@@ -26,6 +26,7 @@ pub(crate) const FILTER: &str = "filter";
 pub(crate) const PUSH: &str = "push";
 pub(crate) const WECHAT: &str = "wechat";
 pub(crate) const BUCKET: &str = "bucket";
+pub(crate) const FILE_BUCKET: &str = "file_bucket";
 pub(crate) const TRACES: &str = "traces";
 pub(crate) const ACME: &str = "acme";
 pub(crate) const JWKS: &str = "jwks";
@@ -48,6 +49,7 @@ pub(crate) fn warnings(service: &Service) -> Vec<Warning> {
             PUSH => (format!("the push sender `{name}`"), "devices"),
             WECHAT => (format!("the WeChat bridge `{name}`"), "followers or callbacks"),
             WEBHOOK => (format!("the webhook `{name}`"), "requests"),
+            FILE_BUCKET => ("the bucket for files".to_owned(), "attempts"),
             TRACES => ("the export of traces".to_owned(), "requests"),
             _ => (format!("the {caller}"), "requests"),
         };

@@ -45,6 +45,11 @@ pub fn all(service: &Service) -> Vec<Warning> {
             "Start the nodes that are down. Otherwise recall the messages that have those files";
         all.push(Warning::new("files_unavailable", message, action, true));
     }
+    if let objects @ 1.. = service.cluster.file_status().lost_objects {
+        let message = format!("{objects} objects of files are missing or corrupt in the bucket");
+        let action = "`roost files check` lists them. Put them back, or give the files up with `roost file remove`";
+        all.push(Warning::new("file_objects_lost", message, action, true));
+    }
     all.extend(crate::outbound::warnings(service));
     all.extend(crate::search::warning(service));
     let failures = service.providers.failures();

@@ -11,18 +11,24 @@ use roost_config::ByteSize;
 use roost_storage::model::FileId;
 
 use super::directory::{Listing, cell};
+use super::file_store;
 use super::output::{number, pretty_json, say};
 use super::target::Target;
 use super::webhook::ask;
 
-/// List and remove uploaded files, and set users' quotas
+/// List and remove uploaded files, set users' quotas, and move files to a bucket
 #[derive(Debug, Args)]
-#[command(after_help = "\
+#[command(
+    visible_alias = "files",
+    after_help = "\
 Examples:
   roost file list --user alice
   roost file usage alice
   roost file quota alice 5GiB
-  roost file remove 3f9c5d1e8a7b4c2d9e0f1a2b3c4d5e6f")]
+  roost file remove 3f9c5d1e8a7b4c2d9e0f1a2b3c4d5e6f
+  roost files store to=s3://my-bucket/files after=7d
+  roost files status"
+)]
 pub struct File {
     #[command(subcommand)]
     command: FileCommand,
@@ -74,6 +80,9 @@ enum FileCommand {
         #[command(flatten)]
         target: Target,
     },
+    Store(file_store::Store),
+    Status(file_store::Status),
+    Check(file_store::Check),
 }
 
 fn quota(text: &str) -> Result<FileQuota, String> {
@@ -87,6 +96,9 @@ impl File {
     /// Does what is asked for.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.command {
+            FileCommand::Store(store) => store.run().await?,
+            FileCommand::Status(status) => status.run().await?,
+            FileCommand::Check(check) => check.run().await?,
             FileCommand::List { user, conversation, listing } => {
                 let filters = [("user", &user), ("conversation", &conversation)];
                 let columns = ["id", "user", "bytes", "state", "seq", "name"];

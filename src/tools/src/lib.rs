@@ -14,6 +14,7 @@ mod directory;
 pub mod disk;
 pub mod exit;
 pub mod file;
+mod file_store;
 mod files;
 pub mod filter;
 pub mod folder;

@@ -80,11 +80,7 @@ fn change(kept: &mut BackupSchedule, wish: &str) -> anyhow::Result<()> {
     let (name, value) = wish.split_once('=').unwrap_or((wish, ""));
     let (name, value) = (name.trim().to_lowercase(), value.trim());
     let word = value.to_lowercase();
-    let yes = || match word.as_str() {
-        "yes" | "true" | "on" => Ok(true),
-        "no" | "false" | "off" | "none" => Ok(false),
-        _ => bail!("`{wish}`: expected yes or no"),
-    };
+    let yes = || setting::yes_or_no(value).with_context(|| format!("`{wish}`"));
     let ms = || roost_config::duration::millis(value).with_context(|| format!("`{wish}`"));
     match name.as_str() {
         "to" if word == "none" => kept.to = None,

@@ -40,6 +40,15 @@ pub(crate) async fn change<T: Serialize + DeserializeOwned, R: DeserializeOwned>
     }
 }
 
+/// Reads the value of a switch.
+pub(crate) fn yes_or_no(value: &str) -> anyhow::Result<bool> {
+    match value.to_lowercase().as_str() {
+        "yes" | "true" | "on" => Ok(true),
+        "no" | "false" | "off" | "none" => Ok(false),
+        _ => bail!("expected yes or no"),
+    }
+}
+
 fn changed<T: Serialize + DeserializeOwned>(
     read: &[u8],
     change: impl Fn(&mut T) -> anyhow::Result<()>,

@@ -25,6 +25,7 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
     ("POST /v1/dev/kill", DEV),
     ("GET /v1/backup", EVERYTHING),
     ("GET /v1/check", EVERYTHING),
+    ("GET /v1/file-store/check", "it needs a bucket, and reads a page of its objects' records"),
     ("POST /v1/search/rebuild", "it reads every message by definition, in the background"),
     ("GET /v1/backup/parts/{name}", "it reads a part from the disk, and its own records"),
     ("GET /v1/wechat/{name}", "WeChat signs it; it reads the account's settings"),
@@ -169,6 +170,8 @@ fn files() -> Vec<Case> {
         || http_with("POST /v1/file-urls", json!({ "files": [place] })),
     );
     let mut cases = vec![
+        http("GET /v1/file-store").constant(),
+        http_with("PUT /v1/file-store", json!({ "to": "disk" })).constant(),
         upload().constant().then(cancel()),
         http("GET /v1/files?user=bea")
             .constant()

@@ -4,6 +4,8 @@
 //! An upload that fails or is stopped is aborted.
 
 mod transport;
+mod encryption;
+pub(crate) mod objects;
 
 use std::fs::File;
 use std::io::Write as _;
@@ -40,6 +42,8 @@ pub use self::transport::reach_buckets;
 const STALL: Duration = Duration::from_secs(30);
 /// A transfer is given up after this many stall limits without progress.
 const STALLS: u32 = 4;
+/// The longest `Retry-After` that a request for a file waits for.
+const MAX_FILE_WAIT: Duration = Duration::from_secs(60);
 /// The smallest part that S3 accepts, so that a dropped connection costs little.
 const PART_BYTES: u64 = 5 << 20;
 /// The most parts that S3 accepts.
@@ -57,7 +61,7 @@ pub(crate) struct Bucket {
     prefix: ObjectPath,
     options: ClientOptions,
     region: String,
-    stall: Duration,
+    connector: Connector,
     /// Whether a request has succeeded. Before that, a wrong address is likelier than an outage.
     has_answered: AtomicBool,
 }
@@ -73,12 +77,16 @@ struct Failures {
 impl Bucket {
     /// Reads `bucket/prefix`. The `AWS_*` variables say where the store is, and give the credentials.
     pub(crate) fn new(address: &str) -> anyhow::Result<Self> {
+        Self::open(address, Connector { stall: STALL, is_for_backups: true })
+    }
+
+    fn open(address: &str, mut connector: Connector) -> anyhow::Result<Self> {
         let (bucket, prefix) = address.split_once('/').unwrap_or((address, ""));
         if bucket.is_empty() {
             bail!("s3://{address} names no bucket");
         }
         let (mut builder, mut options) = (AmazonS3Builder::new(), ClientOptions::new());
-        let mut stall = STALL;
+
         for (name, value) in std::env::vars_os() {
             let (name, value) = (name.to_string_lossy(), value.to_string_lossy());
             let value = value.trim();
@@ -87,7 +95,7 @@ impl Bucket {
             }
             match name.to_lowercase().parse() {
                 Ok(AmazonS3ConfigKey::Client(ClientConfigKey::Timeout)) => {
-                    stall = duration::parse(value).context("AWS_TIMEOUT")?;
+                    connector.stall = duration::parse(value).context("AWS_TIMEOUT")?;
                 }
                 Ok(AmazonS3ConfigKey::Client(key)) => options = options.with_config(key, value),
                 Ok(key) => builder = builder.with_config(key, value),
@@ -109,7 +117,7 @@ impl Bucket {
         let store = builder
             .with_bucket_name(bucket)
             .with_client_options(options.clone())
-            .with_http_connector(Connector(stall))
+            .with_http_connector(connector)
             .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
             .build()?;
         Ok(Self {
@@ -117,7 +125,7 @@ impl Bucket {
             prefix: ObjectPath::parse(prefix.trim_end_matches('/'))?,
             options,
             region: region.unwrap_or_else(|| "us-east-1".to_owned()),
-            stall,
+            connector,
             has_answered: AtomicBool::new(false),
         })
     }
@@ -128,15 +136,23 @@ impl Bucket {
         failures.stalls += u32::from(matches!(why, Transient::Stall(_)));
         let elapsed = failures.since.get_or_insert_with(Instant::now).elapsed();
         let Failures { count, stalls, .. } = *failures;
+        let least = if let Transient::Status(_, least) = why { least } else { Duration::ZERO };
         let is_hopeless = match why {
+            // A reader waits, or a job repeats it.
+            _ if !self.connector.is_for_backups => {
+                count >= 3 || stalls >= 1 || least > MAX_FILE_WAIT
+            }
             _ if !self.has_answered.load(Ordering::Relaxed) => count >= 6 || stalls >= 2,
             Transient::Status(..) => count >= 10,
-            _ => elapsed >= self.stall.saturating_mul(STALLS) && (count >= 8 || stalls >= 3),
+            _ => {
+                elapsed >= self.connector.stall.saturating_mul(STALLS)
+                    && (count >= 8 || stalls >= 3)
+            }
         };
         if is_hopeless {
             bail!("{why} ({count} attempts)");
         }
-        let least = if let Transient::Status(_, least) = why { least } else { Duration::ZERO };
+
         sleep(BACKOFF.pause(count - 1, least)).await;
         Ok(())
     }
@@ -200,7 +216,7 @@ impl Bucket {
                 if offset >= size {
                     return Ok(());
                 }
-                match timeout(self.stall, pieces.next()).await {
+                match timeout(self.connector.stall, pieces.next()).await {
                     Ok(Some(Ok(piece))) => {
                         file.write_all(&piece)?;
                         offset += piece.len() as u64;
@@ -208,7 +224,7 @@ impl Bucket {
                     }
                     Ok(Some(Err(why))) => break Transient::connection(why),
                     Ok(None) => break Transient::Connection("it ended early".to_owned()),
-                    Err(_) => break Transient::Stall(self.stall),
+                    Err(_) => break Transient::Stall(self.connector.stall),
                 }
             };
             self.pause(&mut failures, why).await?;
@@ -330,7 +346,7 @@ impl Bucket {
 
     /// Aborts the unfinished uploads of exactly this object, except one. The library cannot list them.
     async fn abort_others(&self, to: &ObjectPath, except: Option<&String>) -> anyhow::Result<()> {
-        let client = Connector(self.stall).connect(&self.options)?;
+        let client = self.connector.connect(&self.options)?;
         let root = ObjectPath::default();
         let mut url = self.retry(|| self.store.signed_url(Method::GET, &root, STALL)).await?;
         url.query_pairs_mut().clear().append_pair("prefix", to.as_ref()).append_pair("uploads", "");

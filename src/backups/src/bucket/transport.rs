@@ -58,14 +58,20 @@ pub(super) fn is_on(options: &ClientOptions, key: ClientConfigKey) -> bool {
     ["1", "true", "on", "yes", "y"].contains(&value.as_str())
 }
 
-/// Makes clients with this stall limit.
+/// Makes clients.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Connector(pub(super) Duration);
+pub(super) struct Connector {
+    /// How long no byte may move.
+    pub(super) stall: Duration,
+    /// Whether the backups' monitor is told of each request.
+    pub(super) is_for_backups: bool,
+}
 
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let (network, monitor) = NETWORK.lock().clone().unwrap_or_default();
-        let client = profile(options, self.0)
+        let monitor = if self.is_for_backups { monitor } else { Arc::default() };
+        let client = profile(options, self.stall)
             .map_err(|why| format!("{why:#}"))
             .and_then(|profile| Client::new(&network, profile))
             .map_err(|why| object_store::Error::Generic { store: "S3", source: why.into() })?;

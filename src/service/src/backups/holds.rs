@@ -10,6 +10,7 @@ use roost_backups::{Name, Record, Schedule, about_schedule};
 use roost_cluster::FileError;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
+use roost_storage::files::bucket::Stage;
 use roost_storage::files::{FileCommand, LOG_HOLD, Part};
 use roost_storage::parts::PartName;
 use roost_storage::version;
@@ -66,6 +67,9 @@ impl Service {
 pub(super) fn found(read: Result<Bytes, FileError>) -> Result<Option<Bytes>, ErrorBody> {
     match read {
         Err(FileError::Submit(why)) => Err(submit_error(&why)),
+        Err(FileError::Bucket(why)) => {
+            Err(error(ErrorCode::NotAvailable, format!("the file bucket cannot be read: {why}")))
+        }
         read => Ok(read.ok()),
     }
 }
@@ -117,7 +121,11 @@ pub(super) async fn begin_log(service: &Service, log_ms: u64) -> Result<(), Erro
 pub(super) async fn keeps_too_much(service: &Service) -> bool {
     let stored = service.cluster.file_status().bytes;
     let is_too_much = service.reads.view(move |view| {
-        Ok(stored.saturating_sub(view.file_usage(None)?.charged()) > MAX_UNCHARGED_BYTES
+        let charged = view
+            .file_usage(None)?
+            .charged()
+            .saturating_sub(view.bucket()?.total(&[Stage::Moved]).bytes);
+        Ok(stored.saturating_sub(charged) > MAX_UNCHARGED_BYTES
             && !view.kept_files(None, 1)?.is_empty())
     });
     is_too_much.await.unwrap_or(false)

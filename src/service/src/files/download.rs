@@ -1,8 +1,10 @@
 //! Downloads: whether a reader may have a file now, and then its bytes, part by part.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
+use futures_util::future::{BoxFuture, FutureExt as _, ready};
 use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use roost_api::files::FilePlace;
 use roost_cluster::Cluster;
@@ -13,15 +15,22 @@ use roost_storage::model::{FileId, FileRecord, Holder, Part, UserId};
 
 use roost_storage::store::View;
 use serde::{Deserialize, Serialize};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::{Instant, timeout_at};
 
 use super::slots::Slot;
-use super::{acting, attachment_out, file_error, no_file};
+use super::{acting, attachment_out, bucket_unavailable, file_error, no_file};
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, field};
 use crate::{Authenticated, Service};
 
 /// The bytes by which a format is recognized.
 const BEGINNING_BYTES: u32 = 16;
+/// The parts of a moved file that are requested before their reader wants them, since each request has the bucket's latency.
+const READ_AHEAD: u64 = 3;
+
+/// A part that was requested ahead, with its buffer. After a failure it is read again.
+type Requested = BoxFuture<'static, Option<(Bytes, OwnedSemaphorePermit)>>;
 
 /// Who wants to read which file, and where it sees that.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -79,27 +88,88 @@ pub struct Download {
     part_bytes: u64,
     parts: Vec<Part>,
     slot: Slot,
+    is_moved: bool,
+    ahead: BTreeMap<u64, Requested>,
+    /// By when the response has to begin, until it has.
+    deadline: Option<Instant>,
 }
 
 impl Download {
+    /// Requests these parts of a moved file, as far as there are buffers.
+    fn read_ahead(&mut self, numbers: Range<u64>) {
+        for number in numbers {
+            if self.is_moved
+                && !self.ahead.contains_key(&number)
+                && let Some(&part) = self.parts.get(number as usize)
+                && let Some(buffer) = self.slot.spare_buffer()
+            {
+                let (cluster, id) = (self.cluster.clone(), self.id);
+                let read = tokio::spawn(async move {
+                    Some((cluster.read_part(id, number as u32, part).await.ok()?, buffer))
+                });
+                self.ahead.insert(number, async { read.await.ok()? }.boxed());
+            }
+        }
+    }
+
+    async fn part(&mut self, number: u64, part: Part) -> Result<Bytes, ErrorBody> {
+        self.ahead.retain(|other, _| *other >= number);
+        if let Some(requested) = self.ahead.remove(&number)
+            && let Some((bytes, _)) = requested.await
+        {
+            return Ok(bytes);
+        }
+        let read = async {
+            let _turn = self.slot.read_turn(self.is_moved).await;
+            self.cluster
+                .read_part(self.id, number as u32, part)
+                .await
+                .map_err(|why| file_error(&why))
+        };
+        match self.deadline.filter(|_| self.is_moved) {
+            Some(deadline) => {
+                timeout_at(deadline, read).await.unwrap_or_else(|_| Err(bucket_unavailable()))
+            }
+            None => read.await,
+        }
+    }
+
+    async fn read_beginning(&mut self) -> Result<Bytes, ErrorBody> {
+        let Some(&first) = self.parts.first() else { return Ok(Bytes::new()) };
+        if !self.is_moved {
+            return self
+                .cluster
+                .read_file_start(self.id, first, BEGINNING_BYTES)
+                .await
+                .map_err(|why| file_error(&why));
+        }
+        let bytes = self.part(0, first).await?;
+        let beginning = Bytes::copy_from_slice(&bytes[..BEGINNING_BYTES.min(first.len) as usize]);
+        self.ahead.extend(
+            self.slot.spare_buffer().map(|buffer| (0, ready(Some((bytes, buffer))).boxed())),
+        );
+        Ok(beginning)
+    }
+
     /// A range of its bytes, which lies within the file.
     pub fn read(self, range: Range<u64>) -> BoxStream<'static, Result<Bytes, ErrorBody>> {
         let pieces =
-            stream::try_unfold((self, range), |(download, Range { start, end })| async move {
+            stream::try_unfold((self, range), |(mut download, Range { start, end })| async move {
                 let number = start / download.part_bytes;
                 let Some(&part) = download.parts.get(number as usize).filter(|_| start < end)
                 else {
                     return Ok(None);
                 };
-                let turn = download.slot.read_turn().await;
-                let read = download.cluster.read_part(download.id, number as u32, part).await;
+                download.read_ahead(
+                    number + 1..end.div_ceil(download.part_bytes).min(number + 1 + READ_AHEAD),
+                );
+                let read = download.part(number, part).await?;
+                download.deadline = None;
                 let within = |offset: u64| {
                     (offset - number * download.part_bytes).min(part.len.into()) as usize
                 };
-                let bytes = download.slot.buffered(
-                    read.map_err(|why| file_error(&why))?.slice(within(start)..within(end)),
-                );
-                drop(turn);
+                let bytes = download.slot.buffered(read.slice(within(start)..within(end)));
+
                 let rest = start + bytes.len() as u64..end;
                 Ok(Some((bytes, (download, rest))))
             });
@@ -142,19 +212,24 @@ impl Service {
         let found = self.reads.view(move |view| {
             let Some(record) = reading.find(view, now_ms)? else { return Ok(None) };
             let parts = view.parts(record.upload.file.id)?;
+            let is_moved = view.bucket_copy(record.upload.file.id)?.is_some();
             // It may have been deleted between the two reads.
-            Ok((parts.len() == record.parts() as usize).then_some((record.upload, parts)))
+            Ok((parts.len() == record.parts() as usize).then_some((record.upload, parts, is_moved)))
         });
-        let (upload, parts) = found.await?.ok_or_else(no_file)?;
-        let (id, cluster) = (upload.file.id, self.cluster.clone());
-        let beginning = match parts.first() {
-            Some(part) => cluster
-                .read_file_start(id, *part, BEGINNING_BYTES)
-                .await
-                .map_err(|why| file_error(&why))?,
-            None => Bytes::new(),
+        let (upload, parts, is_moved) = found.await?.ok_or_else(no_file)?;
+        let mut download = Download {
+            file: attachment_out(&upload.file),
+            beginning: Bytes::new(),
+            cluster: self.cluster.clone(),
+            id: upload.file.id,
+            part_bytes: upload.part_bytes.into(),
+            parts,
+            slot,
+            is_moved,
+            ahead: BTreeMap::new(),
+            deadline: Some(self.deadline()),
         };
-        let (file, part_bytes) = (attachment_out(&upload.file), upload.part_bytes.into());
-        Ok(Download { file, beginning, cluster, id, part_bytes, parts, slot })
+        download.beginning = download.read_beginning().await?;
+        Ok(download)
     }
 }

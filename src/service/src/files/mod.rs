@@ -1,11 +1,12 @@
 //! Files: who may upload and read them, within which limits. The bytes are the [cluster](roost_cluster::FileWriter)'s.
 //!
 //! [`upload`] takes them in, [`download`] gives them out, [`urls`] signs addresses that need no token, and [`slots`] bounds
-//! the transfers that run at once. [`manage`] lists and removes files.
+//! the transfers that run at once. [`manage`] lists and removes files, and [`store`] moves them to a bucket.
 
 mod download;
 mod manage;
 mod slots;
+mod store;
 mod upload;
 mod urls;
 
@@ -23,8 +24,17 @@ pub(crate) use self::slots::Slots;
 pub use self::upload::{UploadError, UploadState};
 pub use self::urls::about_key as url_key_setting;
 
+/// How long a reader should wait while the bucket is down, in milliseconds.
+const BUCKET_RETRY_MS: u64 = 5_000;
+
 fn no_file() -> ErrorBody {
     error(ErrorCode::NotFound, "file not found")
+}
+
+/// The cause is for operators, who find it in the status.
+fn bucket_unavailable() -> ErrorBody {
+    error(ErrorCode::NotAvailable, "this file is in object storage, which cannot be reached now")
+        .after_ms(BUCKET_RETRY_MS)
 }
 
 /// The ID in a field of a request.
@@ -50,6 +60,8 @@ pub(crate) fn file_error(why: &FileError) -> ErrorBody {
             ErrorBody { message, ..submit_error(why) }
         }
         FileError::Submit(why) => submit_error(why),
+        FileError::Bucket(_) => bucket_unavailable(),
+        FileError::Lost(_) => error(ErrorCode::Internal, why.to_string()),
         FileError::TooLong => bad_request("the body is longer than the declared length"),
         _ => error(ErrorCode::NotAvailable, why.to_string()),
     }

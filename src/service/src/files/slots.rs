@@ -19,12 +19,13 @@ const BUFFERED_PARTS: usize = 64;
 #[derive(Debug)]
 struct Turns {
     uploads: Semaphore,
-    reads: Semaphore,
+    /// From the disk, and from the bucket, whose outage must not hold up the former.
+    reads: [Semaphore; 2],
 }
 
 impl Turns {
     fn new(uploads: usize, reads: usize) -> Self {
-        Self { uploads: Semaphore::new(uploads), reads: Semaphore::new(reads) }
+        Self { uploads: Semaphore::new(uploads), reads: [reads; 2].map(Semaphore::new) }
     }
 }
 
@@ -85,8 +86,16 @@ impl Slot {
     }
 
     /// The same for reading one part.
-    pub(super) async fn read_turn(&self) -> impl Send {
-        (self.own.reads.acquire().await, self.shared.node.reads.acquire().await)
+    pub(super) async fn read_turn(&self, is_moved: bool) -> impl Send {
+        let queue = usize::from(is_moved);
+        (self.own.reads[queue].acquire().await, self.shared.node.reads[queue].acquire().await)
+    }
+
+    /// A buffer for a part that is read ahead, while half of them are free.
+    pub(super) fn spare_buffer(&self) -> Option<OwnedSemaphorePermit> {
+        let buffers = &self.shared.buffers;
+        (buffers.available_permits() > BUFFERED_PARTS / 2)
+            .then(|| buffers.clone().try_acquire_owned().ok())?
     }
 
     /// What may wait for a reader: all of these bytes while the node has buffers, and otherwise a copy of the first ones.

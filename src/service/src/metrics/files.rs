@@ -4,11 +4,15 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use roost_cluster::FileStatus;
+use roost_storage::files::bucket::BucketState;
 
 /// The gauges and counters.
 #[derive(Debug, Default)]
 pub(super) struct FileMetrics {
     bytes: Gauge,
+    bucket_bytes: Gauge,
+    waiting_bytes: Gauge,
+    lost_objects: Gauge,
     pending: Gauge,
     unavailable: Gauge,
     transfers: Gauge,
@@ -24,6 +28,17 @@ impl FileMetrics {
             "files_bytes",
             "Disk space that uploaded files take at this node",
             self.bytes.clone(),
+        );
+        registry.register(
+            "files_bucket_bytes",
+            "Length of the cluster's files in the bucket",
+            self.bucket_bytes.clone(),
+        );
+        registry.register("files_waiting_bytes", "Length of the files that have yet to move to the bucket or return, including those that are too young", self.waiting_bytes.clone());
+        registry.register(
+            "file_objects_lost",
+            "Objects that this node has found missing or corrupt in the bucket",
+            self.lost_objects.clone(),
         );
         registry.register(
             "files_pending",
@@ -62,10 +77,16 @@ impl FileMetrics {
         );
     }
 
+    pub(super) fn refresh_bucket(&self, state: &BucketState) {
+        self.bucket_bytes.set(state.in_bucket().bytes.try_into().unwrap_or(i64::MAX));
+        self.waiting_bytes.set(state.waiting().bytes.try_into().unwrap_or(i64::MAX));
+    }
+
     pub(super) fn refresh(&self, status: FileStatus, transfers: usize) {
         let gauges = [
             (&self.bytes, status.bytes),
             (&self.pending, status.pending),
+            (&self.lost_objects, status.lost_objects),
             (&self.unavailable, status.unavailable),
             (&self.transfers, transfers as u64),
         ];

@@ -69,7 +69,7 @@ impl Outlets {
         let Self { push, wechat, callbacks, waiting, rejected, failing } = self;
         registry.register(
             "outbound_failing",
-            "1 while calls to an outside service keep failing; `caller` is webhook, filter, push, wechat, bucket, traces, acme or jwks",
+            "1 while calls to an outside service keep failing; `caller` is webhook, filter, push, wechat, bucket, file_bucket, traces, acme or jwks",
             failing.clone(),
         );
         registry.register(

@@ -4,6 +4,7 @@ mod download;
 mod headers;
 mod manage;
 mod plain;
+mod store;
 pub(super) mod tus;
 
 use axum::body::Body;
@@ -20,7 +21,7 @@ use super::route::{Route, group};
 pub(super) fn routes() -> Vec<Route> {
     group(
         "files",
-        [plain::routes(), tus::routes(), download::routes(), manage::routes()]
+        [plain::routes(), tus::routes(), download::routes(), manage::routes(), store::routes()]
             .into_iter()
             .flatten()
             .collect(),

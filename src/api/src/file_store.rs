@@ -1,0 +1,77 @@
+//! Where files are stored: on the nodes' disks, or in a bucket.
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+pub const FILE_STORE_PATH: &str = "/v1/file-store";
+pub const FILE_STORE_CHECK_PATH: &str = "/v1/file-store/check";
+
+/// A change of the setting. What it does not name stays as it is.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct FileStoreChange {
+    /// `s3://BUCKET/PREFIX`, or `disk` to bring all files back.
+    pub to: Option<String>,
+    /// How long after it was first sent a file moves. Seven days at first.
+    pub after_ms: Option<u64>,
+    /// Whether the objects are encrypted. Off at first.
+    pub encrypt: Option<bool>,
+    /// Leaves the objects of deleted and returned files in a bucket that cannot be reached any more.
+    #[serde(default)]
+    pub abandon: bool,
+}
+
+/// The setting, and where the files are.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct FileStore {
+    /// `s3://BUCKET/PREFIX` or `disk`.
+    pub to: String,
+    /// How long after it was first sent a file moves.
+    pub after_ms: u64,
+    /// Whether the objects are encrypted.
+    pub encrypt: bool,
+    /// The folder of this cluster's objects, once a bucket was named.
+    #[schema(required)]
+    pub folder: Option<String>,
+    /// The disk space that files take at this node.
+    pub disk_bytes: u64,
+    /// The files in the bucket.
+    pub bucket_files: u64,
+    /// Their length.
+    pub bucket_bytes: u64,
+    /// The files that have yet to move or return, including those that are too young.
+    pub waiting_files: u64,
+    /// Their length.
+    pub waiting_bytes: u64,
+    /// The files whose objects have yet to be deleted.
+    pub deleting_files: u64,
+    /// What fails now, each with its node.
+    pub errors: Vec<String>,
+}
+
+/// Which objects to compare, and how.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[non_exhaustive]
+pub struct FileStoreCheckQuery {
+    /// The previous page's `next`.
+    pub after: Option<String>,
+    /// Downloads each object and verifies its checksum, instead of comparing its length.
+    #[serde(default)]
+    pub read: bool,
+}
+
+/// A page of the comparison. An object's name begins with its file's ID.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct FileStoreCheck {
+    /// How many objects are as expected.
+    pub intact: u64,
+    /// The objects that are missing or corrupt.
+    pub lost: Vec<String>,
+    /// The objects that belong to no file.
+    pub orphans: Vec<String>,
+    /// The next page's `after`; `null` at the end.
+    #[schema(required)]
+    pub next: Option<String>,
+}
