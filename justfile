@@ -92,6 +92,11 @@ acme:
 buckets:
     cargo test --workspace --locked --test cli -- --ignored bucket
 
+# Files in a bucket: disk space, downloads, live sends and joins. Needs `weed` and `rclone`, from conda-forge.
+bucket-bench *ARGS:
+    cargo build --release --locked
+    python3 -B tests/bucket_bench.py target/release/roost {{ ARGS }}
+
 # Commands that root runs on another user's data folder. Needs root.
 as-root:
     cargo test --workspace --locked --test cli -- --ignored owner

@@ -49,10 +49,10 @@ class Cluster(launcher.Cluster[Node]):
         self.start()
         self._connect(self.nodes)
 
-    def restore(self, backup: Path, before_start: Callable[[Node], object]) -> None:
+    def restore(self, backup: Path, before_start: Callable[[Node], object], *flags: str) -> None:
         """Restores a backup as the first node, and has the others join it."""
         first, *others = self.nodes
-        first.run("restore", backup, *first.identity)
+        first.run("restore", backup, *first.identity, *flags)
         before_start(first)
         first.start()
         self._connect([first])

@@ -331,6 +331,7 @@ test("a file's name stays text and reverses nothing, in the chat page and in the
   await page.close()
 
   page = await visit(browser, await nodes.link('console'))
+  await page.getByText(/^Files: [1-9].* on disk per node · 0.* in the bucket · 0.* waiting/).waitFor()
   for (const [hash, list] of [
     [`conversations/${conversation}`, 'Messages'],
     [`users/${user}`, 'Queue'],

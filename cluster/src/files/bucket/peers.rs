@@ -117,9 +117,12 @@ pub(crate) async fn probe_all(
 ) -> Result<(), String> {
     let (name, part) = (probe_name(files), Part::of(&CONTENT, 0));
     let store = files.bucket.store().map_err(|why| why.to_string())?;
-    within(PROBE, store.put(at, name, CONTENT))
-        .await
-        .map_err(|why| format!("node {}: cannot write: {why}", group.node_id))?;
+    let written = within(PROBE, async {
+        // First, since some services create a mistyped bucket at its first write.
+        store.list(at, None).await.map_err(|why| format!("cannot list: {why}"))?;
+        store.put(at, name, CONTENT).await.map_err(|why| format!("cannot write: {why}"))
+    });
+    written.await.map_err(|why| format!("node {}: {why}", group.node_id))?;
     let answers =
         ask_all(group, files, BucketCall::Probe { at: at.clone(), name, part, writes: true }).await;
     // The probes have said whether deleting works.

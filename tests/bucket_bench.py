@@ -1,0 +1,118 @@
+"""Measures files in SeaweedFS on three nodes: disk space, downloads, live sends and joins."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from statistics import median
+from tempfile import TemporaryDirectory
+
+from buckets.files import MIB, send, status, upload, wait_moved
+from buckets.seaweed import Seaweed
+from import_bench import live_p99_ms
+from launcher import execute
+from search.nodes import Cluster, Node, members, until
+
+PICTURE_BYTES = 200_000
+
+
+def add(cluster: Cluster, mib: int) -> None:
+    """Sends so many MiB of pictures."""
+    for _ in range(mib * MIB // PICTURE_BYTES):
+        send(cluster.nodes[0], upload(cluster.nodes[0], os.urandom(PICTURE_BYTES)))
+
+
+def p99_ms(cluster: Cluster, number: int, mib: int) -> tuple[float, float]:
+    """That of live sends before and while files move."""
+    node = cluster.nodes[0]
+    node.run("files", "store", "after=1d")
+    add(cluster, mib)
+    os.sync()
+    time.sleep(3)
+    ends = time.monotonic() + 15
+    usual = live_p99_ms(cluster, 12 * number, lambda: time.monotonic() < ends)
+    node.run("files", "store", "after=0s")
+    with ThreadPoolExecutor(1) as pool:
+        moved = pool.submit(until, "files move", lambda: not status(node)["disk_bytes"])
+        return usual, live_p99_ms(cluster, 12 * number + 6, lambda: not moved.done())
+
+
+def join_s(cluster: Cluster) -> float:
+    """How long a new node takes to vote. It is removed again."""
+    first, began = cluster.nodes[0], time.monotonic()
+    new = Node(first.binary, cluster.folder / f"new-{time.time_ns()}")
+    new.start("join", first.run("node", "invite").split("roost join ")[1].split()[0])
+    until("it votes", lambda: sum(it["voter"] for it in members(first)) == 4)
+    took = time.monotonic() - began
+    first.api.call(
+        "DELETE",
+        f"/v1/cluster/nodes/{max(map(int, first.api.call('GET', '/v1/cluster')['nodes']))}",
+    )
+    new.kill()
+    return took
+
+
+def mib_per_s(*request: str) -> float:
+    """The rate of a download by curl."""
+    done = execute(Path(), "curl", "-sf", "-o", os.devnull, "-w", "%{speed_download}", *request)
+    done.check_returncode()
+    return float(done.stdout) / MIB
+
+
+def measure(cluster: Cluster, bucket: Seaweed, mib: int) -> dict[str, bool]:
+    """Each result, with whether it meets its target."""
+    node, joins = cluster.nodes[0], []
+    for more in (mib // 10, mib - mib // 10):
+        add(cluster, more)
+        wait_moved(cluster)
+        joins.append(median(join_s(cluster) for _ in range(3)))
+    records = sum(
+        kind["bytes"]
+        for kind in until("a check", lambda: node.api.call("GET", "/v1/check").get("kinds"))
+    )
+    share = (records + status(node)["disk_bytes"]) / status(node)["bucket_bytes"]
+
+    (large := cluster.folder / "large").write_bytes(os.urandom(100 * MIB))
+    bucket.rclone("copyto", large, ":s3:chat/large")
+    send(node, file := upload(node, large.read_bytes()))
+    wait_moved(cluster)
+    through = (f"http://{node.address}/v1/files/{file}", "--oauth2-bearer", cluster.token)
+    rates = [
+        (mib_per_s(*through), mib_per_s(f"http://{bucket.address}/chat/large")) for _ in range(5)
+    ]
+    rate, direct = map(median, zip(*rates, strict=True))
+    usual, moving = map(median, zip(*(p99_ms(cluster, n, mib // 3) for n in range(3)), strict=True))
+    return {
+        f"on disk, with the messages: {share:.2%} of the moved bytes": share < 0.01,
+        f"download: {rate:.0f} MiB/s, directly {direct:.0f}": 2 * rate >= direct,
+        f"live p99: {moving:.1f} ms, usually {usual:.1f} ms": moving <= 1.5 * usual,
+        f"join: {joins[1]:.1f} s, with a tenth {joins[0]:.1f} s": joins[1] <= 1.3 * joins[0],
+    }
+
+
+def main() -> None:
+    """Runs the command line."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary", type=Path)
+    parser.add_argument("--mib", type=int, default=500, help="of pictures that move")
+    parser.add_argument("--encrypt", choices=["yes", "no"], default="no")
+    options = parser.parse_args()
+    with (
+        TemporaryDirectory() as folder,
+        Cluster(options.binary, Path(folder), 3, "--file-quota=1000GiB").running() as cluster,
+    ):
+        bucket = Seaweed(Path(folder, "bucket"))
+        cluster.bootstrap()
+        cluster.nodes[0].run(
+            "files", "store", "to=s3://chat/files", "after=0s", f"encrypt={options.encrypt}"
+        )
+        for result, is_met in measure(cluster, bucket, options.mib).items():
+            print("met:   " if is_met else "MISSED:", result)
+        bucket.kill()
+
+
+if __name__ == "__main__":
+    main()

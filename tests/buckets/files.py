@@ -1,0 +1,42 @@
+"""Sending files, and asking a cluster where they are."""
+
+from __future__ import annotations
+
+from launcher import execute
+from search.nodes import Cluster, Node, until
+from search.wire import Json
+
+MIB = 1 << 20
+
+
+def send(node: Node, file: str, user: str = "ann", **more: object) -> Json:
+    """Sends an uploaded file, and returns where its message is."""
+    sent = node.api.act(user, "send", to="bob", client_id=file, files=[file], **more)
+    return {"conversation": sent["conversation"], "seq": sent["seq"]}
+
+
+def upload(node: Node, content: bytes, user: str = "ann") -> str:
+    """Uploads in one request, and returns the file's ID."""
+    return str(node.api.call("POST", f"/v1/files?user={user}", content)["file"]["id"])
+
+
+def status(node: Node) -> Json:
+    """The setting and the totals."""
+    return node.api.call("GET", "/v1/file-store")
+
+
+def wait_moved(cluster: Cluster) -> None:
+    """Waits until all files are in the bucket, and on no disk."""
+    until(
+        "files move",
+        lambda: all(
+            it["waiting_files"] + it["disk_bytes"] == 0 for it in map(status, cluster.nodes)
+        ),
+    )
+
+
+def refused(node: Node, command: str, *words: str) -> None:
+    """Runs a command that must fail with these words."""
+    done = execute(node.data.parent, node.binary, *command.split(), "--data", node.data)
+    assert done.returncode != 0, done
+    assert all(word in done.stdout + done.stderr for word in words), done
