@@ -1,8 +1,9 @@
-"""Cases that run the READMEs' examples and the terminal chats."""
+"""Cases that run the READMEs' examples, the terminal chats and the tours."""
 
 from __future__ import annotations
 
 import asyncio
+from urllib.parse import urlsplit
 
 from cluster import DEADLINE_S, HOST, free_port
 from launcher import execute
@@ -83,3 +84,31 @@ async def case_terminal_chat(rig: Rig) -> None:
     finally:
         if chat.returncode is None:
             chat.kill()
+
+
+async def case_tour(rig: Rig) -> None:
+    """A program uses the SDK over TLS, and names a node to kill. It must end by itself."""
+    cluster = rig.cluster
+    program = {
+        "kotlin": [*KOTLIN, "im.roost.TourKt"],
+        "dart": ["dart", str(SDK / "dart/tool/tour.dart")],
+    }[rig.adapter]
+    tour = await asyncio.create_subprocess_exec(
+        *("env", "LC_ALL=C.UTF-8", *program),
+        ",".join(f"https://localhost:{port}" for port in cluster.ports),
+        next(cluster.server.data.rglob("ca.crt")),
+        cluster.token("shop", "--backend"),
+        stdout=-1,
+        cwd=rig.store.parent,
+    )
+    try:
+        assert tour.stdout
+        line = await asyncio.wait_for(tour.stdout.readline(), DEADLINE_S)
+        port = urlsplit(line.decode().removeprefix("kill ")).port
+        assert port, line
+        cluster.kill(cluster.ports.index(port))
+        assert await asyncio.wait_for(tour.wait(), 2 * DEADLINE_S) == 0
+    finally:
+        if tour.returncode is None:
+            tour.kill()
+        cluster.wait_ready()

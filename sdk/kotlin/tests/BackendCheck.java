@@ -20,6 +20,8 @@ public class BackendCheck {
             assert backend.send("jo", group, "你好", once).getDuplicate();
             assert backend.history(group).getMessages().get(0).getBody().equals("你好");
             refused("not_a_member", () -> backend.send("eve", group, "hi"));
+            refused("too_large", () -> backend.send("jo", group, "x".repeat(9 << 20)));
+            refused("too_large", () -> backend.sendTo("jo", "kim", "x".repeat(9 << 20)));
             backend.deleteConversation(group);
             refused("not_found", () -> backend.conversation(group));
             webhook(backend);

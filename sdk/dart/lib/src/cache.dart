@@ -14,6 +14,9 @@ const _metaSpace = 0, _outboxSpace = 1, _rowSpace = 2;
 final class Cache {
   Cache(this._store, this.user, String device) : meta = Meta({'user': user, 'device': device});
 
+  /// A client that is refused must not close the store of another.
+  static final _owners = Expando<Cache>();
+
   final Store _store;
   final String user;
   final rows = <String, Row>{};
@@ -30,6 +33,9 @@ final class Cache {
   int get now => DateTime.now().millisecondsSinceEpoch + meta.clockOffset;
 
   Future<void> open() => onDisk(() async {
+    if ((_owners[_store] ??= this) != this) {
+      throw const RoostException('store_locked', 'the store is open in another client');
+    }
     try {
       await _store.open();
       if (_load()) return;
@@ -60,9 +66,10 @@ final class Cache {
     }
   }
 
-  Future<void> close({required bool erase}) {
+  Future<void> close({required bool erase}) async {
     _isClosed = true;
-    return onDisk(() => _store.close(erase: erase));
+    if (_owners[_store] != this) return;
+    await onDisk(() => _store.close(erase: erase)).whenComplete(() => _owners[_store] = null);
   }
 
   /// The row, created if necessary, which this transaction will save.

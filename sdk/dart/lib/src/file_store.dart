@@ -74,6 +74,8 @@ final class FileStore implements Store {
       if (erase) await Future.forEach([path, '$path.new', '$path.corrupt'], _remove);
     } finally {
       _records = MemoryStore();
+      _pending.clear();
+      _length = 0;
       _lock?.release();
       _lock = null;
     }

@@ -1,6 +1,7 @@
 package im.roost
 
 import kotlinx.coroutines.runBlocking
+import kotlinx.coroutines.runInterruptible
 import kotlinx.coroutines.withTimeoutOrNull
 import okhttp3.MediaType
 import okhttp3.OkHttpClient
@@ -29,7 +30,7 @@ public class Backend @JvmOverloads constructor(
 ) : Closeable {
     public constructor(nodes: List<String>, token: String) : this(nodes, Callable { token })
 
-    private val http = Http(nodes, httpClient, timeoutS = 10) { token.call() }
+    private val http = Http(nodes, httpClient, timeoutS = 10) { runInterruptible { token.call() } }
 
     /** A token for a user's client, valid for an hour by default. */
     @JvmOverloads
@@ -67,7 +68,7 @@ public class Backend @JvmOverloads constructor(
     /** Sends a message to a conversation. Pass the option `client_id` to make your own retries safe too. */
     @JvmOverloads
     public fun send(sender: String, conversation: String, body: String, options: Map<String, Any?> = emptyMap()): Sent {
-        val fields = requestFields("send", mapOf("sender" to sender, "body" to body) + options)
+        val fields = checkedFields("send", mapOf("sender" to sender, "body" to body) + options)
         return Sent.fromJson(request("POST", "${path(conversation)}/messages", fields.fields()))
     }
 
@@ -78,7 +79,7 @@ public class Backend @JvmOverloads constructor(
 
     /** Performs any operation of the client protocol as [user], and returns its `ok`. */
     public fun call(user: String, operation: String, fields: Map<String, Any?>): JSONObject =
-        request("POST", "/v1/users/${segment(user)}/requests", mapOf(operation to requestFields(operation, fields)))
+        request("POST", "/v1/users/${segment(user)}/requests", mapOf(operation to checkedFields(operation, fields)))
 
     /** Any other route that responds with JSON within ten seconds. [path] is percent-encoded. */
     @JvmOverloads
@@ -102,6 +103,10 @@ public class Backend @JvmOverloads constructor(
     }
 
     override fun close(): Unit = http.close()
+
+    /** A node closes the connection during a much longer request, which looks like an outage. */
+    private fun checkedFields(operation: String, fields: Map<String, Any?>) =
+        requestFields(operation, fields).also { checkFrame(it, Limits.fromJson(JSONObject())) }
 
     private fun path(conversation: String) = "/v1/conversations/${segment(conversation)}"
 

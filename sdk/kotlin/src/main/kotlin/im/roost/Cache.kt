@@ -45,10 +45,14 @@ internal class Cache(private val store: Store, val user: String, device: String?
 
     /** Runs one transaction. */
     fun <T> write(change: () -> T): T {
+        var firstNewKey = INFINITY
         val result = try {
             if (!isLoaded) load()
+            firstNewKey = nextKey
             change().also { commit() }
         } catch (error: Exception) {
+            // A corrupt store's outbox is saved from memory, and must not include a send that failed.
+            outbox.values.removeAll { it.key >= firstNewKey }
             recover(error.asRoost())
             throw error
         }

@@ -1,5 +1,6 @@
 package im.roost
 
+import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.async
 import kotlinx.coroutines.coroutineScope
@@ -7,7 +8,6 @@ import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.ensureActive
 import kotlinx.coroutines.sync.Mutex
 import kotlinx.coroutines.sync.withLock
-import kotlinx.coroutines.withContext
 import kotlinx.coroutines.withTimeout
 import okhttp3.Dispatcher
 import okhttp3.HttpUrl
@@ -43,11 +43,16 @@ internal class Http(addresses: List<String>, private val shared: OkHttpClient?, 
     @Volatile private var turn = nodes.indices.random()
 
     suspend fun token(): String = fetching.withLock {
-        token ?: try {
-            withContext(Dispatchers.IO) { withTimeout(30_000) { fetchToken().trim() } }.also { token = it }
+        token?.let { return it }
+        // Not a child, which a cancellation would wait for: the application's function may block, or close this client.
+        val fetch = CoroutineScope(Dispatchers.IO).async { fetchToken().trim() }
+        try {
+            withTimeout(30_000) { fetch.await() }.also { token = it }
         } catch (error: Exception) {
             currentCoroutineContext().ensureActive()
             throw RoostException("token_failed", error.toString(), isRetryable = true, cause = error)
+        } finally {
+            fetch.cancel()
         }
     }
 

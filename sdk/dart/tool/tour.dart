@@ -1,0 +1,117 @@
+// Uses the SDK as an application does, over TLS. Its arguments are the nodes, the CA's file and a backend's token.
+
+import 'dart:async';
+import 'dart:convert';
+import 'dart:io';
+
+import 'package:roost_im/roost_im.dart';
+
+late final List<String> nodes;
+late final HttpClient https;
+late final String backendToken;
+
+Future<void> main(List<String> args) async {
+  nodes = args[0].split(',');
+  https = HttpClient(context: SecurityContext()..setTrustedCertificates(args[1]));
+  backendToken = args[2];
+  await untrusted();
+  await chat();
+  await openedTwice();
+  https.close(force: true);
+}
+
+Future<String> token(String user) async {
+  final request = await https.postUrl(Uri.parse('${([...nodes]..shuffle()).first}/v1/tokens'));
+  request
+    ..headers.set('Authorization', 'Bearer $backendToken')
+    ..headers.contentType = ContentType.json
+    ..write(jsonEncode({'user': user, 'ttl_s': 3}));
+  return (jsonDecode(await utf8.decodeStream(await request.close())) as Json)['token'] as String;
+}
+
+Future<Roost> open(String user, {Store? store, bool offline = false}) => Roost.open(
+  nodes: nodes,
+  user: user,
+  store: store ?? FileStore('$user.roost'),
+  httpClient: https,
+  token: () => offline ? throw const SocketException('no network') : token(user),
+);
+
+Future<void> untrusted() async {
+  final roost = await Roost.open(nodes: nodes, user: 'dai', store: MemoryStore(), token: () => 'unused');
+  await roost.status.firstWhere((status) => '$status'.contains('CERTIFICATE_VERIFY_FAILED'));
+  await roost.close();
+}
+
+Future<void> chat() async {
+  final texts = ['😀' * 16384, '', 'a\u2028"\\/\n', for (var n = 0; n < 60; n++) '$n'];
+  bool isWhole(Timeline shown) => shown.messages.map((one) => one.body).join('|') == texts.join('|');
+  var dai = await open('戴', offline: true);
+  await refused('too_large', dai.send(to: 'dot', body: '${texts[0]}!'));
+  await Future.wait(texts.map((text) => dai.send(to: 'dot', body: text)));
+  await dai.close();
+  dai = await open('戴');
+  var dot = await open('dot');
+  print('kill ${(await dai.status.firstWhere((status) => status.phase == Phase.online)).node}');
+  await dai.outbox.firstWhere((waiting) => waiting.isEmpty);
+  await dot.sync();
+  var chat = dot.history(to: '戴');
+  await chat.older(100);
+  await chat.timeline.firstWhere(isWhole);
+
+  final photo = File('photo, 1.bin')..writeAsStringSync(List.generate(200000, (n) => n).join());
+  final file = await dai.upload(photo);
+  await refused('too_large', dai.send(to: 'dot', files: List.filled(11, file)));
+  final sent = await (await dai.send(to: 'dot', files: [file])).sent;
+  await dot.download(file.id, File('copy'), conversation: sent.conversation, seq: sent.seq);
+  same(File('copy').readAsStringSync(), photo.readAsStringSync());
+
+  await dot.setPush('t' * 2048, service: 'fcm');
+  dot.background();
+  await dot.status.firstWhere((status) => status.phase == Phase.suspended);
+  await dai.recall(sent.conversation, sent.seq);
+  await (await dai.send(to: 'dot', body: 'brief', ttl: const Duration(seconds: 2))).sent;
+  dot.foreground();
+  await dot.sync();
+  await dot.conversations.firstWhere((list) => list.single.last?.body == '59' && list.single.unread == 63);
+  await dot.call('set_relation', {'user': '戴', 'blocked': true});
+  await refused('blocked', (await dai.send(to: 'dot', body: 'hello?')).sent);
+  same((await dai.logout(), File('戴.roost').existsSync()), (true, false));
+  await dot.close();
+
+  dot = await open('dot', offline: true);
+  await (chat = dot.history(to: '戴')).older();
+  same(isWhole(chat.timeline.value), true);
+  await dot.close();
+  await refused('store_wrong_user', open('Dot', store: FileStore('dot.roost')));
+  File('dot.roost').writeAsBytesSync(File('dot.roost').readAsBytesSync().reversed.toList());
+  await (dot = await open('dot')).sync();
+  same((dot.storeLoss?.path, dot.conversations.value.single.unread), ('dot.roost.corrupt', 63));
+  await dot.close();
+}
+
+/// The refusal must leave the first client's store open, also for its next compaction.
+Future<void> openedTwice() async {
+  final store = FileStore('dan.roost');
+  var roost = await open('dan', store: store, offline: true);
+  await roost.send(to: 'dot', body: 'kept');
+  await refused('store_locked', open('dan', store: store));
+  for (var n = 0; n < 20; n++) {
+    await roost.discard((await roost.send(to: 'dot', body: 'x' * 60000)).clientId);
+  }
+  await roost.close();
+  roost = await open('dan', store: store, offline: true);
+  same(roost.outbox.value.map((one) => one.body).join(), 'kept');
+  await roost.logout();
+  await (await open('next', store: store, offline: true)).close();
+  roost = await open('next', store: store, offline: true);
+  same((roost.storeLoss, roost.outbox.value.length), (null, 0));
+  await roost.close();
+}
+
+void same(Object? found, Object? expected) {
+  if (found != expected) throw StateError('"$found" instead of "$expected"');
+}
+
+Future<void> refused(String code, Future<Object?> action) async =>
+    same(await action.then((_) => 'success').onError<RoostException>((error, _) => error.code), code);

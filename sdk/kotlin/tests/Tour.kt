@@ -1,0 +1,143 @@
+// Uses the SDK as an application does, over TLS. Its arguments are the nodes, the CA's file and a backend's token.
+package im.roost
+
+import kotlinx.coroutines.CompletableDeferred
+import kotlinx.coroutines.flow.first
+import kotlinx.coroutines.runBlocking
+import okhttp3.OkHttpClient
+import java.io.File
+import java.security.KeyStore
+import java.security.cert.CertificateFactory
+import java.util.concurrent.CountDownLatch
+import javax.net.ssl.SSLContext
+import javax.net.ssl.TrustManagerFactory
+import javax.net.ssl.X509TrustManager
+import kotlin.random.Random
+import kotlin.time.Duration.Companion.seconds
+
+fun main(args: Array<String>) = runBlocking {
+    val (nodes, https) = args[0].split(",") to trusting(File(args[1]))
+    Backend(nodes, { args[2] }, httpClient = https).use { backend ->
+        with(Tour(nodes, https, backend)) {
+            untrusted()
+            chat()
+            logoutFromToken()
+            blockedToken()
+            corruptDuringSend()
+        }
+    }
+    https.connectionPool().evictAll()
+}
+
+private class Tour(val nodes: List<String>, val https: OkHttpClient, val backend: Backend) {
+    suspend fun open(user: String, store: Store = SqlStore(File("$user.db"))) =
+        Roost.open(nodes, user, store, httpClient = https) { backend.createToken(user, ttlSeconds = 3).token }
+
+    suspend fun offline(user: String) = Roost.open(nodes, user, SqlStore(File("$user.db"))) { error("no network") }
+
+    suspend fun untrusted() {
+        val roost = Roost.open(nodes, "kai", MemoryStore()) { "unused" }
+        roost.status.first { "SSLHandshakeException" in "$it" }
+        roost.close()
+    }
+
+    suspend fun chat() {
+        val texts = listOf("😀".repeat(16_384), "", "a\u2028\"\\/\n") + List(60) { "$it" }
+        with(offline("凯")) {
+            refused("too_large") { send(to = "kit", body = texts[0] + "!") }
+            for (text in texts) send(to = "kit", body = text)
+            close()
+        }
+        val (kai, kit) = open("凯") to open("kit")
+        println("kill ${(kai.status.first { it is Status.Online } as Status.Online).node}")
+        kai.outbox.first { it.isEmpty() }
+        kit.sync()
+        val chat = kit.history(to = "凯").apply { older(100) }
+        chat.timeline.first { it.messages.map(Message::body) == texts }
+
+        val photo = File("photo, 1.bin").apply { writeBytes(Random.nextBytes(1_048_577)) }
+        val file = kai.upload(photo)
+        refused("too_large") { kai.send(to = "kit", files = List(11) { file }) }
+        val sent = kai.send(to = "kit", files = listOf(file)).await()
+        kit.download(file.id, File("copy"), sent.conversation, sent.seq)
+        check(File("copy").readBytes().contentEquals(photo.readBytes()))
+
+        kit.setPush("t".repeat(2_048), "fcm")
+        kit.background()
+        kit.status.first { it == Status.Suspended }
+        kai.recall(sent.conversation, sent.seq)
+        kai.send(to = "kit", body = "brief", ttl = 2.seconds).await()
+        kit.foreground()
+        kit.sync()
+        kit.conversations.first { it.single().last?.body == "59" && it.single().unread == 63L }
+        kit.call("set_relation", mapOf("user" to "凯", "blocked" to true))
+        refused("blocked") { kai.send(to = "kit", body = "hello?").await() }
+        check(kai.logout() && !File("凯.db").exists())
+        kit.close()
+
+        with(offline("kit")) {
+            check(history(to = "凯").apply { older() }.timeline.value.messages.map(Message::body) == texts)
+            close()
+        }
+        refused("store_wrong_user") { open("Kit", SqlStore(File("kit.db"))) }
+        File("kit.db").run { writeBytes(readBytes().reversedArray()) }
+        with(open("kit")) {
+            sync()
+            check(storeLoss.value != null && conversations.value.single().unread == 63L)
+            close()
+        }
+    }
+
+    /** The application learns there that its own session has ended. */
+    suspend fun logoutFromToken() {
+        val (roost, done) = CompletableDeferred<Roost>() to CompletableDeferred<Boolean>()
+        val opened = Roost.open(nodes, "kay", SqlStore(File("kay.db"))) {
+            done.complete(roost.await().logout())
+            error("signed out")
+        }
+        roost.complete(opened)
+        check(!done.await() && !File("kay.db").exists())
+    }
+
+    suspend fun blockedToken() {
+        val never = CountDownLatch(1)
+        Backend(nodes, { "${never.await()}" }, 300).use { refused("deadline_exceeded") { it.createToken("kay") } }
+    }
+
+    /** The user will repeat a send that failed, so the new store must not have it. */
+    suspend fun corruptDuringSend() {
+        val roost = Roost.open(nodes, "ken", SqlStore(File("ken.db"), ::Fragile)) { error("no network") }
+        roost.send(to = "kit", body = "before")
+        refused("store_corrupt") { roost.send(to = "kit", body = "break") }
+        roost.send(to = "kit", body = "after")
+        check(roost.outbox.value.map { it.body } == listOf("before", "after")) { roost.outbox.value.map { it.body } }
+        roost.close()
+    }
+}
+
+/** The first database is corrupt once "break" has been written to it. */
+private class Fragile(private val file: File, private val real: Database = JdbcDatabase(file)) : Database by real {
+    private var isBroken = false
+
+    override fun execute(sql: String, arguments: List<Any>) {
+        intact().execute(sql, arguments)
+        isBroken = "break" in "$arguments" && !File("$file.corrupt").exists()
+    }
+
+    override fun query(sql: String, arguments: List<Any>) = intact().query(sql, arguments)
+
+    private fun intact() = real.also { check(!isBroken) { "database disk image is malformed" } }
+}
+
+private inline fun refused(code: String, action: () -> Unit) {
+    val error = runCatching(action).exceptionOrNull()
+    check((error as? RoostException)?.code == code) { "$error instead of $code" }
+}
+
+private fun trusting(ca: File): OkHttpClient {
+    val keys = KeyStore.getInstance(KeyStore.getDefaultType()).apply { load(null, null) }
+    keys.setCertificateEntry("roost", ca.inputStream().use(CertificateFactory.getInstance("X.509")::generateCertificate))
+    val trust = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm()).apply { init(keys) }.trustManagers
+    val context = SSLContext.getInstance("TLS").apply { init(null, trust, null) }
+    return OkHttpClient.Builder().sslSocketFactory(context.socketFactory, trust.single() as X509TrustManager).build()
+}
