@@ -228,3 +228,46 @@ async def case_until_delivered(rig: Rig) -> None:
         (3, "c"),
         (170, "169"),
     ]
+
+
+async def case_send_then_leave(rig: Rig) -> None:
+    """Leaving waits for the accepted messages, but not for a refused one."""
+    await rig.open()
+    group = await rig.ask("create", members=[rig.peer])
+    await rig.reopen(offline=True)
+    await rig.ask("accept", **group, body="refused", thread=99)
+    for text in "bye":
+        await rig.ask("accept", **group, body=text)
+    await rig.reopen()
+    await rig.ask("leave", **group)
+    page = await rig.act(rig.peer, "history", **group)
+    assert [one["body"] for one in page["messages"]] == [*"bye"]
+    await rig.shows(lambda view: [one["body"] for one in view["outbox"]], ["refused"])
+
+
+async def case_reused_name(rig: Rig) -> None:
+    """A deleted user's outbox is not sent as the name's next owner, unless that user retries."""
+    await rig.begin()
+    await rig.reopen(offline=True)
+    entry = await rig.ask("accept", to=rig.peer, body="unsent")
+    await rig.delete(rig.user)
+    rig.backend.request("PUT", f"/v1/users/{rig.user}")
+    await rig.reopen(token=rig.cluster.token_of(rig.user)())
+    await rig.shows(lambda view: (bodies(view), errors(view)), ([], ["unknown_device"]))
+    await rig.ask("retry", **entry)
+    await rig.shows(bodies, ["unsent"])
+
+
+async def case_malformed_ids(rig: Rig) -> None:
+    """Half an emoji reaches neither another user, nor a request that each connection repeats."""
+    await rig.begin()
+    with refused("bad_request"):
+        await rig.ask("accept", to="x\ud83d")
+    with refused("bad_request"):
+        await rig.ask("create", members=["x\ud83d"])
+    with refused("Invalid argument"):
+        await rig.ask("read", conversation="x\ud83d", seq=1)
+    with refused("Invalid argument"):
+        await rig.ask("watch", users=["x\ud83d"])
+    await rig.ask("send", to="x😀", body="whole")
+    await eventually(rig.compare)

@@ -306,3 +306,14 @@ async def case_files(rig: Rig) -> None:
     assert (await rig.ask("upload", path=str(source), client_id="empty"))["size"] == 0
     await relay.close()
     rig.cluster.wait_ready()
+
+
+async def case_deleted_peer(rig: Rig) -> None:
+    """A history that was opened by the user's name stays, and shows a refused message."""
+    await rig.begin()
+    await rig.shows(bodies, ["first"])
+    await rig.delete(rig.peer)
+    await rig.shows(lambda view: view["conversations"][0]["with"][:8], "deleted-")
+    await rig.ask("accept", to=rig.peer, body="hello?")
+    await eventually(rig.compare)
+    await rig.shows(lambda view: view["conversations"][0]["pending"], ["hello?"])

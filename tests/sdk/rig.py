@@ -70,6 +70,11 @@ class Rig(Client):
 
         await eventually(check)
 
+    async def delete(self, user: str) -> None:
+        """Deletes a user, and waits until that is done."""
+        self.backend.request("DELETE", f"/v1/users/{user}")
+        await self.until(lambda: self.backend.request("GET", f"/v1/users/{user}/deletion")["done"])
+
     def other(self, name: str) -> Client:
         """Another client in the same process, without the proxy."""
         return Client(self.host, self.backend, self.cluster.addresses, self.store.with_name(name))

@@ -65,7 +65,8 @@ Future<void> respond(Object? id, String operation, Json fields) async {
   try {
     final result = await (operation == 'open' ? open(fields) : clients[fields['client']]!.perform(operation, fields));
     tell({'id': id, 'ok': result is Json ? result : Json()});
-  } on RoostException catch (error) {
+  } catch (error) {
+    if (error is! RoostException && error is! ArgumentError) rethrow;
     tell({'id': id, 'error': '$error'});
   }
 }
@@ -113,7 +114,7 @@ final class Client {
       'foreground' => Future<void>.sync(roost.foreground),
       'logout' => roost.logout().then((done) => {'done': done}),
       'close' => roost.close(),
-      _ => throw ArgumentError('unknown operation $operation'),
+      _ => throw UnsupportedError('unknown operation $operation'),
     };
   }
 

@@ -70,6 +70,8 @@ private suspend fun respond(id: Any, operation: String, fields: JSONObject) = tr
     tell("id" to id, "ok" to if (result is Map<*, *> || result is JSONObject) result else JSONObject())
 } catch (error: RoostException) {
     tell("id" to id, "error" to error.message)
+} catch (error: IllegalArgumentException) {
+    tell("id" to id, "error" to "Invalid argument: ${error.message}")
 }
 
 private class Client(val roost: Roost) {

@@ -13,7 +13,9 @@ const _idempotent = {'send', 'create_conversation', 'edit', 'recall'};
 
 String randomId() => List.generate(4, (_) => random.nextInt(1 << 32).toRadixString(16).padLeft(8, '0')).join();
 
-bool isId(String id, [int maxBytes = 64]) => id.isNotEmpty && _size(id) <= maxBytes;
+/// Nodes refuse half an emoji in an ID.
+bool isId(String id, [int maxBytes = 64]) =>
+    id.isNotEmpty && _size(id) <= maxBytes && id.runes.every((rune) => rune < 0xd800 || rune > 0xdfff);
 
 /// A copy of a request's fields, with a `client_id` where that makes retries safe.
 Json requestFields(String operation, Json fields) {
@@ -29,7 +31,7 @@ void checkMessage(Json fields, Limits limits) {
     fields['conversation'],
     ...mentions,
   ].whereType<String>().every((id) => isId(id, limits.maxIdBytes))) {
-    throw RoostException('bad_request', 'an ID has 1 to ${limits.maxIdBytes} bytes');
+    throw RoostException('bad_request', 'an ID has 1 to ${limits.maxIdBytes} bytes of UTF-8');
   }
   if (fields.integer('ttl_ms', 1) case < 1 || > _maxTtlMs) {
     throw const RoostException('bad_request', 'ttl must be between 1 ms and 3,650 days');

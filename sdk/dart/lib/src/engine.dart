@@ -81,7 +81,9 @@ final class Engine {
   Future<Json> call(String operation, Json fields) {
     checkFrame(fields, limits);
     final (restores, lane) = (link.restores.length, fields['conversation'] ?? operation);
-    final result = _online(after: _lanes[lane], (session) {
+    final earlier = [if (operation == 'leave') ...cache.outbox.values.where((one) => one.message.conversation == lane)];
+    final result = _online(after: _lanes[lane], (session) async {
+      if (earlier.isNotEmpty) await until(() => link.session != session || !earlier.any(outbox.isWaiting));
       if (link.restores.skip(restores).any((restore) => restore.affects(fields))) throw restoredError;
       return session.connection.request(operation, fields);
     });

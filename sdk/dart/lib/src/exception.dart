@@ -30,6 +30,10 @@ const restoredError = RoostException(
   'restored',
   'the cluster was restored from a backup, which may lack what this refers to',
 );
+const unknownDeviceError = RoostException(
+  'unknown_device',
+  'the cluster no longer knows this device, so its user may have been deleted',
+);
 
 RoostException lost(Object why) => RoostException('connection_lost', '$why', isRetryable: true);
 

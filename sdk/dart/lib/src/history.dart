@@ -66,10 +66,11 @@ final class OpenHistory implements History {
   }
 
   void update(Set<String>? changed) {
-    final row = _engine.cache.find(_to, _conversation);
+    // A deleted user's conversation continues under a placeholder.
+    final row = _engine.cache.find(_to, _conversation) ?? _engine.cache.rows[_row?.id];
     final isChanged = changed == null || row != _row || changed.contains(row?.id);
     if (isChanged) _load(_row = row);
-    final (id, peer) = (row?.id ?? _conversation, row?.peer ?? _to);
+    final (id, peer) = (row?.id ?? _conversation, _to ?? row?.peer);
     final own = _stored.where((one) => one.sender == _engine.cache.user).map((one) => one.clientId).toSet();
     final pending = _engine.views.outbox.value.where(
       (one) => (one.to == null ? one.conversation == id : one.to == peer) && !own.contains(one.clientId),

@@ -72,6 +72,8 @@ final class Outbox {
     return true;
   }
 
+  bool isWaiting(Entry entry) => _cache.outbox.containsKey(entry.clientId) && entry.error == null && entry.sent == null;
+
   void confirm(String clientId, Sent sent) => _results.remove(clientId)?.complete(sent);
 
   void reportFailures() {

@@ -53,14 +53,23 @@ final class Reader {
       final oldest = page?.list<Json>('messages').firstOrNull?.integer('seq');
       return min<int>(row.keptTo, oldest == null ? listed[row.id]!.tail : oldest - 1);
     });
+    final cursor = connected.integer('cursor');
+    // A deletion removes the user's devices, queue and direct conversations.
+    final mayBeAnotherUser =
+        _cache.meta.after != null &&
+        !isRestored &&
+        cursor == 0 &&
+        _rows.every((row) => row.peer == null || gone.contains(row));
     await _cache.write(() {
+      for (final entry in _cache.outbox.values.toList()) {
+        if (mayBeAnotherUser) _cache.save(entry..error ??= unknownDeviceError);
+      }
       gone.map((row) => row.id).forEach(_cache.drop);
       for (final row in _rows) {
         _cache.delete(row..from = infinity, (kept[row.id] ?? 0) + 1, infinity);
-        if (isRestored) row.unsentRead = 0;
+        if (isRestored || mayBeAnotherUser) row.unsentRead = 0;
       }
       _cache.takeList(list, connected.integer('server_time_ms'));
-      final cursor = connected.integer('cursor');
       _cache.meta.advance(
         cursor > 0 && cursor >= connected.integer('head') - 1 ? cursor : connected.integer('tail'),
         connected,

@@ -13,10 +13,18 @@ private const val MAX_TTL_MS = 3_650 * 86_400_000L
 private const val ENVELOPE_BYTES = 128
 private val IDEMPOTENT = setOf("send", "create_conversation", "edit", "recall")
 
+internal fun isId(id: String) = size(id) in 1..64 && isUnicode(id)
+
+private fun isUnicode(text: String) = text.toByteArray().decodeToString() == text
+
 /** A request's fields, with a `client_id` where that makes retries safe. */
 internal fun requestFields(operation: String, fields: Map<String, Any?>): JSONObject {
     val request = json(fields)
     if (operation in IDEMPOTENT && !request.has("client_id")) request.put("client_id", randomId())
+    // The replacement below would make it another user's ID.
+    val users = listOfNotNull(request.text("to"), request.text("user")) +
+        listOf("members", "mentions").flatMap { request.optJSONArray(it)?.elements().orEmpty() }
+    if (!users.all { isUnicode("$it") }) throw RoostException("bad_request", "an ID is not valid Unicode")
     // Drivers differ in how they encode half an emoji, and a retry from the store must have the same bytes.
     val encoder = Charsets.UTF_8.newEncoder().onMalformedInput(CodingErrorAction.REPLACE).replaceWith("\uFFFD".toByteArray())
     return JSONObject(Charsets.UTF_8.decode(encoder.encode(CharBuffer.wrap(request.toString()))).toString())

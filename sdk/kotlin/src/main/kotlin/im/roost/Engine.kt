@@ -108,7 +108,9 @@ internal class Engine(val http: Http, private val store: Store, user: String, de
     suspend fun call(operation: String, fields: JSONObject): JSONObject = connected {
         checkFrame(fields, limits)
         val restores = link.restores.size
+        val earlier = if (operation == "leave") outbox.waitingIn(fields.text("conversation")) else emptySet()
         lanes.getOrPut(fields.text("conversation") ?: operation) { Mutex() }.withLock {
+            until { earlier.none(outbox::isWaiting) || link.status.value == Status.Replaced }
             retrying {
                 val connection = session().connection
                 if (link.restores.drop(restores).any { it.affects(fields) }) throw restored()

@@ -37,7 +37,8 @@ public class History internal constructor(private val engine: Engine, private va
     override fun close(): Unit = engine.post { views.histories -= this@History }
 
     internal fun update(changed: Set<String>?) {
-        val current = engine.cache.find(to, conversation)
+        // A deleted user's conversation continues under a placeholder.
+        val current = engine.cache.find(to, conversation) ?: engine.cache.rows[row?.id]
         if (changed == null || current !== row || current?.id in changed) {
             row = current
             try {
@@ -47,7 +48,7 @@ public class History internal constructor(private val engine: Engine, private va
             }
         }
         val id = current?.id ?: conversation
-        val peer = current?.peer ?: to
+        val peer = to ?: current?.peer
         val own = stored.filter { it.sender == engine.cache.user }.mapTo(HashSet()) { it.clientId }
         val pending = engine.views.outbox.value.filter { (if (it.to == null) it.conversation == id else it.to == peer) && it.clientId !in own }
         val messages = stored.map { if (it.streaming && id != null) engine.live.streamed(id, it) else it }

@@ -37,6 +37,10 @@ internal class Outbox(private val engine: Engine) {
         return true
     }
 
+    fun isWaiting(clientId: String) = cache.outbox[clientId]?.let { it.error == null && it.sent == null } == true
+
+    fun waitingIn(conversation: String?) = cache.outbox.filterValues { it.conversation == conversation && it.error == null }.keys
+
     fun confirm(clientId: String, sent: Sent) {
         results.remove(clientId)?.complete(sent)
     }

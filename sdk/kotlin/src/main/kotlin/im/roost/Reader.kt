@@ -30,12 +30,16 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
             minOf(row.keptTo, oldest?.getLong("seq")?.minus(1) ?: listed.getValue(row.id).tail)
         }
         val restore = Restore(gone.filter { it.peer == null }.map { it.id }.toSet()).takeIf { isRestored }
+        // A deletion removes the user's devices, queue and direct conversations.
+        val mayBeAnotherUser = cache.meta.after != null && !isRestored && connected.getLong("cursor") == 0L &&
+            cache.rows.values.none { it.peer != null && it.id in listed }
         cache.write {
+            for (entry in cache.outbox.values) if (mayBeAnotherUser && entry.error == null) cache.save(entry.apply { error = unknownDevice() })
             for (row in gone) cache.drop(row.id)
             for (row in cache.rows.values) {
                 cache.delete(row, (kept[row.id] ?: 0) + 1..INFINITY)
                 row.from = INFINITY
-                if (isRestored) row.unsentRead = 0
+                if (isRestored || mayBeAnotherUser) row.unsentRead = 0
             }
             cache.takeList(list, connected.getLong("server_time_ms"))
             for (entry in cache.outbox.values) if (restore?.affects(entry.fields) == true) cache.save(entry.apply { error = restored() })

@@ -191,6 +191,4 @@ public class Roost private constructor(internal val engine: Engine) {
     }
 }
 
-private fun isId(id: String) = id.toByteArray().size in 1..64
-
 private fun requireTarget(to: String?, conversation: String?) = require((to == null) != (conversation == null)) { "pass either to or conversation" }

@@ -27,4 +27,6 @@ internal fun closed() = RoostException("closed", "the client is closed")
 
 internal fun restored() = RoostException("restored", "the cluster was restored from a backup, which may lack what this refers to")
 
+internal fun unknownDevice() = RoostException("unknown_device", "the cluster no longer knows this device, so its user may have been deleted")
+
 internal fun Throwable.asRoost() = this as? RoostException ?: lost(toString(), this)
