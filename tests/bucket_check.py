@@ -26,6 +26,8 @@ from search.wire import Json
 
 MARKER = b"a text that no encrypted object may contain"
 STORE = "files store to=s3://chat/files"
+#: The smallest `max_disk`.
+DISK_MIB = 512
 RANDOM = SystemRandom()
 
 
@@ -109,10 +111,10 @@ class Check:
         self.bucket.rclone("copyto", f":s3:chat/{name}", path := self.cluster.folder / name[-50:])
         return path
 
-    def more_than_the_disks(self) -> None:
-        """Three times `max_disk` by tus, while the leader and the bucket are killed in turn."""
+    def uploads(self) -> None:
+        """Uploads by tus, while the leader and the bucket are killed in turn."""
         total, kills, progress = (
-            3 * self.options.disk_mib * MIB,
+            self.options.mib * MIB,
             self.options.kills,
             threading.Semaphore(0),
         )
@@ -163,7 +165,8 @@ class Check:
         self.verify(*self.cluster.nodes)
         assert self.node.api.metric("roost_files_bucket_bytes") == sent + len(MARKER)
         assert " 0 missing or corrupt, 0 orphans" in self.node.run("files", "check", "--read")
-        refused(self.node, "files store to=disk", str(sent + len(MARKER)), "max_disk")
+        if sent > DISK_MIB * MIB:
+            refused(self.node, "files store to=disk", str(sent + len(MARKER)), "max_disk")
         print(f"{len(self.files)} files, {sent // MIB} MiB, {kills} kills")
 
     def outage(self) -> None:
@@ -263,11 +266,11 @@ def main() -> None:
     """Runs the command line."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary", type=Path)
-    parser.add_argument("--disk-mib", type=int, default=256, help="each node's max_disk")
+    parser.add_argument("--mib", type=int, default=3 * DISK_MIB, help="of uploads")
     parser.add_argument("--kills", type=int, default=10)
     parser.add_argument("--expiry", action="store_true", help="wait ten minutes for an expiry")
     options = parser.parse_args()
-    settings = (f"--max-disk={options.disk_mib}MiB", "--file-quota=1000GiB")
+    settings = (f"--max-disk={DISK_MIB}MiB", "--file-quota=1000GiB")
     with (
         tempfile.TemporaryDirectory() as folder,
         Cluster(options.binary, Path(folder), 3, *settings).running() as cluster,
@@ -277,7 +280,7 @@ def main() -> None:
         for step in (
             it.wrong_settings,
             it.a_node_that_cannot_read,
-            it.more_than_the_disks,
+            it.uploads,
             it.outage,
             it.damage,
             it.restores,

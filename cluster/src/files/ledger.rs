@@ -212,14 +212,12 @@ impl Ledger {
         !state.needs_pass() && state.noted >= index && missing.all(|from| from > index)
     }
 
-    /// Whether a file was compared with the state at this entry or a later one, and no comparison runs or finds it lacking.
+    /// Whether each further comparison of a file sees this entry, and none of its parts is known to be corrupt.
     pub(super) fn is_settled(&self, id: FileId, index: u64) -> bool {
         let state = self.state.lock();
-        !state.needs_pass()
-            && state.noted >= index
+        state.noted >= index
             && !state.comparing.contains_key(&id)
-            && !state.unavailable.contains_key(&id)
-            && state.due.get(&id).is_none_or(|due| due.from == u64::MAX)
+            && state.corrupt.iter().all(|name| name.file != id)
     }
 
     pub(super) fn is_unavailable(&self, id: FileId) -> bool {

@@ -359,7 +359,6 @@ impl Model {
                 self.due.is_known |= version >= version::EVICTION;
                 self.large.is_known |= version >= version::STREAMS;
                 self.uploads.is_known |= version >= version::FILES;
-                self.lifecycle.is_known |= version >= version::FILE_LIFECYCLE;
                 self.threads.is_known |= version >= version::THREADS;
                 self.threads.knows_stops |= version >= version::STOPS;
                 self.links.is_known |= version >= version::LINKS;
@@ -368,7 +367,7 @@ impl Model {
                 self.imports.is_known |= version >= version::IMPORTS;
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);
-                self.raise_for_bucket(version);
+                self.raise_for_files(version);
                 if version >= version::EPOCHS { self.second_rules() } else { Ok(Reply::Done) }
             }
             Command::Clock { shared, ran_ms } => self.hear_clock(shared, ran_ms),

@@ -100,7 +100,10 @@ fn explain(error: Error) -> Error {
         (Some("AuthorizationHeaderMalformed" | "PermanentRedirect"), _) => {
             "the region is wrong; check AWS_REGION"
         }
-        (_, Error::PermissionDenied { .. } | Error::Unauthenticated { .. }) => "permission denied",
+        (Some("AccessDenied"), _)
+        | (_, Error::PermissionDenied { .. } | Error::Unauthenticated { .. }) => {
+            "permission denied"
+        }
         (Some(_), _) => "the request was refused",
         (None, Error::NotFound { .. }) => "this address is unknown there; check AWS_ENDPOINT",
         (None, _) => return error,

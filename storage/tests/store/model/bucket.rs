@@ -59,7 +59,8 @@ impl Bucket {
 }
 
 impl Model {
-    pub(super) fn raise_for_bucket(&mut self, to: u32) {
+    pub(super) fn raise_for_files(&mut self, to: u32) {
+        self.lifecycle.is_known |= to >= version::FILE_LIFECYCLE;
         let bucket = &mut self.lifecycle.bucket;
         if to >= version::FILE_BUCKETS && !bucket.is_known {
             (bucket.is_known, bucket.passes) =
