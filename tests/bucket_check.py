@@ -147,6 +147,7 @@ class Check:
             assert tus.stdout
             killed, sent, released = pool.submit(kill), 0, 0
             while sent < total or not killed.done():
+                time.sleep(0 if sent < total else 0.5)
                 content = os.urandom(RANDOM.choice([1, MIB, MIB + 1, RANDOM.randrange(1, 6 * MIB)]))
                 sent += path.write_bytes(content)
                 if sent * (kills + 1) > total * (released + 1):
@@ -209,6 +210,9 @@ class Check:
         """Restored clusters have every file, and delete none of this one's objects."""
         backup, objects = self.cluster.folder / "backup", self.bucket.objects()
         self.node.run("backup", backup)
+        if self.options.mib > DISK_MIB:
+            small = Node(self.node.binary, self.cluster.folder / "small")
+            refused(small, f"restore {backup} --max-disk={DISK_MIB}MiB", "--files-to")
         for flags in ([], ["--files-to=s3://chat/files"]):
             with Cluster(
                 self.node.binary, self.cluster.folder / f"new{len(flags)}", 1

@@ -14,7 +14,7 @@ use roost_backups::{
     Outcome, Record, Schedule, Source, Writer, about_schedule, check_backup, check_part, descendant,
 };
 use roost_cluster::{MemberNode, NodeId, recovery, replay};
-use roost_config::disk::remove_folder;
+use roost_config::disk::{DiskLimits, remove_folder};
 use roost_config::{LOCK_FILE, NodeConfig};
 use roost_service::authority::about as authority_setting;
 use roost_service::files::url_key_setting;
@@ -30,7 +30,9 @@ use roost_storage::parts::{self, PartName, Parts};
 use roost_storage::store::{Counts, Lineage, Store};
 use roost_storage::version;
 
-use super::restore_files::{FileSource, PutObject, RestoredFiles, SavedParts, restore_files};
+use super::restore_files::{
+    FileSource, PutObject, RestoredFiles, SavedParts, check_space, restore_files,
+};
 use super::{BOOT_FILE, IDENTITY_FILE, lock, open_disk, open_store, shard_folder, write_identity};
 
 /// More IDs than the lost history has assigned.
@@ -193,6 +195,9 @@ fn build(
     let (last, digest, counts) = store.recount().with_context(unusable)?;
     if store.digest() != (last, digest) {
         bail!("{}: its content does not match its digest", unusable());
+    }
+    if source.bucket.is_none() {
+        check_space(&store, DiskLimits::from(config).room())?;
     }
     let RestoredFiles { count: mut files, missing: mut missing_files, destination } =
         restore_files(&store, &Parts::open(disk.clone())?, source)?;

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use roost_backups::new_destination;
+use roost_cluster::DiskSpace;
 use roost_storage::files::bucket::{Destination, ObjectName, Stage};
 use roost_storage::model::{FileId, Keeping, Part};
 use roost_storage::parts::{Found, PartName, Parts};
@@ -36,6 +37,21 @@ pub(crate) struct RestoredFiles {
     pub(crate) destination: Option<Destination>,
 }
 
+/// Refuses to put moved files on a disk that they would make short of space: the new cluster might evict messages for them.
+pub(crate) fn check_space(store: &Store, mut space: DiskSpace) -> anyhow::Result<()> {
+    let (moved, all) = store.view(|view| {
+        Ok((view.bucket()?.total(&[Stage::Moved]).bytes, view.file_usage(None)?.bytes))
+    })?;
+    space.used += all;
+    ensure!(
+        moved == 0 || !space.is_scarce(),
+        "with the {moved} bytes of files that were in a bucket, this node would use {} of {} bytes, which is over 80 %; add --files-to s3://BUCKET/PREFIX, or provide more disk space",
+        space.used,
+        space.most
+    );
+    Ok(())
+}
+
 /// Writes the parts of the state's files.
 pub(crate) fn restore_files(
     store: &Store,
@@ -55,10 +71,7 @@ pub(crate) fn restore_files(
             (Some(it), Some((destination, put))) => {
                 put(destination, ObjectName::new(it.current(), name.number), bytes)
             }
-            (Some(_), None) => to.write(name, &bytes).context(
-                "cannot write a file; --files-to puts the moved ones into a bucket instead",
-            ),
-            (None, _) => to.write(name, &bytes).context("cannot write a file"),
+            _ => to.write(name, &bytes).context("cannot write a file"),
         }
     };
     loop {

@@ -320,7 +320,8 @@ impl Response {
     /// # Errors
     /// If that stalls, breaks off, or has more than `most` bytes.
     pub async fn read(&mut self, most: usize) -> Result<Bytes, Error> {
-        let (mut body, stall) = (Vec::new(), self.stall);
+        let declared = self.head.content_length().unwrap_or(0).min(most as u64) as usize;
+        let (mut body, stall) = (Vec::with_capacity(declared), self.stall);
         while let Some(piece) =
             timeout(stall, self.head.chunk()).await.or(Err(Error::Stall(stall)))??
         {

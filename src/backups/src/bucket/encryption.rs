@@ -1,25 +1,33 @@
-//! An encrypted object: a random nonce of 24 bytes, then the part under XChaCha20-Poly1305, with the object's name as
-//! associated data.
+//! An encrypted object: a random nonce of 12 bytes, then the part under AES-256-GCM. Its key is the HMAC-SHA256 of its name under
+//! the destination's key, so no number of objects makes a repeated nonce likely.
 
 use bytes::Bytes;
-use chacha20poly1305::aead::{Aead as _, Payload};
-use chacha20poly1305::{KeyInit as _, XChaCha20Poly1305};
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use ring::hmac;
 
-const NONCE_BYTES: usize = 24;
 /// What the nonce and the tag add.
-pub(super) const OVERHEAD_BYTES: u64 = NONCE_BYTES as u64 + 16;
+pub(super) const OVERHEAD_BYTES: u64 = NONCE_LEN as u64 + 16;
 
-pub(super) fn encrypt(key: &[u8; 32], name: &str, part: &[u8]) -> Option<[Bytes; 2]> {
-    let (nonce, payload) =
-        (rand::random::<[u8; NONCE_BYTES]>(), Payload { msg: part, aad: name.as_bytes() });
-    let encrypted = XChaCha20Poly1305::new(key.into()).encrypt(&nonce.into(), payload).ok()?;
-    Some([nonce.to_vec(), encrypted].map(Bytes::from))
+fn cipher(key: &[u8; 32], name: &str) -> Option<LessSafeKey> {
+    let key = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), name.as_bytes());
+    UnboundKey::new(&AES_256_GCM, key.as_ref()).ok().map(LessSafeKey::new)
 }
 
-pub(super) fn decrypt(key: &[u8; 32], name: &str, object: &[u8]) -> Option<Bytes> {
-    let (nonce, encrypted) = object.split_first_chunk::<NONCE_BYTES>()?;
-    let payload = Payload { msg: encrypted, aad: name.as_bytes() };
-    XChaCha20Poly1305::new(key.into()).decrypt(nonce.into(), payload).ok().map(Bytes::from)
+pub(super) fn encrypt(key: &[u8; 32], name: &str, mut part: Vec<u8>) -> Option<[Bytes; 3]> {
+    let nonce = rand::random::<[u8; NONCE_LEN]>();
+    let tag = cipher(key, name)?
+        .seal_in_place_separate_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut part)
+        .ok()?;
+    Some([nonce.to_vec(), part, tag.as_ref().to_vec()].map(Bytes::from))
+}
+
+pub(super) fn decrypt(key: &[u8; 32], name: &str, mut object: Vec<u8>) -> Option<Bytes> {
+    let (nonce, encrypted) = object.split_first_chunk_mut()?;
+    let len = cipher(key, name)?
+        .open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), encrypted)
+        .ok()?
+        .len();
+    Some(Bytes::from(object).slice(NONCE_LEN..NONCE_LEN + len))
 }
 
 #[cfg(test)]
@@ -30,23 +38,23 @@ mod tests {
     const NAME: &str = "07070707070707070707070707070707-00000001-00000002";
 
     #[test]
-    fn it_reads_what_libsodium_wrote() {
+    fn it_reads_what_openssl_wrote() {
         let encrypted =
-            data_encoding::HEXLOWER.decode(b"a40f518f03c47b73a6da3aca15bab0075eae").unwrap();
-        assert_eq!(decrypt(&KEY, NAME, &[vec![2; NONCE_BYTES], encrypted].concat()).unwrap(), "hi");
+            data_encoding::HEXLOWER.decode(b"1cd0b3b16d74a6fb18a47e042a88523a99cd").unwrap();
+        assert_eq!(decrypt(&KEY, NAME, [vec![2; NONCE_LEN], encrypted].concat()).unwrap(), "hi");
     }
 
     #[test]
     fn another_key_name_or_length_is_refused() {
-        let object = encrypt(&KEY, NAME, b"hi").unwrap().concat();
+        let object = encrypt(&KEY, NAME, b"hi".to_vec()).unwrap().concat();
         assert_eq!(
-            (decrypt(&KEY, NAME, &object), object.len() as u64),
+            (decrypt(&KEY, NAME, object.clone()), object.len() as u64),
             (Some("hi".into()), 2 + OVERHEAD_BYTES)
         );
         assert_eq!(
-            [decrypt(&[2; 32], NAME, &object), decrypt(&KEY, "other", &object)],
+            [decrypt(&[2; 32], NAME, object.clone()), decrypt(&KEY, "other", object.clone())],
             [None, None]
         );
-        assert!((0..object.len()).all(|len| decrypt(&KEY, NAME, &object[..len]).is_none()));
+        assert!((0..object.len()).all(|len| decrypt(&KEY, NAME, object[..len].to_vec()).is_none()));
     }
 }

@@ -137,7 +137,7 @@ impl ObjectStore for S3Objects {
         let payload = match to.key {
             Some(key) => {
                 let encrypted =
-                    host::apart(move || encrypt(&key, &name, &bytes)).await.map_err(cause)?;
+                    host::apart(move || encrypt(&key, &name, bytes.into())).await.map_err(cause)?;
                 PutPayload::from_iter(encrypted.ok_or("it is too long to be encrypted")?)
             }
             None => bytes.into(),
@@ -153,7 +153,7 @@ impl ObjectStore for S3Objects {
         // The transport has read all of it, within its limit.
         let bytes = found.bytes().await.map_err(cause)?;
         let Some(key) = from.key else { return Ok(Some(bytes)) };
-        host::apart(move || Some(decrypt(&key, &name, &bytes).unwrap_or_default()))
+        host::apart(move || Some(decrypt(&key, &name, bytes.into()).unwrap_or_default()))
             .await
             .map_err(cause)
     }
