@@ -28,6 +28,8 @@ MARKER = b"a text that no encrypted object may contain"
 STORE = "files store to=s3://chat/files"
 #: The smallest `max_disk`.
 DISK_MIB = 512
+#: A file of two parts.
+MARKED = MARKER * 30_000
 RANDOM = SystemRandom()
 
 
@@ -79,7 +81,7 @@ class Check:
 
     def wrong_settings(self) -> None:
         """Each is refused with its node and cause."""
-        self.add(MARKER)
+        self.add(MARKED)
         for name, value, cause in [
             ("AWS_SECRET_ACCESS_KEY", "wrong", "credentials are rejected"),
             ("AWS_ACCESS_KEY_ID", "reader", "cannot write: permission denied"),
@@ -95,14 +97,16 @@ class Check:
         assert (status(self.node)["to"], self.bucket.objects()) == ("disk", [])
 
     def a_node_that_cannot_read(self) -> None:
-        """No file leaves the disks until it can."""
+        """No file leaves the disks until it can, nor for a copy that has gone meanwhile."""
         self.node.run(*STORE.split(), "encrypt=yes")
         self.restart(AWS_ACCESS_KEY_ID="unknown")
         self.node.run("files", "store", "after=0s")
         until("it fails", lambda: "moving files" in self.node.run("files", "status"))
         assert status(self.node)["bucket_files"] == 0
+        self.bucket.rclone("deletefile", f":s3:chat/{self.bucket.objects()[0]}")
         self.restart()
         wait_moved(self.cluster)
+        self.verify(self.node)
         assert MARKER not in self.download(self.bucket.objects()[0]).read_bytes()
         refused(self.node, "files store encrypt=no", "to=disk")
 
@@ -164,10 +168,15 @@ class Check:
             killed.result()
         wait_moved(self.cluster)
         self.verify(*self.cluster.nodes)
-        assert self.node.api.metric("roost_files_bucket_bytes") == sent + len(MARKER)
+        assert self.node.api.metric("roost_files_bucket_bytes") == sent + len(MARKED)
         assert " 0 missing or corrupt, 0 orphans" in self.node.run("files", "check", "--read")
         if sent > DISK_MIB * MIB:
-            refused(self.node, "files store to=disk", str(sent + len(MARKER)), "max_disk")
+            refused(
+                self.node,
+                "files store to=disk",
+                str(sent + len(MARKED) + 4_096 * len(self.files)),
+                "max_disk",
+            )
         print(f"{len(self.files)} files, {sent // MIB} MiB, {kills} kills")
 
     def outage(self) -> None:
@@ -203,6 +212,9 @@ class Check:
         self.bucket.rclone("moveto", f":s3:chat/{second}", f":s3:chat/{orphan}")
         refused(self.cluster.nodes[1], "files check", second, f"orphan: s3://chat/{orphan}")
         self.bucket.rclone("deletefile", f":s3:chat/{orphan}")
+        (huge := self.cluster.folder / "huge").write_bytes(bytes(9 * MIB))
+        self.bucket.rclone("copyto", huge, f":s3:chat/{second}")
+        refused(self.cluster.nodes[2], "files check", second)
         self.bucket.rclone("copyto", saved, f":s3:chat/{second}")
         until("it is back", lambda: not self.warns("file_objects_lost"))
 

@@ -236,7 +236,14 @@ impl Filler {
     /// Copies a part from a peer or the bucket; `false` if a majority and the bucket lack it, and `None` if that is unknown.
     async fn fetch(&self, name: PartName, part: Part, fetching: &Semaphore) -> Option<bool> {
         let _bytes = fetching.acquire_many(part.len).await.ok()?;
-        let moved = self.transfer.read_moved(name, part).await;
+        // A bucket that hangs must not hold up the other files of this round.
+        let is_in_bucket =
+            self.group.view(move |view| view.bucket_copy(name.file)).await.ok()?.is_some();
+        let moved = match self.files.bucket.check_readable() {
+            _ if !is_in_bucket => Ok(None),
+            Ok(()) => self.transfer.read_moved(name, part).await,
+            Err(why) => Err(why),
+        };
         let bytes = match moved {
             Ok(Some(bytes)) => bytes,
             _ => match self.transfer.fetch(name, part).await {

@@ -40,7 +40,7 @@ pub(crate) struct RestoredFiles {
 /// Refuses to put moved files on a disk that they would make short of space: the new cluster might evict messages for them.
 pub(crate) fn check_space(store: &Store, mut space: DiskSpace) -> anyhow::Result<()> {
     let (moved, all) = store.view(|view| {
-        Ok((view.bucket()?.total(&[Stage::Moved]).bytes, view.file_usage(None)?.bytes))
+        Ok((view.bucket()?.total(&[Stage::Moved]).bytes, view.file_usage(None)?.charged()))
     })?;
     space.used += all;
     ensure!(

@@ -106,7 +106,7 @@ impl Status {
 
 fn print(store: &FileStore) {
     say!("to={}", text(&store.to));
-    say!("after={}", length(store.after_ms));
+    say!("after={}", if store.after_ms == 0 { "0s".to_owned() } else { length(store.after_ms) });
     say!("encrypt={}", if store.encrypt { "yes" } else { "no" });
     if let Some(folder) = &store.folder {
         say!("folder: {}", text(folder));

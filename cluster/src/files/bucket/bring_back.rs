@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use roost_storage::files::bucket::{BucketState, MoveStep, Placement, Stage};
-use roost_storage::files::{FILES_PER_STEP, FileId};
+use roost_storage::files::{FILE_OVERHEAD_BYTES, FILES_PER_STEP, FileId};
 
 use super::mover::{Mover, batch};
 use super::peers;
@@ -34,9 +34,12 @@ pub(super) async fn round(mover: &Mover, state: &BucketState) -> Result<bool, Fi
     if state.is_on || state.total(&[Stage::Moved]).files == 0 {
         return Ok(false);
     }
+    mover.files.bucket.check_readable()?;
     let next = mover.group.view(move |view| view.placements_at(Stage::Moved, None, count)).await?;
     let next = batch(next, WINDOW_BYTES.saturating_sub(bytes));
-    match mover.check_space(bytes + next.iter().map(|it| it.size).sum::<u64>()) {
+    match mover
+        .check_space(bytes + next.iter().map(|it| it.size + FILE_OVERHEAD_BYTES).sum::<u64>())
+    {
         Ok(()) => mover.step(MoveStep::BeginReturn, &next).await.map(|_| false),
         // Those that have partly arrived count twice.
         Err(_) if bytes > 0 => Ok(false),

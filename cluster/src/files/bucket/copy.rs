@@ -28,6 +28,9 @@ const CONFIRMED: Duration = Duration::from_secs(10);
 /// How long a file is skipped of which no node gave a part.
 const SKIPPED: Duration = Duration::from_secs(10);
 
+/// After failures for this long, unfinished files are copied from their start: an operator may have emptied the bucket.
+const STALE: Duration = Duration::from_secs(15);
+
 /// What this leader has done so far. The next one copies unfinished files again.
 #[derive(Default)]
 pub(super) struct Copier {
@@ -36,6 +39,10 @@ pub(super) struct Copier {
     confirmed: Option<Instant>,
     /// The file at which the last round failed. The next begins after it, so that one refused file holds up no other.
     failed: Option<FileId>,
+    /// Since when no copy has succeeded.
+    failing_since: Option<Instant>,
+    /// Whether verified files had to wait for the members. They are copied again, for the same reason as after [`STALE`].
+    was_blocked: bool,
 }
 
 impl Copier {
@@ -57,22 +64,29 @@ impl Copier {
         }
         let has_capacity = files.len() + BATCH_FILES <= FILES_PER_STEP;
         let moves: BTreeSet<_> = files.iter().map(Placement::current).collect();
-        self.verified.retain(|name| moves.contains(&name.of));
+        self.verified
+            .retain(|name| moves.contains(&name.of) && !self.skipped.contains_key(&name.of.0));
         self.skipped.retain(|_, since| since.elapsed() < SKIPPED);
         files.retain(|it| !self.skipped.contains_key(&it.file));
         let failed = files.iter().position(|it| Some(it.file) == self.failed);
         files.rotate_left(failed.map_or(0, |place| place + 1));
 
+        let mut files = batch(files, BATCH_BYTES);
         let copied = self.copy_all(mover, &files).await;
-        let is_alone = files.len() == 1;
+
         files.retain(|it| it.objects().all(|name| self.verified.contains(&name)));
         if let Some(first) = files.first() {
-            self.confirm(mover, ObjectName::new(first.current(), first.parts - 1)).await?;
+            let confirmed =
+                self.confirm(mover, ObjectName::new(first.current(), first.parts - 1)).await;
+            let was_blocked = std::mem::replace(&mut self.was_blocked, confirmed.is_err());
+            confirmed?;
+            if was_blocked {
+                self.verified.clear();
+                return Ok(true);
+            }
         }
         let has_moved = mover.step(MoveStep::Finish, &files).await?;
-        let has_begun = has_capacity
-            && (copied.is_ok() || has_moved || is_alone)
-            && begin(mover, &mover.state().await?).await?;
+        let has_begun = has_capacity && begin(mover, &mover.state().await?).await?;
         copied.map(|()| has_moved || has_begun)
     }
 
@@ -97,12 +111,19 @@ impl Copier {
         let mut copies = stream::iter(names).map(copy).buffer_unordered(AT_ONCE);
         while let Some((name, copied)) = copies.next().await {
             match copied {
-                Ok(is_verified) => self.verified.extend(is_verified.then_some(name)),
+                Ok(false) => {}
+                Ok(true) => {
+                    if self.failing_since.take().is_some_and(|since| since.elapsed() > STALE) {
+                        self.verified.clear();
+                    }
+                    self.verified.insert(name);
+                }
                 Err(FileError::Unavailable(_)) => {
                     self.skipped.insert(name.of.0, Instant::now());
                 }
                 Err(why) => {
                     has_failed.store(true, Ordering::Relaxed);
+                    self.failing_since.get_or_insert_with(Instant::now);
                     (self.failed, result) = (Some(name.of.0), Err(why));
                 }
             }

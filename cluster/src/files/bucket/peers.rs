@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use roost_raft::{NodeId, host};
 use roost_storage::files::bucket::{Destination, ObjectName};
 use roost_storage::files::{FileId, Part};
@@ -76,8 +76,9 @@ pub(crate) async fn answer(group: &Group, files: &Arc<Files>, call: BucketCall) 
     match call {
         BucketCall::Probe { at, name, part, writes } => {
             let probed = within(if writes { PROBE } else { READ }, async {
-                read(files, &at, name, part).await?;
-                if writes { exercise(files, &at).await } else { Ok(()) }
+                let others = async { if writes { exercise(files, &at).await } else { Ok(()) } };
+                let (read, others) = join(read(files, &at, name, part), others).await;
+                read.and(others)
             });
             answer.problems.extend(probed.await.err());
         }
@@ -155,7 +156,10 @@ async fn read(files: &Files, at: &Destination, name: ObjectName, part: Part) -> 
 
 async fn exercise(files: &Files, at: &Destination) -> Result<(), String> {
     let (store, name) = (files.bucket.store().map_err(|why| why.to_string())?, probe_name(files));
-    store.list(at, None).await.map_err(|why| format!("cannot list: {why}"))?;
-    store.put(at, name, CONTENT).await.map_err(|why| format!("cannot write: {why}"))?;
-    store.delete(at, name).await.map_err(|why| format!("cannot delete: {why}"))
+    let writing = async {
+        store.put(at, name, CONTENT).await.map_err(|why| format!("cannot write: {why}"))?;
+        store.delete(at, name).await.map_err(|why| format!("cannot delete: {why}"))
+    };
+    let (listed, written) = join(store.list(at, None), writing).await;
+    listed.map_err(|why| format!("cannot list: {why}")).and(written)
 }

@@ -85,6 +85,11 @@ impl Bucket {
         errors.extend(error.map(|why| (activity, why)));
     }
 
+    /// Fails while the latest read has failed.
+    pub(crate) fn check_readable(&self) -> Result<(), FileError> {
+        self.errors.lock().get(READING).map_or(Ok(()), |why| Err(FileError::Bucket(why.clone())))
+    }
+
     /// What is wrong now, in words.
     pub(crate) fn problems(&self) -> Vec<String> {
         let lost = self.lost.lock().len();

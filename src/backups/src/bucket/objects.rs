@@ -129,6 +129,14 @@ fn if_present<T>(answer: Result<T, Error>) -> Result<Option<T>, Error> {
     }
 }
 
+/// Whether an object is far too long, or a lifecycle rule has archived it.
+fn is_unreadable(error: &Error) -> bool {
+    let mut causes =
+        std::iter::successors(std::error::Error::source(error), |cause| cause.source());
+    causes.any(|cause| matches!(cause.downcast_ref(), Some(roost_outbound::Error::TooLong(_))))
+        || error.to_string().contains("<Code>InvalidObjectState<")
+}
+
 #[async_trait]
 impl ObjectStore for S3Objects {
     async fn put(&self, to: &Destination, name: ObjectName, bytes: Bytes) -> Result<(), String> {
@@ -148,10 +156,15 @@ impl ObjectStore for S3Objects {
     async fn get(&self, from: &Destination, name: ObjectName) -> Result<Option<Bytes>, String> {
         let (bucket, name) = (self.bucket(from)?, name.to_string());
         let path = bucket.prefix.child(name.as_str());
-        let found = request(&bucket, || async { if_present(bucket.store.get(&path).await) });
-        let Some(found) = found.await? else { return Ok(None) };
-        // The transport has read all of it, within its limit.
-        let bytes = found.bytes().await.map_err(cause)?;
+        let found = request(&bucket, || async {
+            match bucket.store.get(&path).await {
+                // The transport has read all of it, within its limit.
+                Ok(found) => found.bytes().await.map(Some),
+                Err(why) if is_unreadable(&why) => Ok(Some(Bytes::new())),
+                Err(why) => if_present(Err(why)),
+            }
+        });
+        let Some(bytes) = found.await? else { return Ok(None) };
         let Some(key) = from.key else { return Ok(Some(bytes)) };
         host::apart(move || Some(decrypt(&key, &name, bytes.into()).unwrap_or_default()))
             .await

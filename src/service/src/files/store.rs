@@ -85,7 +85,8 @@ impl Service {
                 probed.map_err(|why| bad_request(format!("{} cannot be used: {why}", at.url)))?;
             }
             None if state.is_on => {
-                let fits = self.cluster.check_space_for_return(state.total(&[Stage::Moved]).bytes);
+                let fits =
+                    self.cluster.check_space_for_return(state.total(&[Stage::Moved]).charged());
                 fits.map_err(|why| bad_request(why.to_string()))?;
             }
             _ => {}

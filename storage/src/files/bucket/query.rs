@@ -116,7 +116,10 @@ impl View<'_> {
     /// evict all older messages, whose files free nothing.
     pub(crate) fn leaves_disk(&self, id: FileId) -> Result<bool, Fault> {
         let state = self.bucket()?;
-        Ok((state.is_on || state.in_bucket().files > 0)
-            && (state.is_indexing() || self.placement(id)?.is_some()))
+        Ok(if state.is_on {
+            state.is_indexing() || self.placement(id)?.is_some()
+        } else {
+            self.bucket_copy(id)?.is_some()
+        })
     }
 }
