@@ -14,7 +14,7 @@ const PARTS_AT_ONCE: usize = 8;
 /// What a node's uploads store in a second while messages are sent.
 const BYTES_PER_SECOND: u32 = 32 * 1024 * 1024;
 /// What the leader copies to a bucket in a second meanwhile.
-const MOVED_PER_SECOND: u32 = 16 * 1024 * 1024;
+const MOVED_PER_SECOND: u32 = 8 * 1024 * 1024;
 /// How long that lasts after a message.
 const QUIET: Duration = Duration::from_millis(250);
 
@@ -53,7 +53,7 @@ impl Pace {
         }
     }
 
-    fn has_messages(&self) -> bool {
+    pub(super) fn has_messages(&self) -> bool {
         self.last_message.lock().is_some_and(|at| at.elapsed() < QUIET)
     }
 

@@ -23,6 +23,8 @@ use crate::wire::BucketCall;
 
 /// The bytes after which a batch takes no further file. Their space returns when all of it has moved.
 const BATCH_BYTES: u64 = 16 * 1024 * 1024;
+/// The same beside messages. All nodes remove a batch's parts at once, which delays the syncs of their logs.
+const PACED_BATCH_BYTES: u64 = 512 * 1024;
 /// How long it counts that the members could read an object.
 const CONFIRMED: Duration = Duration::from_secs(10);
 /// How long a file is skipped of which no node gave a part.
@@ -166,6 +168,17 @@ impl Copier {
     }
 }
 
+/// Whether a voter is short of disk space.
+fn is_urgent(mover: &Mover) -> bool {
+    let mut voters = mover.group.replica.status().voters.into_iter();
+    voters.any(|node| mover.transfer.disks.of(node).is_some_and(DiskSpace::is_scarce))
+}
+
+/// Whether messages come first.
+fn is_paced(mover: &Mover) -> bool {
+    mover.files.pace.has_messages() && !is_urgent(mover)
+}
+
 /// Begins the moves of the next files that are old enough. While a voter is short of disk space, all are.
 async fn begin(mover: &Mover, state: &BucketState) -> Result<bool, FileError> {
     if state.is_on && state.is_indexing() {
@@ -176,11 +189,11 @@ async fn begin(mover: &Mover, state: &BucketState) -> Result<bool, FileError> {
     }
     let mut files =
         mover.group.view(|view| view.placements_at(Stage::Disk, None, BATCH_FILES)).await?;
-    let mut voters = mover.group.replica.status().voters.into_iter();
-    if !voters.any(|node| mover.transfer.disks.of(node).is_some_and(DiskSpace::is_scarce)) {
+    if !is_urgent(mover) {
         files.retain(|it| host::unix_ms().saturating_sub(it.sent_ms) >= state.after_ms);
     }
-    mover.step(MoveStep::Begin, &batch(files, BATCH_BYTES)).await
+    let bytes = if is_paced(mover) { PACED_BATCH_BYTES } else { BATCH_BYTES };
+    mover.step(MoveStep::Begin, &batch(files, bytes)).await
 }
 
 /// Writes an object and reads it back; `false` if its move is no longer this node's to finish.
@@ -199,7 +212,9 @@ async fn copy(mover: &Mover, name: ObjectName) -> Result<bool, FileError> {
     let Some((_, part)) = wanted().await?.filter(|_| mover.group.is_leader()) else {
         return Ok(false);
     };
-    mover.files.pace.move_turn(part.len).await;
+    if is_paced(mover) {
+        mover.files.pace.move_turn(part.len).await;
+    }
     let bytes = mover.transfer.read(PartName::new(id, name.part, &part), part).await?;
     // A deposed leader must not write what its successor has deleted.
     mover.transfer.refresh().await?;
