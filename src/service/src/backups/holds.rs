@@ -132,11 +132,15 @@ pub(super) async fn keeps_too_much(service: &Service) -> bool {
 }
 
 /// Moves the log's hold up to what is saved. Ends it with the schedule, or if that has been `stalled` for too long.
-pub(super) async fn follow_log(service: &Service, stalled: Duration) -> Result<(), ErrorBody> {
-    if due_for_log(service, stalled).await?.is_some() {
+pub(super) async fn follow_log(
+    service: &Service,
+    schedule: &Schedule,
+    stalled: Duration,
+) -> Result<(), ErrorBody> {
+    if due_for_log(service, schedule, stalled).await?.is_some() {
         // A new leader may not have applied the newest schedule.
         service.refreshed(false).await?;
-        if let Some(hold) = due_for_log(service, stalled).await? {
+        if let Some(hold) = due_for_log(service, schedule, stalled).await? {
             commit(service, hold).await?;
         }
     }
@@ -145,9 +149,13 @@ pub(super) async fn follow_log(service: &Service, stalled: Duration) -> Result<(
 
 async fn due_for_log(
     service: &Service,
+    judged: &Schedule,
     stalled: Duration,
 ) -> Result<Option<FileCommand>, ErrorBody> {
-    let Some(schedule) = read::<Schedule>(service, about_schedule()).await? else {
+    // `stalled` says nothing of a schedule that was resumed or changed since.
+    let Some(schedule) =
+        read::<Schedule>(service, about_schedule()).await?.filter(|it| it == judged)
+    else {
         return Ok(None);
     };
     let held = service.reads.view(|view| view.backup_holds()).await?.remove(&LOG_HOLD);

@@ -48,10 +48,10 @@ async fn run(service: &Arc<Service>) {
             schedule.paused.is_some() || scheduler.as_ref().is_some_and(fails)
         });
         stalled_since = is_stalled.then(|| stalled_since.unwrap_or_else(Instant::now));
-        if leads && schedule.is_some() {
+        if leads && let Some(schedule) = &schedule {
             let stalled = stalled_since.map_or(Duration::ZERO, |since| since.elapsed());
             // The next look tries again.
-            let _ = Box::pin(holds::follow_log(service, stalled)).await;
+            let _ = Box::pin(holds::follow_log(service, schedule, stalled)).await;
         }
         let schedule = schedule.filter(|schedule| leads && schedule.paused.is_none());
         // A changed schedule is tried at once: the change may be the fix.
