@@ -118,7 +118,7 @@ impl Model {
                 bucket.setting = (version + 1, is_on, after_ms);
             }
             BucketCommand::Step { step, moves } => {
-                moves.into_iter().for_each(|of| bucket.step(step, of))
+                moves.into_iter().for_each(|of| bucket.step(step, of));
             }
             BucketCommand::Deleted(moves) => {
                 for (entry, of) in moves {

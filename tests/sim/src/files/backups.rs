@@ -75,7 +75,7 @@ impl Uploader {
                 drop(self.backend.submit(hold(LOG_HOLD, self.backups.saved, u64::MAX)).await);
             }
             Some(Err(why @ (FileError::Erased(_) | FileError::Lost(_)))) => {
-                self.trace.violate("files", why.to_string())
+                self.trace.violate("files", why.to_string());
             }
             Some(Err(_)) | None => {}
         }
