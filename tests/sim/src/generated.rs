@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use roost_cluster::SubmitError;
 use roost_generator::{Burst, Generator, Kind, Options};
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Reply};
 use tokio::time::sleep;
 
 use crate::backend::Backend;
@@ -38,6 +38,8 @@ const LONG_MESSAGES: usize = 20;
 const WEBHOOKS: usize = 6;
 /// The share of commands for which every kind is equally likely. A run is too short for the rare ones otherwise.
 const UNWEIGHTED_PERCENT: u64 = 25;
+/// The share of accepted commands that get their [`follow_up`].
+const FOLLOWED_PERCENT: u64 = 70;
 
 /// What a seed decides about them.
 #[derive(Debug, Clone)]
@@ -81,6 +83,7 @@ impl Generated {
         let kinds = options.kinds.clone();
         let mut generator = Generator::new(random.next(), options);
         let mut bursts = self.bursts.into_iter().peekable();
+        let mut next = Vec::new();
         backend.ready().await;
         while !backend.stopping() {
             let is_due = |(at_ms, _): &(u64, Burst)| {
@@ -99,7 +102,7 @@ impl Generated {
             }
             generator.observe(&backend.store).expect("the reference store meets no fault");
             let (now_ms, in_burst) = (backend.store.now_ms(), generator.in_burst());
-            let mut commands = Vec::new();
+            let mut commands = std::mem::take(&mut next);
             for _ in 0..random.within(1, if in_burst { IN_FLIGHT } else { 4 }) {
                 if !in_burst && random.percent(UNWEIGHTED_PERCENT) {
                     commands.push(generator.draw_kind(*random.pick(&kinds), now_ms));
@@ -114,12 +117,46 @@ impl Generated {
             let outcomes = backend.submit_all(commands.clone()).await;
             for (command, outcome) in commands.iter().zip(outcomes) {
                 match outcome {
-                    Ok(committed) => generator.learn(command, &Ok(committed.reply)),
+                    Ok(committed) => {
+                        generator.learn(command, &Ok(committed.reply.clone()));
+                        if !in_burst && random.percent(FOLLOWED_PERCENT) {
+                            next.extend(follow_up(
+                                &mut generator,
+                                command,
+                                committed.reply,
+                                now_ms,
+                            ));
+                        }
+                    }
                     Err(SubmitError::Rejected(why)) => generator.learn(command, &Err(why)),
                     Err(_) => {}
                 }
             }
             sleep(Duration::from_millis(random.within(1, self.pause_ms))).await;
         }
+    }
+}
+
+/// What succeeds only after this command, and so would hardly ever in a short run.
+fn follow_up(
+    generator: &mut Generator,
+    command: &Command,
+    reply: Reply,
+    now_ms: u64,
+) -> Vec<Command> {
+    match (command, reply) {
+        (Command::BeginFile { owner, .. }, Reply::File { id, .. }) => {
+            vec![Command::SetProfile { user: owner.clone(), profile: "{}".into(), picture: id }]
+        }
+        (Command::LinkWithMedia { .. }, Reply::Sent { conversation, seq, .. }) => {
+            vec![
+                generator.draw_kind(Kind::AttachMedia, now_ms),
+                Command::AttachMedia { conversation, seq, file: None },
+            ]
+        }
+        (Command::Link(_), _) => {
+            (0..4).map(|_| generator.draw_kind(Kind::LinkWithMedia, now_ms)).collect()
+        }
+        _ => Vec::new(),
     }
 }
