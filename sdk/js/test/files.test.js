@@ -266,6 +266,11 @@ test("a profile's and a conversation's picture can be a file", async (test) => {
   await gus.setProfile({ name: 'Gus', picture: await gus.files.upload(new Blob(['face'])) })
   const conversation = await gus.create({ members: ['hal'] })
   await gus.changeConversation(conversation, { picture: await gus.files.upload(new Blob(['logo'])) })
+  // Only the writer's connection is sure to read a write at once.
+  await until(
+    'he sees the change',
+    async () => (await hal.conversation(conversation).catch(() => {}))?.picture,
+  )
   const pictures = [
     pictureFile((await hal.profiles(['gus'])).gus.picture, { profile: 'gus' }),
     pictureFile((await hal.conversation(conversation)).picture, { conversation }),
