@@ -30,25 +30,21 @@ const CONFIRMED: Duration = Duration::from_secs(10);
 /// How long a file is skipped of which no node gave a part.
 const SKIPPED: Duration = Duration::from_secs(10);
 
-/// After failures for this long, unfinished files are copied from their start: an operator may have emptied the bucket.
-const STALE: Duration = Duration::from_secs(15);
-
 /// What this leader has done so far. The next one copies unfinished files again.
 #[derive(Default)]
 pub(super) struct Copier {
-    verified: BTreeSet<ObjectName>,
+    /// Objects that need no second put if they can still be read.
+    written: BTreeSet<ObjectName>,
     skipped: BTreeMap<FileId, Instant>,
     confirmed: Option<Instant>,
     /// The file at which the last round failed. The next begins after it, so that one refused file holds up no other.
     failed: Option<FileId>,
-    /// Since when no copy has succeeded.
-    failing_since: Option<Instant>,
-    /// Whether verified files had to wait for the members. They are copied again, for the same reason as after [`STALE`].
-    was_blocked: bool,
 }
 
 impl Copier {
     /// Moves one batch; whether there may be more.
+    ///
+    /// A file finishes only in a round that has read all of its objects: while it waited, an operator may have deleted some.
     pub(super) async fn round(
         &mut self,
         mover: &Mover,
@@ -66,47 +62,49 @@ impl Copier {
         }
         let has_capacity = files.len() + BATCH_FILES <= FILES_PER_STEP;
         let moves: BTreeSet<_> = files.iter().map(Placement::current).collect();
-        self.verified
-            .retain(|name| moves.contains(&name.of) && !self.skipped.contains_key(&name.of.0));
+        self.written.retain(|name| moves.contains(&name.of));
         self.skipped.retain(|_, since| since.elapsed() < SKIPPED);
         files.retain(|it| !self.skipped.contains_key(&it.file));
         let failed = files.iter().position(|it| Some(it.file) == self.failed);
         files.rotate_left(failed.map_or(0, |place| place + 1));
 
         let mut files = batch(files, BATCH_BYTES);
-        let copied = self.copy_all(mover, &files).await;
+        // While a member blocks written files, reading them in every round would only cost traffic.
+        let waiting = files.iter().find(|it| it.objects().all(|name| self.written.contains(&name)));
+        self.confirm(mover, waiting).await?;
 
-        files.retain(|it| it.objects().all(|name| self.verified.contains(&name)));
-        if let Some(first) = files.first() {
-            let confirmed =
-                self.confirm(mover, ObjectName::new(first.current(), first.parts - 1)).await;
-            let was_blocked = std::mem::replace(&mut self.was_blocked, confirmed.is_err());
-            confirmed?;
-            if was_blocked {
-                self.verified.clear();
-                return Ok(true);
-            }
-        }
+        let (verified, copied) = self.copy_all(mover, &files).await;
+        files.retain(|it| it.objects().all(|name| verified.contains(&name)));
+        self.written.extend(verified);
+        self.confirm(mover, files.first()).await?;
         let has_moved = mover.step(MoveStep::Finish, &files).await?;
         let has_begun = has_capacity && begin(mover, &mover.state().await?).await?;
         copied.map(|()| has_moved || has_begun)
     }
 
+    /// Returns the objects that it has read back, and the last error.
+    ///
     /// After a failure it begins no request, but awaits the running ones: a put that is dropped may arrive at any time.
-    async fn copy_all(&mut self, mover: &Mover, files: &[Placement]) -> Result<(), FileError> {
-        let names: Vec<_> = files
-            .iter()
-            .flat_map(|it| it.objects())
-            .filter(|it| !self.verified.contains(it))
-            .collect();
-        let (has_failed, mut result) = (&AtomicBool::new(false), Ok(()));
+    async fn copy_all(
+        &mut self,
+        mover: &Mover,
+        files: &[Placement],
+    ) -> (BTreeSet<ObjectName>, Result<(), FileError>) {
+        let (written, mut names) = (&self.written, Vec::new());
+        for file in files {
+            // New objects first, so that a large file advances between failures.
+            let (old, new): (Vec<_>, Vec<_>) = file.objects().partition(|it| written.contains(it));
+            names.extend(new.into_iter().chain(old));
+        }
+        let (has_failed, mut verified, mut result) =
+            (&AtomicBool::new(false), BTreeSet::new(), Ok(()));
         let copy = |name| async move {
             (
                 name,
                 if has_failed.load(Ordering::Relaxed) {
                     Ok(false)
                 } else {
-                    copy(mover, name).await
+                    copy(mover, name, written.contains(&name)).await
                 },
             )
         };
@@ -115,30 +113,26 @@ impl Copier {
             match copied {
                 Ok(false) => {}
                 Ok(true) => {
-                    if self.failing_since.take().is_some_and(|since| since.elapsed() > STALE) {
-                        self.verified.clear();
-                    }
-                    self.verified.insert(name);
+                    verified.insert(name);
                 }
                 Err(FileError::Unavailable(_)) => {
                     self.skipped.insert(name.of.0, Instant::now());
                 }
                 Err(why) => {
                     has_failed.store(true, Ordering::Relaxed);
-                    self.failing_since.get_or_insert_with(Instant::now);
                     (self.failed, result) = (Some(name.of.0), Err(why));
                 }
             }
         }
-        result
+        (verified, result)
     }
 
-    /// Fails unless every member that answers can read an object, and those are a majority. A node may have joined or
+    /// Fails unless every member that answers can read a file's first object, and those are a majority. A node may have joined or
     /// restarted with other `AWS_*` variables, and so may this one.
-    async fn confirm(&mut self, mover: &Mover, name: ObjectName) -> Result<(), FileError> {
-        if self.confirmed.is_some_and(|at| at.elapsed() < CONFIRMED) {
-            return Ok(());
-        }
+    async fn confirm(&mut self, mover: &Mover, file: Option<&Placement>) -> Result<(), FileError> {
+        let is_due = self.confirmed.is_none_or(|at| at.elapsed() >= CONFIRMED);
+        let Some(file) = file.filter(|_| is_due) else { return Ok(()) };
+        let name = ObjectName::new(file.current(), 0);
         let found = mover
             .group
             .view(move |view| Ok(view.part(name.of.0, name.part)?.zip(view.bucket()?.destination)));
@@ -151,8 +145,8 @@ impl Copier {
         .await;
         if let Some(why) = peers::problems(&answers).into_iter().next() {
             if answers.values().flatten().all(|answer| !answer.problems.is_empty()) {
-                // The bucket may have lost what was verified.
-                self.verified.clear();
+                // The bucket may have lost it.
+                self.written.remove(&name);
             }
             return Err(FileError::Bucket(why));
         }
@@ -196,8 +190,8 @@ async fn begin(mover: &Mover, state: &BucketState) -> Result<bool, FileError> {
     mover.step(MoveStep::Begin, &batch(files, bytes)).await
 }
 
-/// Writes an object and reads it back; `false` if its move is no longer this node's to finish.
-async fn copy(mover: &Mover, name: ObjectName) -> Result<bool, FileError> {
+/// Writes an object unless it is still there, and reads it back; `false` if its move is no longer this node's to finish.
+async fn copy(mover: &Mover, name: ObjectName, is_written: bool) -> Result<bool, FileError> {
     let (id, bucket) = (name.of.0, &mover.files.bucket);
     let wanted = || {
         mover.group.view(move |view| {
@@ -209,11 +203,14 @@ async fn copy(mover: &Mover, name: ObjectName) -> Result<bool, FileError> {
             Ok(state.destination.zip(view.part(id, name.part)?).filter(|_| lasts && state.is_on))
         })
     };
-    let Some((_, part)) = wanted().await?.filter(|_| mover.group.is_leader()) else {
+    let Some((at, part)) = wanted().await?.filter(|_| mover.group.is_leader()) else {
         return Ok(false);
     };
     if is_paced(mover) {
         mover.files.pace.move_turn(part.len).await;
+    }
+    if is_written && bucket.read(&at, name, part).await?.is_some() {
+        return Ok(true);
     }
     let bytes = mover.transfer.read(PartName::new(id, name.part, &part), part).await?;
     // A deposed leader must not write what its successor has deleted.

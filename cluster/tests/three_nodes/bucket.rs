@@ -1,0 +1,119 @@
+//! Moves to a bucket while one object is refused.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use roost_cluster::{Cluster, ObjectStore};
+use roost_storage::command::{Attempt, Command, Target, Wanted};
+use roost_storage::files::bucket::{BucketCommand, Destination, ObjectName, Stage};
+use roost_storage::files::{Attachment, FileId, FileRef, Files, Upload};
+use roost_storage::model::Extras;
+use roost_storage::version;
+
+use crate::common::{Place, Town, soon, until, user};
+
+/// Each byte is a part.
+const CONTENT: &[u8] = b"abc";
+
+#[derive(Default)]
+struct MemoryBucket {
+    objects: Mutex<BTreeMap<ObjectName, Bytes>>,
+    /// The object that cannot be written.
+    refused: Mutex<Option<ObjectName>>,
+}
+
+#[async_trait]
+impl ObjectStore for MemoryBucket {
+    async fn put(&self, _: &Destination, name: ObjectName, bytes: Bytes) -> Result<(), String> {
+        if *self.refused.lock() == Some(name) {
+            return Err("refused".to_owned());
+        }
+        self.objects.lock().insert(name, bytes);
+        Ok(())
+    }
+
+    async fn get(&self, _: &Destination, name: ObjectName) -> Result<Option<Bytes>, String> {
+        Ok(self.objects.lock().get(&name).cloned())
+    }
+
+    async fn delete(&self, _: &Destination, name: ObjectName) -> Result<(), String> {
+        self.objects.lock().remove(&name);
+        Ok(())
+    }
+
+    async fn list(
+        &self,
+        _: &Destination,
+        after: Option<ObjectName>,
+    ) -> Result<Vec<(ObjectName, u64)>, String> {
+        let objects = self.objects.lock();
+        let rest = objects.iter().filter(|(name, _)| Some(**name) > after);
+        Ok(rest.map(|(name, bytes)| (*name, bytes.len() as u64)).collect())
+    }
+
+    fn report(&self, _: &str, _: Option<&str>) {}
+}
+
+/// Three nodes with a bucket.
+async fn start(town: &Town, places: &[Place; 3]) -> ([Cluster; 3], Arc<MemoryBucket>) {
+    let nodes = town.start_three(places).await.map(|(node, _)| node);
+    until("the newest version is active", || nodes[0].store().rules() == version::NEWEST).await;
+    let bucket = Arc::new(MemoryBucket::default());
+    for node in &nodes {
+        node.use_object_store(bucket.clone());
+    }
+    let to = Some(Destination::new("s3://files".to_owned(), 1, None).into());
+    let set = BucketCommand::Set { version: 0, to, after_ms: 0, abandons: false };
+    nodes[0].submit(Command::Bucket(set), soon()).await.unwrap();
+    (nodes, bucket)
+}
+
+async fn send_file(node: &Cluster, id: FileId) {
+    let (name, content_type, dimensions, duration_ms, thumbnail) = Default::default();
+    let size = CONTENT.len() as u64;
+    let file = Attachment { id, name, content_type, size, dimensions, duration_ms, thumbnail };
+    let upload = Box::new(Upload { file, part_bytes: 1, is_resumable: false, client_id: None });
+    node.submit(Command::BeginFile { owner: user("ann"), upload, quota: u64::MAX }, soon())
+        .await
+        .unwrap();
+    node.read_barrier(soon()).await.unwrap();
+    let record = node.store().view(|view| view.file(id)).unwrap().unwrap();
+    let mut writer = node.write_file(&record).await.unwrap();
+    writer.write(CONTENT).await.unwrap();
+    writer.finish().await.unwrap();
+
+    let extras =
+        Extras { files: Files::Asked(vec![FileRef { id, from: None }]), ..Extras::default() };
+    let target = Target::User(user("bob"));
+    let wanted =
+        Wanted::Message { target, body: "a".into(), content_type: None, ttl_ms: None, extras };
+    let client_id = id.to_string().parse().unwrap();
+    let post =
+        Command::Post { user: user("ann"), client_id, attempt: Attempt(0), asked: None, wanted };
+    node.submit(post, soon()).await.unwrap();
+}
+
+fn stage(node: &Cluster, id: FileId) -> Option<Stage> {
+    node.store().view(|view| view.placement(id)).unwrap().map(|it| it.stage)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_file_holds_up_no_other_and_is_verified_again() {
+    let (town, places) = (Town::new(3), Place::three());
+    let (nodes, bucket) = start(&town, &places).await;
+    let [refused, other] = [1, 2].map(|byte| FileId([byte; 16]));
+    let [second, last] = [1, 2].map(|part| ObjectName::new((refused, 1), part));
+    *bucket.refused.lock() = Some(last);
+    send_file(&nodes[0], refused).await;
+    send_file(&nodes[0], other).await;
+    until("the other file moves", || stage(&nodes[0], other) == Some(Stage::Moved)).await;
+    assert_eq!(stage(&nodes[0], refused), Some(Stage::Copying));
+
+    assert!(bucket.objects.lock().remove(&second).is_some());
+    *bucket.refused.lock() = None;
+    until("it moves", || stage(&nodes[0], refused) == Some(Stage::Moved)).await;
+    assert_eq!(nodes[0].check_bucket(None, true).await.unwrap().lost, []);
+}
