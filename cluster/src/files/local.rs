@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use roost_raft::NodeId;
 use roost_storage::model::FileId;
 use roost_storage::parts::Parts;
-use tokio::sync::Semaphore;
+use tokio::sync::{RwLock, Semaphore};
 
 use super::bucket::store::Bucket;
 use super::ledger::{FileStatus, Ledger};
@@ -27,6 +27,8 @@ pub(crate) struct Files {
     pub(crate) parts: Parts,
     pub(crate) ledger: Ledger,
     pub(crate) bucket: Bucket,
+    /// Membership changes share it. Giving up the bucket's copy of a file excludes them, since it relies on who votes.
+    pub(crate) voters: RwLock<()>,
     /// Bounds the parts on their way to each member.
     pub(super) lanes: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
     attempts: AtomicU64,
@@ -42,11 +44,12 @@ impl Files {
     pub(crate) fn new(parts: Parts, first_attempt: u64) -> Self {
         // Neighbouring numbers must not lead to overlapping ranges.
         let first_attempt = first_attempt.wrapping_mul(0xd6e8_feb8_6659_fd93);
-        let (ledger, bucket, lanes, resting, pace, measured_bytes) = Default::default();
+        let (ledger, bucket, voters, lanes, resting, pace, measured_bytes) = Default::default();
         Self {
             parts,
             ledger,
             bucket,
+            voters,
             lanes,
             resting,
             pace,

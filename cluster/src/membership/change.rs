@@ -67,6 +67,7 @@ impl Membership {
         deadline: Instant,
     ) -> Result<NodeChanged, NodeChangeError> {
         let changes_members = !matches!(change, NodeChange::Lead { .. });
+        let _voters = if changes_members { Some(self.files.voters.read().await) } else { None };
         let result = self.attempt(change, deadline).await;
         // A repeated request finds the entry of its first attempt in the log, where it may never commit.
         let is_final = matches!(result, Ok(NodeChanged::Done) | Err(NodeChangeError::NotFound(_)));

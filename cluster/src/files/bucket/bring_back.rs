@@ -62,6 +62,8 @@ async fn finish(mover: &Mover, files: Vec<Placement>) -> Result<Vec<Placement>, 
             .filter(|(_, answer)| answer.as_ref().is_some_and(|it| it.files.contains(&id)));
         holding.map(|(node, _)| *node).collect()
     };
+    // Until the commit: a change of the voters could leave these holders a minority.
+    let Ok(_voters) = mover.files.voters.try_write() else { return Ok(files) };
     let (done, pending): (Vec<_>, Vec<_>) =
         files.into_iter().partition(|it| mover.group.replica.is_majority(&holders(it.file)));
     mover.step(MoveStep::FinishReturn, &done).await?;
