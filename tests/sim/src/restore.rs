@@ -3,8 +3,10 @@
 //! A node is [backed up](backup), and the cluster goes on before it is lost. The restored cluster takes a second node, and
 //! new users; it may be lost too, and restored from the same backup. An ID that the [outside] world kept must never lead to
 //! another user's data, a kept position must continue exactly or be refused, and nothing in the backup may be deleted.
+//! An unfinished [import] must resume.
 
 mod backup;
+mod import;
 mod outside;
 
 use anyhow::{Context as _, bail, ensure};
@@ -68,6 +70,7 @@ pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
     let earlier = world.random.percent(50).then(|| Backup::take(world, source)).transpose()?;
     let mut moments = vec![Moment { is_saved: true, ..timeline.advance(world)? }];
 
+    import::begin(world)?;
     world.surroundings.receiver.set_down(true);
     let archived = send_for_the_webhook(world)?;
     world.until(STEP_MS, "nodes did not agree", World::nodes_agree)?;
@@ -77,6 +80,7 @@ pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
     };
     let saved = timeline.clone();
     world.surroundings.receiver.set_down(false);
+    import::finish(world)?;
 
     for _ in 0..world.random.within(1, 2) {
         moments.push(timeline.advance(world)?);
@@ -100,6 +104,7 @@ pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
         moments.iter().try_for_each(|moment| timeline.check(world, moment))?;
         moments.extend(new);
         check_deleted_user(world)?;
+        import::finish(world)?;
         world.pass(resume_ms.saturating_sub(world.now_ms));
         timeline.resume_webhooks(world, &saved, &archived)?;
     }
