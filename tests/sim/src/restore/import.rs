@@ -24,7 +24,7 @@ fn source() -> Source {
 fn message(number: u64) -> anyhow::Result<ImportedMessage> {
     let body =
         if number == SAVED { "x".repeat(MAX_BODY_BYTES) } else { format!("imported-{number}") };
-    Ok(ImportedMessage::new(user(MEMBER), ClientId::new(&number.to_string())?, number, body.into()))
+    Ok(ImportedMessage::new(user(MEMBER), ClientId::new(number.to_string())?, number, body.into()))
 }
 
 /// Takes a step after so many messages. The caller checks its effect, since a step whose answer was lost is rejected when repeated.
