@@ -15,10 +15,10 @@ from typing import Any
 Json = dict[str, Any]
 
 
-def from_redis(client: list[str], prefix: str, command: str) -> dict[int, Any]:
+def from_redis(client: list[str], prefix: str, command: str) -> dict[str, Any]:
     """The reply to a command for each key `prefix:ROOM`, by room."""
     keys = subprocess.check_output([*client, "--scan", "--pattern", f"{prefix}:*"]).split()
-    rooms = sorted({int(key.partition(b":")[2]) for key in keys})
+    rooms = sorted({key.decode().partition(":")[2] for key in keys})
     commands = "".join(command.format(f"{prefix}:{room}") + "\n" for room in rooms)
     replies = subprocess.check_output([*client, "--json"], input=commands.encode())
     return dict(zip(rooms, map(json.loads, replies.splitlines()), strict=True))
@@ -41,8 +41,9 @@ def lines(mysql: list[str], redis: list[str]) -> Iterator[Json]:
     """Everything in both stores, with each message once."""
     # Redis comes first: a message that leaves its queue meanwhile is in the table by then.
     reads = from_redis(redis, "read", "HGETALL {}")
+    # IDs are compared as text, as the import does, and need only be unique in their room.
     queued = {
-        message["id"]: {
+        (room, str(message["id"])): {
             "conversation": room,
             "id": message["id"],
             "sender": message["sender_id"],
@@ -55,9 +56,9 @@ def lines(mysql: list[str], redis: list[str]) -> Iterator[Json]:
     }
     for line in from_mysql(mysql):
         if message := line.get("message"):
-            queued.pop(message["id"], None)
+            queued.pop((str(message["conversation"]), str(message["id"])), None)
         elif member := line.get("member"):
-            newer = reads.get(member["conversation"], {}).get(str(member["user"]), 0)
+            newer = reads.get(str(member["conversation"]), {}).get(str(member["user"]), 0)
             member["read"] = max(member["read"], int(newer))
         yield line
     yield from ({"message": message} for message in queued.values())

@@ -137,7 +137,12 @@ class OldSystem:
                 _replace("room_members", members),
                 _replace("messages", stored[: 1 - QUEUED]),
             ]
-            queue = [json.dumps(it._asdict(), ensure_ascii=False) for it in messages[-QUEUED:]]
+            # Some writers give IDs as text, since JavaScript rounds long numbers.
+            spell = str if room.id % 2 else int
+            queue = [
+                json.dumps(it._asdict() | {"id": spell(it.id)}, ensure_ascii=False)
+                for it in messages[-QUEUED:]
+            ]
             redis += [_command("RPUSH", f"queue:{room.id}", it) for it in reversed(queue)]
             redis += [
                 _command("HSET", f"read:{room.id}", *it) for it in [*room.reads.items()][1::2]
