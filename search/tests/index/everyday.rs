@@ -20,7 +20,7 @@ fn nine_of_ten_everyday_queries_find_their_message() {
     let missed: Vec<_> = missed.map(|(_, query)| *query).collect();
     assert_eq!(
         missed,
-        ["ebooks", "pay electrician", "child pool", "resturant", "fatura", "كتاب", "软件", "申込"]
+        ["ebooks", "pay electrician", "child pool", "resturant", "fatura", "كتاب", "软件"]
     );
     assert!(10 * missed.len() <= pairs.len());
 }
