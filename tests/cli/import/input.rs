@@ -119,3 +119,15 @@ fn the_documented_lines_pass_a_check_without_a_cluster() {
     .unwrap();
     has(&crate::process::stdout(folder.path(), &["import", "in", "--check"]), "2 conversations");
 }
+
+#[test]
+fn a_member_who_has_read_up_to_a_skipped_message_still_joins() {
+    let node = start(&[]);
+    let input = r#"{"conversation":{"id":"g","kind":"group"}}
+{"member":{"conversation":"g","user":"bob","read":"b"}}
+{"message":{"conversation":"g","id":"a","sender":"ann","at_ms":1500000000000,"body":"hi"}}
+{"message":{"conversation":"g","id":"b","sender":"ann","at_ms":1500000001000}}"#;
+    has(&import(&node, input, &[]).unwrap_err(), "line 2: `read` names no message");
+    has(&import(&node, input, &["--skip-invalid"]).unwrap(), "1 members, 1 messages");
+    assert_eq!(list(&node, "bob")[0]["unread"], 0);
+}

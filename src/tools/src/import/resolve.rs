@@ -285,16 +285,17 @@ impl<'a, 'b> Resolver<'a, 'b> {
 
     fn resolved(&mut self, Member { line, given, own, mentions }: Member) -> Option<ImportMember> {
         let read = match (&given.read, given.read_at_ms) {
-            (Some(id), _) => self.position(line, "read", id),
-            (None, Some(at_ms)) => Some(self.times.0[&at_ms]),
-            (None, None) => Some(self.head.messages),
+            // The message may be a skipped one, and a member cannot be imported later.
+            (Some(id), _) => self.position(line, "read", id).unwrap_or(self.head.messages),
+            (None, Some(at_ms)) => self.times.0[&at_ms],
+            (None, None) => self.head.messages,
         };
         let mut it = given.member;
         it.cleared_to =
             given.cleared_to.map_or(Some(0), |id| self.position(line, "cleared_to", &id))?;
         let before = it.joined_at_ms.checked_sub(1).map_or(0, |at_ms| self.times.0[&at_ms]);
         let hides_past = self.head.conversation.description.terms.history == Some(Past::Joined);
-        it.read = read?.max(it.cleared_to).max(if hides_past { before } else { 0 });
+        it.read = read.max(it.cleared_to).max(if hides_past { before } else { 0 });
         it.joined_after = before.min(it.read);
         it.joined_at_ms = it.joined_at_ms.max(self.earliest_ms);
         [it.own, it.mentions] = [own, mentions]
