@@ -37,7 +37,7 @@ pub(super) fn millis(value: &Value) -> Option<u64> {
     format!("{seconds}{fraction:0<3.3}").parse().ok()
 }
 
-/// The text of layout blocks and attachments, for a message that has none of its own.
+/// The text of layout blocks and attachments.
 fn gather<'a>(value: &'a Value, texts: &mut Vec<&'a str>) {
     if let Some(text) = text(value).or_else(|| text(&value["fallback"])) {
         texts.push(text);
@@ -55,13 +55,19 @@ pub(super) fn message(
     names: &HashMap<String, String>,
     findings: &mut Findings,
 ) -> Value {
-    let (mut texts, mut mentions) = (Vec::from_iter(text(&it["text"])), Vec::new());
-    if texts.is_empty() {
-        gather(&it["blocks"], &mut texts);
+    let (own, mut texts, mut mentions) = (text(&it["text"]), Vec::<&str>::new(), Vec::new());
+    // Rich text repeats the text. Beside other blocks, the text is only a summary for notifications.
+    for block in each(&it["blocks"]).filter(|block| own.is_none() || block["type"] != "rich_text") {
+        gather(block, &mut texts);
     }
-    // A bot's attachments are its content. Those of other messages only preview their links.
-    if texts.is_empty() || text(&it["bot_id"]).is_some() {
-        gather(&it["attachments"], &mut texts);
+    if let Some(own) = own {
+        texts.retain(|part| !own.contains(*part));
+        texts.insert(0, own);
+    }
+    // A bot's attachments and forwarded messages are content. Others only preview links.
+    let are_content = texts.is_empty() || text(&it["bot_id"]).is_some();
+    for one in each(&it["attachments"]).filter(|one| are_content || one["is_share"] == true) {
+        gather(one, &mut texts);
     }
     let mut body = markup::plain(&texts.join("\n"), names, &mut mentions);
     mentions.truncate(MAX_MENTIONS);
@@ -101,4 +107,26 @@ pub(super) fn message(
         "edited_at_ms": millis(&it["edited"]["ts"]),
         "system": is_system,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_body_has_what_the_text_alone_lacks() {
+        let section = |said: &str| json!({ "type": "section", "text": { "text": said } });
+        let rich = json!({ "type": "rich_text", "elements": [{ "text": "a & b" }] });
+        let shared = json!({ "is_share": true, "fallback": "bob: hi" });
+        for (entry, due) in [
+            (json!({ "text": "a &amp; b", "blocks": [rich] }), "a & b"),
+            (json!({ "text": "CI", "blocks": [section("CI"), section("failed")] }), "CI\nfailed"),
+            (
+                json!({ "text": "see", "attachments": [{ "title": "preview" }, shared] }),
+                "see\nbob: hi",
+            ),
+        ] {
+            assert_eq!(message(&entry, &HashMap::new(), &mut Findings::default())["body"], due);
+        }
+    }
 }
