@@ -16,7 +16,7 @@ fn export() -> Value {
     json!({
         "users.json": [{ "id": "U1", "name": "ann" }, { "id": "U2", "name": "bob", "profile": { "display_name": "Bob" } }],
         "channels.json": [{ "id": "C1", "name": "午饭", "created": created, "creator": "U1", "members": ["U1", "U2"] }],
-        "groups.json": [{ "id": "G1", "name": "secret", "created": created, "members": ["U1"] }],
+        "groups.json": [{ "id": "G1", "name": "secr\u{e8}te", "created": created, "members": ["U1"] }],
         "mpims.json": [{ "id": "G2", "name": "mpdm-ann--bob--cy-1", "created": created, "members": ["U1", "U2", "U3"] }],
         "dms.json": [{ "id": "D1", "created": created, "members": ["U1", "U2"] }],
         "integration_logs.json": [{ "change_type": "added" }],
@@ -33,7 +33,9 @@ fn export() -> Value {
             { "subtype": "bot_message", "bot_id": "B1", "username": "CI", "ts": "1600090001.000000", "attachments": [{ "fallback": "passed" }] },
             { "subtype": "channel_leave", "user": "U3", "ts": "1600090002.000000", "text": "<@U3> has left" },
         ],
-        "secret/2020-09-13.json": said("U1", "1600000001.000000"),
+        // As macOS zips it.
+        "secre\u{300}te/2020-09-13.json": said("U1", "1600000001.000000"),
+        "__MACOSX/secre\u{300}te/._2020-09-13.json": "attributes",
         "mpdm-ann--bob--cy-1/2020-09-13.json": said("U3", "1600000002.000000"),
         "D1/2020-09-13.json": said("U2", "1600000003.000000"),
     })
@@ -60,7 +62,7 @@ fn every_entry_is_imported_or_accounted_for() {
     super::import(&node, printed, &["--verify"]).unwrap();
 
     let listed = list(&node, "U1");
-    assert_eq!(column(&listed, "name"), json!(["午饭", null, null, "secret"]));
+    assert_eq!(column(&listed, "name"), json!(["午饭", null, null, "secr\u{e8}te"]));
     assert_eq!(column(&listed, "with"), json!([null, "U2", null, null]));
     assert_eq!(column(&listed, "unread"), json!([0, 0, 0, 0]));
     let messages = history(&node, "U2", &listed[0]);

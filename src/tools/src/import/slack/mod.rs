@@ -15,6 +15,7 @@ use anyhow::{Context as _, ensure};
 use roost_storage::limits::{MAX_DATA_BYTES, MAX_PICTURE_BYTES};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use unicode_normalization::UnicodeNormalization as _;
 use zip::ZipArchive;
 
 use self::entry::{each, millis, text};
@@ -46,7 +47,8 @@ pub(super) fn convert(
         // Slack's names are UTF-8, without always saying so.
         let name =
             String::from_utf8_lossy(archive.by_index_raw(index)?.name_raw()).replace('\\', "/");
-        files.insert(name, index);
+        // macOS takes accents and Korean syllables apart.
+        files.insert(name.as_str().nfc().collect::<String>(), index);
     }
     let named = |names: &'static [&str]| {
         files.iter().filter(move |(path, _)| names.contains(&split(path).1))
@@ -164,6 +166,7 @@ impl Slack<'_, '_> {
         let users: Vec<Value> =
             members.iter().cycle().take(if is_direct { 2 } else { 0 }).cloned().collect();
         for folder in [id].into_iter().chain(name) {
+            let folder: String = folder.nfc().collect();
             self.folders.insert(format!("{root}{folder}/"), (id.to_owned(), users.clone()));
         }
         self.pins.extend(
@@ -209,7 +212,8 @@ impl Slack<'_, '_> {
             match split(folder.trim_end_matches('/')).1.starts_with("FC:") {
                 true => self.findings.count("Slack entries left out as comments on canvases"),
                 false => {
-                    self.findings.problem(self.number, "no list of conversations has this folder");
+                    let why = "no list of conversations has this folder; if unpacking changed its name, use the ZIP file as it was downloaded";
+                    self.findings.problem(self.number, why);
                 }
             }
             return Ok(());
