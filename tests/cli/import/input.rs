@@ -131,3 +131,14 @@ fn a_member_who_has_read_up_to_a_skipped_message_still_joins() {
     has(&import(&node, input, &["--skip-invalid"]).unwrap(), "1 members, 1 messages");
     assert_eq!(list(&node, "bob")[0]["unread"], 0);
 }
+
+#[test]
+fn a_request_to_somebody_who_blocks_the_user_is_no_difference() {
+    let node = start(&[]);
+    let asked = r#"{"relation":{"user":"ann","other":"bob","asked":true}}"#;
+    let blocked = r#"{"relation":{"user":"bob","other":"ann","blocked":true}}"#;
+    has(&import(&node, asked, &["--verify"]).unwrap_err(), "`asked` differs");
+    let both = format!("{asked}\n{blocked}");
+    import(&node, &both, &[]).unwrap();
+    has(&import(&node, &both, &["--verify"]).unwrap(), "0 differences");
+}

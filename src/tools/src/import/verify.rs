@@ -121,7 +121,12 @@ impl Verifier<'_> {
             let has_asked = found.contact == Some(Contact::Asked)
                 && found.text.as_deref() == due.text.as_deref();
             self.expect(!due.contact || are_contacts, line, "contact");
-            self.expect(!due.asked || are_contacts || has_asked, line, "asked");
+            if due.asked && !are_contacts && !has_asked {
+                // A block declines the request.
+                let theirs = self.nodes.relations(&due.other).await?;
+                let is_blocked = theirs.iter().any(|it| it.blocked && it.user.as_str() == user);
+                self.expect(is_blocked, line, "asked");
+            }
             self.expect(
                 due.remark.is_none() || due.remark.as_deref() == found.remark.as_deref(),
                 line,
