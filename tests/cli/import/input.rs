@@ -119,3 +119,26 @@ fn the_documented_lines_pass_a_check_without_a_cluster() {
     .unwrap();
     has(&crate::process::stdout(folder.path(), &["import", "in", "--check"]), "2 conversations");
 }
+
+#[test]
+fn a_member_who_has_read_up_to_a_skipped_message_still_joins() {
+    let node = start(&[]);
+    let input = r#"{"conversation":{"id":"g","kind":"group"}}
+{"member":{"conversation":"g","user":"bob","read":"b"}}
+{"message":{"conversation":"g","id":"a","sender":"ann","at_ms":1500000000000,"body":"hi"}}
+{"message":{"conversation":"g","id":"b","sender":"ann","at_ms":1500000001000}}"#;
+    has(&import(&node, input, &[]).unwrap_err(), "line 2: `read` names no message");
+    has(&import(&node, input, &["--skip-invalid"]).unwrap(), "1 members, 1 messages");
+    assert_eq!(list(&node, "bob")[0]["unread"], 0);
+}
+
+#[test]
+fn a_request_to_somebody_who_blocks_the_user_is_no_difference() {
+    let node = start(&[]);
+    let asked = r#"{"relation":{"user":"ann","other":"bob","asked":true}}"#;
+    let blocked = r#"{"relation":{"user":"bob","other":"ann","blocked":true}}"#;
+    has(&import(&node, asked, &["--verify"]).unwrap_err(), "`asked` differs");
+    let both = format!("{asked}\n{blocked}");
+    import(&node, &both, &[]).unwrap();
+    has(&import(&node, &both, &["--verify"]).unwrap(), "0 differences");
+}
