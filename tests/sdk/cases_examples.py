@@ -9,6 +9,7 @@ from cluster import DEADLINE_S, HOST, free_port
 from launcher import execute
 from rig import Rig
 from run import KOTLIN, SDK
+from stored import bodies
 
 
 def example(rig: Rig, name: str) -> list[str]:
@@ -84,6 +85,20 @@ async def case_terminal_chat(rig: Rig) -> None:
     finally:
         if chat.returncode is None:
             chat.kill()
+
+
+async def case_pasted_chat(rig: Rig) -> None:
+    """The terminal chat keeps the lines just before its end."""
+    command = [*example(rig, "chat"), rig.cluster.addresses[0], rig.user, rig.token, rig.peer]
+    chat = await asyncio.create_subprocess_exec(*command, stdin=-1, stdout=-1, cwd=rig.store.parent)
+    try:
+        await asyncio.wait_for(chat.communicate(b"a\nb\nc\n/quit\n"), DEADLINE_S)
+    finally:
+        if chat.returncode is None:
+            chat.kill()
+    rig.store = rig.store.with_suffix(".db" if rig.adapter == "kotlin" else ".roost")
+    await rig.open()
+    await rig.shows(bodies, [*"abc"])
 
 
 async def case_tour(rig: Rig) -> None:

@@ -59,6 +59,9 @@ async def case_corrupt_store(rig: Rig) -> None:
     await rig.ask("close")
     good = rig.store.read_bytes()
     flipped = [good.replace(word, word.title()) for word in (b"first", b"second", b"version")]
+    if rig.adapter == "kotlin":
+        # The count of records in the table's only page.
+        flipped.append(good[:4_100] + bytes([good[4_100] - 1]) + good[4_101:])
     for bad in [*flipped, b"garbage" * 999, good[: len(good) // 2], good[:200] + bytes(9_000), b""]:
         rig.store.write_bytes(bad)
         await rig.open()
@@ -197,6 +200,15 @@ async def case_logout(rig: Rig) -> None:
     assert not any(path.stat().st_size for path in rig.store.parent.iterdir())
 
 
+async def trim_queue(rig: Rig) -> None:
+    """Leaves the user's newest item."""
+    admin = rig.cluster.admin_token
+    await asyncio.to_thread(
+        request, rig.cluster.addresses[0], "PUT", f"/v1/users/{rig.user}/queue", {"items": 1}, admin
+    )
+    await rig.until(lambda: len(rig.backend.queue(rig.user).items) == 1)
+
+
 async def case_until_delivered(rig: Rig) -> None:
     """A new device keeps and counts what it releases, also after its queue was trimmed."""
     group = await rig.act(
@@ -215,11 +227,7 @@ async def case_until_delivered(rig: Rig) -> None:
     await rig.ask("close")
     for text in "abc":
         await rig.receive(text)
-    admin = rig.cluster.admin_token
-    await asyncio.to_thread(
-        request, rig.cluster.addresses[0], "PUT", f"/v1/users/{rig.user}/queue", {"items": 1}, admin
-    )
-    await rig.until(lambda: len(rig.backend.queue(rig.user).items) == 1)
+    await trim_queue(rig)
     await rig.open()
     await rig.ask("sync")
     view = await rig.ask("view", older=500)
@@ -228,6 +236,32 @@ async def case_until_delivered(rig: Rig) -> None:
         (3, "c"),
         (170, "169"),
     ]
+
+
+async def case_until_delivered_later(rig: Rig) -> None:
+    """A device that was away when that retention was set keeps its copy, trimmed queue or not."""
+    await rig.open()
+    texts: list[str] = []
+
+    async def released() -> None:
+        assert not await rig.history(group["conversation"])
+
+    for text in ("resumed", "trimmed"):
+        group = await rig.ask("create", members=[])
+        await rig.ask("send", **group, body=text)
+        texts.insert(0, text)
+        await rig.shows(bodies, texts)
+        await rig.ask("sync")
+        await rig.ask("background")
+        await rig.shows(lambda view: view["status"], "suspended")
+        await rig.act(rig.user, "set_retention", **group, retention="until_delivered")
+        if text == "trimmed":
+            await rig.act(rig.user, "arrange", **group, pinned=True)
+            await trim_queue(rig)
+        await eventually(released)
+        await rig.ask("foreground")
+        await rig.ask("sync")
+        assert bodies(await rig.ask("view", older=50)) == texts
 
 
 async def case_send_then_leave(rig: Rig) -> None:

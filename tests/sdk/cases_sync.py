@@ -161,6 +161,29 @@ async def case_expiry_offline(rig: Rig) -> None:
     await rig.shows(lambda view: "brief" in json.dumps(view), expected=False)
 
 
+async def case_wrong_clock(rig: Rig) -> None:
+    """What a fast clock hides returns with a node's time."""
+
+    def ahead(frame: Json) -> list[Json]:
+        if "resumed" not in frame.get("ok", {}):
+            return []
+        frame["ok"]["server_time_ms"] += 2 * 86_400_000
+        return [frame]
+
+    await rig.begin()
+    await rig.receive("for a day", ttl_ms=86_400_000)
+    await rig.ask("sync")
+    await rig.ask("close")
+    rig.rewrite = ahead
+    await rig.open()
+    await rig.shows(status, "online")
+    await rig.reopen(background=True)
+    await rig.shows(bodies, ["first"])
+    rig.rewrite = lambda frame: [frame]
+    await rig.ask("foreground")
+    await eventually(rig.compare)
+
+
 async def case_background(rig: Rig) -> None:
     """It connects only to send, to read and to synchronize."""
     conversation = await rig.begin(background=True)

@@ -38,13 +38,15 @@ fun main(args: Array<String>) = runBlocking {
         line = withContext(Dispatchers.IO) { readlnOrNull() } ?: "/quit"
         if (line == "/quit" || line == "/logout") break
         val command = line
-        launch {
+        val job = launch {
             try {
                 perform(roost, chat, peer, command)
             } catch (error: RoostException) {
                 println("! ${error.message}")
             }
         }
+        // A message must reach the outbox before /quit. A command may wait for a node.
+        if (!command.startsWith("/")) job.join()
     }
     coroutineContext.cancelChildren()
     if (line == "/logout") println("* push token removed: ${roost.logout()}") else roost.close()

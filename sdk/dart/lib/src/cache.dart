@@ -99,6 +99,8 @@ final class Cache {
     return record != null && record.$1 == seq ? jsonDecode(record.$2) as Json : null;
   }
 
+  bool hasBelow(Row row, int seq) => _store.previous(row.key, seq) != null;
+
   Message put(Row row, Json json) {
     final message = Message.fromJson(json);
     if (message.seq > row.clearedTo) {

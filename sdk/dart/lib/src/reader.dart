@@ -48,6 +48,7 @@ final class Reader {
     final gone = {
       ..._rows.where((row) => listed[row.id] == null || isRestored && _isAnother(row.summary, listed[row.id]!)),
     };
+    _cache.keepDelivered(list);
     final kept = await _each(_rows.where((row) => row.keptTo > 0 && !gone.contains(row)), (row) async {
       final page = await _connection.about(row.id, 'history', {'after': 0, 'limit': 1});
       final oldest = page?.list<Json>('messages').firstOrNull?.integer('seq');
@@ -89,6 +90,8 @@ final class Reader {
       (row) => _connection.about(row.id, 'history', {if (row.from < infinity) 'before': row.from, 'limit': pageSize}),
     );
     if (pages.isEmpty) return;
+    // The server may have released them under a retention that the row does not have yet.
+    _cache.keepDelivered(await _summaries(_rows.where((row) => _cache.losesOldest(row, pages[row.id]))));
     await _cache.write(
       () => pages.forEach((id, page) => page == null ? _cache.drop(id) : _cache.takePage(_cache.change(id), page)),
     );

@@ -20,7 +20,7 @@ final class Summary {
   int get rank => (value.last?.atMs ?? 0) * ranksPerMs;
 }
 
-/// What summaries, pages and a node's time do to the store. Everything here runs inside a transaction.
+/// What summaries, pages and a node's time do to the store. Whatever writes here runs inside a transaction.
 extension Responses on Cache {
   void takeList(List<Summary> list, int nodeTime) {
     Row? below;
@@ -52,6 +52,19 @@ extension Responses on Cache {
     _review(row, summary.value, nodeTime);
     if (tail > (old?.tail ?? 0) && tail != last?.seq) meta.isListStale = true;
     return row;
+  }
+
+  /// Notes where the device may hold the only copy. It is saved with the row's next change.
+  void keepDelivered(List<Summary> summaries) {
+    for (final one in summaries.where((one) => one.value.retention == Retention.untilDelivered)) {
+      rows[one.value.id]?.keptTo = infinity;
+    }
+  }
+
+  /// Whether [takePage] may delete messages that are older than all of the server's.
+  bool losesOldest(Row row, Json? page) {
+    if (page == null || page.flag('more') || row.keptTo == infinity) return false;
+    return hasBelow(row, page.list<Json>('messages').firstOrNull?.integer('seq') ?? row.from);
   }
 
   void takePage(Row row, Json page) {

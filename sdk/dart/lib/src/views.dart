@@ -15,7 +15,7 @@ final class Views {
   final conversations = Variable<List<Conversation>>(const []);
   final outbox = Variable<List<Outgoing>>(const []);
   final histories = <OpenHistory>{};
-  var _nextExpiry = infinity;
+  var _lastExpiry = 0, _nextExpiry = infinity;
 
   /// [changed] has the IDs of conversations, or is null for all.
   void publish(Set<String>? changed) {
@@ -31,8 +31,10 @@ final class Views {
     }
   }
 
+  /// Also shows again what a wrong clock has hidden.
   void expire() {
-    if (_cache.now < _nextExpiry) return;
+    if (_lastExpiry <= _cache.now && _cache.now < _nextExpiry) return;
+    _lastExpiry = 0;
     _nextExpiry = infinity;
     publish(null);
   }
@@ -40,9 +42,9 @@ final class Views {
   /// Also notes when that ends.
   bool isVisible(Row row, Message message) {
     final expiry = row.expiry(message);
-    if (expiry <= _cache.now) return false;
-    _nextExpiry = min(_nextExpiry, expiry);
-    return true;
+    final isVisible = expiry > _cache.now;
+    isVisible ? _nextExpiry = min(_nextExpiry, expiry) : _lastExpiry = max(_lastExpiry, expiry);
+    return isVisible;
   }
 
   void close() {

@@ -89,6 +89,8 @@ internal class Cache(private val store: Store, val user: String, device: String?
 
     fun message(row: Row, seq: Long) = store.read(row.key, seq + 1, 1).find { it.first == seq }?.let { JSONObject(it.second) }
 
+    fun hasBelow(row: Row, seq: Long) = store.read(row.key, seq, 1).isNotEmpty()
+
     fun put(row: Row, json: JSONObject, message: Message = Message.fromJson(json)) {
         if (message.seq <= row.clearedTo) return
         store.put(row.key, message.seq, json.toString())

@@ -25,6 +25,7 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
         val listed = list.associate { it.value.id to it.value }
         val isRestored = connected.flag("restored")
         val gone = cache.rows.values.filter { row -> listed[row.id]?.let { isRestored && isAnother(row.summary, it) } ?: true }
+        cache.keepDelivered(list)
         val kept = each((cache.rows.values - gone.toSet()).filter { it.keptTo > 0 }) { row ->
             val oldest = connection.about(row.id, "history", "after" to 0, "limit" to 1)?.objects("messages")?.firstOrNull()
             minOf(row.keptTo, oldest?.getLong("seq")?.minus(1) ?: listed.getValue(row.id).tail)
@@ -55,6 +56,8 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
         val pages = each(rows.take(AT_A_TIME)) { row ->
             connection.about(row.id, "history", "before" to row.from.takeIf { it < INFINITY }, "limit" to PAGE)
         }
+        // The server may have released them under a retention that the row does not have yet.
+        cache.keepDelivered(summaries(rows.filter { row -> pages[row.id]?.let { cache.losesOldest(row, it) } == true }))
         cache.write { for ((id, page) in pages) if (page == null) cache.drop(id) else cache.takePage(cache.change(id), page) }
     }
 

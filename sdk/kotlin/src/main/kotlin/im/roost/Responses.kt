@@ -1,4 +1,4 @@
-// What summaries, pages and a node's time do to the store. Everything here runs inside a transaction.
+// What summaries, pages and a node's time do to the store. Whatever writes here runs inside a transaction.
 package im.roost
 
 import org.json.JSONObject
@@ -60,6 +60,15 @@ private fun Cache.review(row: Row, summary: Conversation, nodeTime: Long) {
     val ends = unread.map(row::expiry) + listOfNotNull(row.summary?.last?.let(row::expiry), summary.mutedUntilMs, uncounted)
     row.reviewAt = ends.filter { it > nodeTime }.minOrNull() ?: INFINITY
 }
+
+/** Notes where the device may hold the only copy. It is saved with the row's next change. */
+internal fun Cache.keepDelivered(summaries: List<Summary>) {
+    for (one in summaries) if (one.value.retention == Retention.UntilDelivered) rows[one.value.id]?.keptTo = INFINITY
+}
+
+/** Whether [takePage] may delete messages that are older than all of the server's. */
+internal fun Cache.losesOldest(row: Row, page: JSONObject) =
+    row.keptTo < INFINITY && !page.flag("more") && hasBelow(row, page.objects("messages").firstOrNull()?.getLong("seq") ?: row.from)
 
 internal fun Cache.takePage(row: Row, page: JSONObject) {
     val messages = page.objects("messages")

@@ -80,6 +80,9 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
         if (file.isFile && file.length() == 0L) throw RoostException(CORRUPT, "$file is empty")
         val opened = connect(file)
         try {
+            // Checksums do not reveal the records that a damaged page omits.
+            val verdict = opened.query("PRAGMA integrity_check(1)", emptyList()).first().first()
+            if (verdict != "ok") throw RoostException(CORRUPT, "$file is damaged: $verdict")
             for (pragma in listOf("journal_mode = WAL", "secure_delete = ON")) opened.query("PRAGMA $pragma", emptyList())
             for (sql in listOf("PRAGMA synchronous = FULL", SCHEMA)) opened.execute(sql, emptyList())
         } catch (error: Exception) {

@@ -7,6 +7,7 @@ internal class Views(private val cache: Cache) {
     val conversations = MutableStateFlow<List<Conversation>>(emptyList())
     val outbox = MutableStateFlow<List<Outgoing>>(emptyList())
     val histories = LinkedHashSet<History>()
+    private var lastExpiry = 0L
     private var nextExpiry = INFINITY
 
     /** [changed] has the IDs of conversations, or is null for all. */
@@ -16,8 +17,10 @@ internal class Views(private val cache: Cache) {
         for (history in histories) history.update(changed)
     }
 
+    /** Also shows again what a wrong clock has hidden. */
     fun expire() {
-        if (cache.now < nextExpiry) return
+        if (cache.now in lastExpiry..<nextExpiry) return
+        lastExpiry = 0
         nextExpiry = INFINITY
         publish(null)
     }
@@ -25,9 +28,9 @@ internal class Views(private val cache: Cache) {
     /** Also notes when that ends. */
     fun isVisible(row: Row, message: Message): Boolean {
         val expiry = row.expiry(message)
-        if (expiry <= cache.now) return false
-        nextExpiry = minOf(nextExpiry, expiry)
-        return true
+        val isVisible = expiry > cache.now
+        if (isVisible) nextExpiry = minOf(nextExpiry, expiry) else lastExpiry = maxOf(lastExpiry, expiry)
+        return isVisible
     }
 
     private fun shown(row: Row): Conversation? {
