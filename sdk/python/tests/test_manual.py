@@ -35,7 +35,9 @@ def test_the_webhook_bot_answers_a_streamed_question_once_it_has_ended(
 
     def replies() -> list[str]:
         nonlocal place
-        page = backend.request("GET", f"/v1/events?after={place}")
+        # A follower's feed may lag behind a write that the same node has answered.
+        page = backend.request("GET", f"/v1/events?after={place}&conversation={chat}&wait=20s")
+        assert page["events"]
         place = page["next"]
         return [reply["body"] for reply in bot["respond"](page["events"])["replies"]]
 
