@@ -157,13 +157,14 @@ test('an operator revokes a lost phone, signs a user out, and suspends them for 
   await page.close()
 })
 
-test("an operator sees that a bot's reply was left out", async () => {
+test("an operator sees that a bot's reply was left out", async (test) => {
   const receiver = createServer((request, response) => {
     request.resume()
     response.setHeader('Content-Type', 'application/json')
     response.end(JSON.stringify({ replies: [{ to: 'erin', body: null }] }))
   })
   await new Promise((resolve) => receiver.listen(0, '127.0.0.1', () => resolve(undefined)))
+  test.after(() => receiver.close())
   const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address())
   await nodes.run('webhook', 'set', 'helper', `http://127.0.0.1:${port}/`, '--user', 'helper')
   await nodes.run('send', '--as', 'erin', '--to', 'helper', 'help')
@@ -175,10 +176,9 @@ test("an operator sees that a bot's reply was left out", async () => {
     .waitFor()
   await page.close()
   await nodes.run('webhook', 'remove', 'helper')
-  receiver.close()
 })
 
-test('an operator sees why a webhook gets nothing, and has it called again', async () => {
+test('an operator sees why a webhook gets nothing, and has it called again', async (test) => {
   let [status, calls] = [500, 0]
   const receiver = createServer((request, response) => {
     request.resume()
@@ -186,6 +186,7 @@ test('an operator sees why a webhook gets nothing, and has it called again', asy
     response.writeHead(status).end()
   })
   await new Promise((resolve) => receiver.listen(0, '127.0.0.1', () => resolve(undefined)))
+  test.after(() => receiver.close())
   const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address())
   await nodes.run('webhook', 'set', 'shop', `http://127.0.0.1:${port}/`)
   await nodes.run('send', '--as', 'alice', '--to', 'bob', 'for the shop')
@@ -211,7 +212,6 @@ test('an operator sees why a webhook gets nothing, and has it called again', asy
   await page.getByRole('heading', { name: 'No webhooks yet' }).waitFor()
   assert.deepEqual(complaints(page), [])
   await page.close()
-  receiver.close()
 })
 
 nightly('the console shows each warning of the nodes once', async () => {

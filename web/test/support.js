@@ -83,8 +83,9 @@ function launch() {
   return chromium.launch({ executablePath, args: ['--disable-background-networking'] })
 }
 
-/** What a browser says of a node that is down, which is no mistake of the page. */
-const DOWN = /net::ERR_(CONNECTION_|EMPTY_RESPONSE|SOCKET_NOT_CONNECTED)|^WebSocket connection to .* failed/
+/** What a browser says of a node that is down or not ready, which is no mistake of the page. */
+const DOWN =
+  /net::ERR_(CONNECTION_|EMPTY_RESPONSE|SOCKET_NOT_CONNECTED)|^WebSocket connection to .* failed|status of 503 .*\/readyz$/
 
 /** @type {WeakMap<Page, string[]>} */
 const said = new WeakMap()
@@ -111,7 +112,8 @@ export async function visit(browser, url, options) {
   page.on('pageerror', (error) => complaints.push(String(error.stack)))
   page.on('console', (message) => {
     const bad = message.type() === 'error' || message.type() === 'warning'
-    if (bad && !DOWN.test(message.text())) complaints.push(message.text())
+    const text = `${message.text()} ${message.location().url}`
+    if (bad && !DOWN.test(text)) complaints.push(text)
   })
   await page.goto(url)
   // It runs once it has painted.
