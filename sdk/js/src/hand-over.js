@@ -6,7 +6,7 @@ import { keptTo } from './items.js'
 export const handOver = (client) => client.logout({ clear: keepOnlyCopies }).catch(() => {})
 
 /** @param {import('./types.js').Store} store */
-async function keepOnlyCopies(store) {
+export async function keepOnlyCopies(store) {
   // A tab that has not heard of the logout yet can no longer store what it receives.
   await store.lead?.()
   const { position, conversations, outbox } = await store.load()

@@ -3,6 +3,7 @@
 'use client'
 
 import {
+  Component,
   createElement,
   Fragment,
   useEffect,
@@ -46,15 +47,49 @@ const TAKEN = new Set([...RENDERERS, ...PROPERTIES, ...EVENTS.map(([prop]) => pr
 let count = 0
 
 /**
+ * Any member can send data that a card fails on, and React would then unmount the whole page.
+ * @extends {Component<{ failed: () => void, children?: import('react').ReactNode }>}
+ */
+class Boundary extends Component {
+  /** @override */
+  state = { hasFailed: false }
+
+  static getDerivedStateFromError() {
+    return { hasFailed: true }
+  }
+
+  /** @override */
+  componentDidCatch() {
+    this.props.failed()
+  }
+
+  /** @override @param {{ children?: unknown }} before */
+  componentDidUpdate({ children }) {
+    if (this.state.hasFailed && children !== this.props.children) this.setState({ hasFailed: false })
+  }
+
+  /** @override */
+  render() {
+    return this.state.hasFailed ? null : this.props.children
+  }
+}
+
+/**
  * A renderer for the element. React draws into its nodes through portals, so they keep their state and context.
  * @param {Portals} portals @param {(subject: any) => import('react').ReactNode} draw
+ * @param {Set<string>} broken the subjects that get the default, as JSON @param {() => void} redraw
  * @returns {import('./elements/extensions.js').Renderer<unknown>}
  */
 const adapt =
-  (portals, draw) =>
+  (portals, draw, broken, redraw) =>
   (subject, { previous, signal }) => {
-    const content = draw(subject)
-    if (!content) return undefined
+    const children = !(broken.size && broken.has(JSON.stringify(subject))) && draw(subject)
+    if (!children) return undefined
+    const failed = () => {
+      broken.add(JSON.stringify(subject))
+      redraw()
+    }
+    const content = createElement(Boundary, { failed }, children)
     const container = /** @type {HTMLElement | undefined} */ (previous) ?? document.createElement('div')
     if (!previous)
       signal.addEventListener('abort', () =>
@@ -77,6 +112,7 @@ export function Chat({ elementRef, className, ...props }) {
   const ref = useRef(/** @type {import('./elements.js').RoostChat | null} */ (null))
   const applied = useRef(/** @type {ChatProps} */ ({}))
   const [portals] = useState(() => /** @type {Portals} */ (new Live(new Map())))
+  const [broken] = useState(() => /** @type {Set<string>} */ (new Set()))
   useImperativeHandle(elementRef, () => /** @type {import('./elements.js').RoostChat} */ (ref.current), [])
   useEffect(() => {
     const [element, before] = [ref.current, applied.current]
@@ -90,8 +126,11 @@ export function Chat({ elementRef, className, ...props }) {
       } else if (props[name] !== before[name]) Reflect.set(element, name, props[name])
     }
     for (const name of RENDERERS) {
-      const draw = props[name]
-      if (draw !== before[name]) element[name] = draw && adapt(portals, draw)
+      const assign = () => {
+        const draw = applied.current[name]
+        element[name] = draw && adapt(portals, draw, broken, assign)
+      }
+      if (props[name] !== before[name]) assign()
     }
     const aborter = new AbortController()
     for (const [prop, type] of EVENTS)

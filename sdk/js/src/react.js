@@ -318,8 +318,11 @@ function historyStore(session, client, target, part) {
     if (!client || !target) return ignore
     const own = isExcerpt ? client.history(target, part) : client.history(target)
     list = own
-    const stops = [own, client.conversations, client.status].map((live) => live.subscribe(changed))
-    stops.push(state.subscribe(listener))
+    // A history learns of a new conversation just after the list does. Until then it would pass for empty.
+    const listed = () =>
+      own.conversation && !state.value.conversation ? void Promise.resolve().then(changed) : changed()
+    const stops = [own, client.status].map((live) => live.subscribe(changed))
+    stops.push(client.conversations.subscribe(listed), state.subscribe(listener))
     return () => {
       for (const stop of stops) stop()
       // Another component may show the same one.

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { until } from './cluster.js'
-import { bob, cluster, files, NODE } from './embedding.js'
+import { bob, cluster, files, NODE, ORIGIN } from './embedding.js'
 import { testFeatures } from './features.js'
 import { Source } from './source.js'
 import { MARKDOWN, Visitor } from './visitor.js'
@@ -44,6 +44,17 @@ test('no message runs script, loads a resource or hides where a link goes', asyn
       '(https://a.test/x_(y)?z=1). javascript:void(0) www.b.test, 看https://c.test/路，好',
       {},
       ['https://a.test/x_(y)?z=1', 'www.b.test', 'https://c.test/路'],
+    ],
+    [
+      '请看https://a.test了解，或www.b.test:81和https://c.test👍...https://d.test—see https://a.bücher.test',
+      {},
+      [
+        'https://a.test',
+        'www.b.test:81',
+        'https://c.test',
+        'https://d.test',
+        'https://a.bücher.test (a.xn--bcher-kva.test)',
+      ],
     ],
     [
       'https://bank.test@evil.test https://\u0430.test https://a.test/\u202etxt',
@@ -100,6 +111,50 @@ test("the next user finds nothing of the last, on the screen or in the browser's
   await ann.holds(
     `indexedDB.databases().then((all) => !all.some(({ name }) => name.endsWith('/${ann.user}')))`,
   )
+})
+
+test('a change of user between two page views deletes history and drafts', async () => {
+  const ann = await Visitor.create('desktop')
+  await ann.open()
+  await ann.field.fill('secret draft')
+  const name = `roost//${ann.user}`
+  await ann.holds(`'${name}' in localStorage`)
+  await ann.page.goto(`${ORIGIN}/full.css`)
+  await ann.holds('navigator.locks.query().then(({ held }) => !held.length)')
+  const next = await Visitor.create('desktop')
+  await next.open()
+  await next.holds(`!('${name}' in localStorage)`)
+  await next.holds(`indexedDB.databases().then((all) => !all.some(({ name }) => name === '${name}'))`)
+  await next.page.evaluate('chat.client.logout()')
+  await next.holds(`!('roost//${next.user}' in localStorage)`)
+})
+
+test("a change that has the history read again keeps the reader's place", async () => {
+  const ann = await Visitor.create('desktop')
+  await ann.getsMany(10)
+  await ann.gets('Being read')
+  await ann.getsMany(25)
+  // With an expiry of its own, any change of the conversation drops the stored messages.
+  const { conversation, seq } = await ann.gets('Expires', { ttl_ms: 3_600_000 })
+  await cluster.act(ann.user, 'read', { conversation, seq })
+  await ann.open()
+  await ann.page.locator('[aria-setsize="37"]').first().waitFor()
+  await ann.scroll(-700)
+  const row = await ann.log.getByText('Being read').elementHandle()
+  const before = await row?.boundingBox()
+  await bob.changeConversation(conversation, { name: 'Renamed' })
+  await ann.sees('Renamed')
+  await ann.gets('Afterwards')
+  await ann.page.locator('[aria-setsize="38"]').first().waitFor()
+  await ann.scroll(0)
+  assert.deepEqual(await row?.boundingBox(), before)
+})
+
+test("a mention does not decide a message's direction", async () => {
+  const ann = await Visitor.create('desktop')
+  await ann.gets('@Ann مرحبا', { mentions: [ann.user] })
+  await ann.open()
+  await ann.page.locator('.content:dir(rtl) .mention:dir(ltr)').waitFor()
 })
 
 test('a change of user keeps only the messages that have no other copy, for their own user', async () => {

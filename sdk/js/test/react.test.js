@@ -21,6 +21,7 @@ const PAGE = `
   import { renderToString } from 'react-dom/server'
   import * as hooks from 'roost-im/react'
   import { MemoryStore, Roost } from 'roost-im'
+  import { Chat } from 'roost-im/react-elements'
   import { App } from './react.jsx'
   import { Support } from './support.tsx'
 
@@ -43,15 +44,18 @@ const PAGE = `
       url: hooks.useFileUrl(file),
     }
     seen.lists.add(seen[name].list.loading + ' ' + seen[name].list.conversations.length)
+    if (history.conversation && !history.loading && !history.error && !history.messages.length) seen.wasEmpty = true
     seen.renders.push([name, seen[name].client?.user, seen[name].bodies.length])
     return null
   }
+  const Card = ({ data }) => <b>Order {JSON.parse(data.order).id}</b>
   let root
   Object.assign(window, {
     seen,
     MemoryStore,
     Roost,
     shop: (token) => createRoot(main).render(<StrictMode><Support token={token} agent="bob" /></StrictMode>),
+    cards: (token) => createRoot(main, { onCaughtError() {} }).render(<Chat token={token} to="bob" renderMessage={({ data }) => data && <Card data={data} />} />),
     example() {
       const app = <StrictMode><App /></StrictMode>
       main.innerHTML = renderToString(app)
@@ -241,6 +245,7 @@ test('the hooks tell loading and refusal from emptiness, and keep nothing after 
     'seen.foreign?.error?.code === "not_a_member" && !seen.foreign.loading && seen.own.bodies.length',
   )
   assert.deepEqual(await page.evaluate('[...seen.lists]'), ['true 0', 'false 1'])
+  assert.equal(await page.evaluate('seen.wasEmpty'), undefined)
   await page.evaluate('seen.own.client.logout()')
   await holds('seen.own.error?.code === "logged_out" && seen.own.list.error.code === "logged_out"')
   assert.deepEqual(
@@ -295,4 +300,15 @@ test('<Chat> draws React components, which keep their state', async (test) => {
   assert.deepEqual([await page.getByText('Status: shipped').count(), sockets.size], [1, 1])
   await bob.recall(card)
   await page.getByText('Status: shipped').waitFor({ state: 'detached' })
+})
+
+test('a component that throws gives way to the default, and the page stays', async (test) => {
+  const { page } = await open(test)
+  await bob.send({ to: 'xia', body: 'first', data: { order: '{"id": 1}' } })
+  const card = await bob.send({ to: 'xia', body: 'second', data: { order: '{' } })
+  await page.evaluate(`cards('${cluster.token('xia')}')`)
+  await page.locator('.text', { hasText: 'second' }).waitFor()
+  await page.getByText('Order 1').waitFor()
+  await bob.edit({ ...card, data: { order: '{"id": 2}' } })
+  await page.getByText('Order 2').waitFor()
 })

@@ -5,6 +5,7 @@ import { handOver } from '../hand-over.js'
 import { web } from '../platform.js'
 import { Roost } from '../roost.js'
 import { claims, userOf } from '../token.js'
+import { noteUser } from './last-user.js'
 
 /**
  * @typedef {import('../roost.js').Options['token']} Token
@@ -42,6 +43,7 @@ class Shared {
     const ask = this.source ?? (() => fetchToken(url ?? ''))
     const next = user ? () => this.#fixed() : () => this.#ask(ask)
     this.client = new Roost({ nodes, name: cluster ?? undefined, user, token: next })
+    if (!token && url) this.#note(cluster ?? '', url)
     /** Notices a sign-in as somebody else, without waiting until the token expires. */
     this.recheck = async () => user || this.#checkUser(await ask())
   }
@@ -54,6 +56,18 @@ class Shared {
       token === this.#given ||
       this.#refused.has(token)
     )
+  }
+
+  /** Waits until a node has accepted the user. @param {string} cluster @param {string} url */
+  #note(cluster, url) {
+    const { client } = this
+    let isNoted = false
+    client.status.subscribe(({ state }) => {
+      if (isNoted || state !== 'online') return
+      isNoted = true
+      // The browser may forbid storage.
+      noteUser(client, cluster, url).catch(() => {})
+    })
   }
 
   /** The longest-lived token that no node has refused. Without one, the client stops trying. */

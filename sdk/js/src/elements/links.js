@@ -7,8 +7,12 @@ import { h } from './render.js'
  * @typedef {{ name: string, isMe?: boolean }} Mention
  */
 
-/** An address ends at a space, an invisible character, or the punctuation of a script that has no spaces. */
-const ADDRESS = /(?<![\w@./-])(?:https?:\/\/|www\.)[^\s\p{C}<>"`“”‘’«»…،؛؟\u3000-\u303f\uff00-\uff65]+/giu
+const START = /(?<![\w@/])https?:\/\/|(?<![\w@./-])www\./u
+/** A host in ASCII ends before another script or an emoji. Together they would be another domain. */
+const BARE_HOST = /(?:[\w-]+\.)+[a-z\d]+(?::\d+)?(?![\p{ASCII}\p{sc=Latin}\p{M}])/u
+/** Any other address ends at a space, an invisible character, or the punctuation of a script that has no spaces. */
+const REST = /[^\s\p{C}<>"`“”‘’«»…—،؛؟\u3000-\u303f\uff00-\uff65]+/u
+const ADDRESS = new RegExp(`(?:${START.source})(?:${BARE_HOST.source}|${REST.source})`, 'giu')
 const OPENING = new Map([
   [')', '('],
   [']', '['],
@@ -91,7 +95,7 @@ const withMentions = (text, mentions) =>
   ).map((piece, index) => {
     if (index % 2 === 0) return piece
     const names = mentions.some(({ name, isMe }) => isMe && name === piece) ? 'mention me' : 'mention'
-    return h('span', { class: names, part: names }, `@${piece}`)
+    return h('span', { class: names, part: names, dir: 'auto' }, `@${piece}`)
   })
 
 /** @param {string} text @param {Mention[]} mentions @returns {Content[]} */

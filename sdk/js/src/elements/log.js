@@ -89,6 +89,11 @@ export class Log {
     return this.#isComplete && this.#distance < NEAR
   }
 
+  /** The items that have a row now. */
+  get drawn() {
+    return [...this.#drawn.values()].map(({ item }) => item)
+  }
+
   get #distance() {
     const isHidden = !this.element.clientHeight
     if (this.#wasHidden && !isHidden) this.restore()

@@ -8,6 +8,7 @@ import { watchTouch } from './menu.js'
 import { MessageRow } from './message.js'
 import { find, Quoted } from './quote.js'
 import { after, reaches } from './reading.js'
+import { isStored } from './rights.js'
 
 /**
  * @typedef {import('../types.js').Message} Message
@@ -37,6 +38,8 @@ export class Transcript {
   seeking
   /** The sequence below the "New messages" divider, or 0. */
   #firstUnread = 0
+  /** Whether a page that the rows waited for has failed. */
+  #hasFailed = false
   /** Outgoing messages keep their row when they get their place in the conversation. @type {Set<string>} */
   #sentHere = new Set()
   /** @type {WeakMap<EventTarget, MessageRow>} */
@@ -157,6 +160,7 @@ export class Transcript {
   }
 
   draw() {
+    if (this.#awaitsRows()) return
     const [list, divider] = [this.list, this.#talk.divider()]
     const root = this.#thread && !list?.more && this.find(this.#thread)
     const messages = list?.value ?? []
@@ -164,6 +168,22 @@ export class Transcript {
     const unread = list && divider !== undefined && reaches(list, divider) ? after(messages, divider) : []
     this.#firstUnread = (unread.find((one) => counts(one, this.#context.client.user)) ?? unread[0])?.seq ?? 0
     this.log.show(this.messages, !list?.moreNewer)
+  }
+
+  /** Some changes of a conversation empty its list. The rows stay, and with them the reader's place, until it has them again. */
+  #awaitsRows() {
+    const { list } = this
+    const { client, changed } = this.#context
+    const seqs = this.log.drawn.filter(isStored).map(({ seq }) => seq)
+    const hasFailed = this.#hasFailed
+    this.#hasFailed = false
+    if (!list || !seqs.length || hasFailed || client.status.value.state !== 'online') return false
+    const lacksOlder = !reaches(list, Math.min(...seqs) - 1)
+    const lacksNewer = list.moreNewer && (list.value.at(-1)?.seq ?? 0) < Math.max(...seqs)
+    if (!lacksOlder && !lacksNewer) return false
+    const page = lacksOlder ? list.older(PAGE) : list.newer(PAGE)
+    page.catch(() => (this.#hasFailed = true)).then(changed)
+    return true
   }
 
   /** @param {number} seq @param {(list: List) => boolean} isUseful */

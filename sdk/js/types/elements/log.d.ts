@@ -49,6 +49,8 @@ export declare class Log<Item> {
     });
     /** Whether the newest message is in sight. */
     get atEnd(): boolean;
+    /** The items that have a row now. */
+    get drawn(): Item[];
     /** @param {Item[]} items @param {boolean} [isComplete] false if newer ones are still to be loaded: those are not followed */
     show(items: Item[], isComplete?: boolean): void;
     /** Another conversation: begins at its newest message. */
