@@ -31,7 +31,7 @@ pub(crate) async fn told(
     }
 }
 
-/// Answers a peer's request about a text, if this node leads.
+/// Answers a peer's request about a text, if this node leads or is asked for its own.
 pub(crate) async fn asked(
     group: &Group,
     observer: Arc<dyn Observer>,
@@ -39,10 +39,11 @@ pub(crate) async fn asked(
     message: (ConversationId, u64),
     request: TextRequest,
 ) -> Answer {
-    let store = group.store().clone();
+    let (store, may_answer) =
+        (group.store().clone(), group.is_leader() || request == TextRequest::Shown);
     let ask =
         move || Ok::<_, io::Error>(store.try_view(|view| observer.text(view, &message, &request)));
-    if group.is_leader()
+    if may_answer
         && group.replica.wait_applied(applied, group.deadline(TELL_TIMEOUT)).await
         && let Ok(Some(Ok(text))) = host::blocking(ask).await
     {
@@ -66,6 +67,7 @@ mod tests {
         let call = Call::Text { shard: ShardId(0), applied: 9, message, request };
         assert_eq!(codec::encode(&call), b"\x01\x1b\0\x09\x01g\x07\x02\x02\x02hi");
         assert_eq!(codec::encode(&(TextRequest::Read, TextRequest::Hold)), b"\x01\0\x01");
+        assert_eq!(codec::encode(&TextRequest::Shown), b"\x01\x03");
         assert_eq!(codec::encode(&Answer::Text(Some("hi".to_owned()))), b"\x01\x16\x01\x02hi");
     }
 

@@ -104,6 +104,20 @@ impl Relay {
         }
     }
 
+    /// Asks a peer what it has shown of a streaming message.
+    pub(crate) async fn ask_shown(
+        &self,
+        peer: NodeId,
+        message: (ConversationId, u64),
+    ) -> Result<Option<String>, Silent> {
+        let (shard, applied) = (self.group.shard, self.group.applied());
+        let call = Call::Text { shard, applied, message, request: TextRequest::Shown };
+        match self.tell(peer, &call, self.group.deadline(TELL_TIMEOUT)).await? {
+            Answer::Text(text) => Ok(text),
+            _ => Err(Silent),
+        }
+    }
+
     async fn tell(&self, peer: NodeId, call: &Call, deadline: Instant) -> Result<Answer, Silent> {
         let is_lost = || self.reachability.peers().get(&peer).is_some_and(|it| !it.reached);
         if self.group.replica.is_replica(peer) && is_lost() {

@@ -75,6 +75,18 @@ impl Cluster {
         self.inner.relay.ask_text(message, request).await
     }
 
+    /// Asks a peer what it has shown of a streaming message. Only from [`STOPS`](roost_storage::version::STOPS) on.
+    ///
+    /// # Errors
+    /// [`Silent`] if it does not answer within a second.
+    pub async fn ask_shown(
+        &self,
+        peer: NodeId,
+        message: (ConversationId, u64),
+    ) -> Result<Option<String>, Silent> {
+        self.inner.relay.ask_shown(peer, message).await
+    }
+
     /// Reports from now on what this node does for traced requests, whichever node took them. `report` must not block.
     pub fn report_steps(&self, report: StepReporter) {
         self.inner.traces.report_steps(report);

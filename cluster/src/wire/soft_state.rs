@@ -73,6 +73,8 @@ pub enum TextRequest {
     Hold,
     /// Adds a piece if it continues the text, and returns the text from this offset on.
     Extend { offset: u64, piece: String },
+    /// Returns the text of the node that is asked, which need not lead.
+    Shown,
 }
 
 /// A node lacks what comes before a piece.

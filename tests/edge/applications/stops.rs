@@ -84,6 +84,36 @@ async fn an_end_that_does_not_continue_the_shown_text_is_an_edit() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_never_had_the_pieces_takes_them_from_the_other_nodes() {
+    let (mut cluster, _) = cluster().await;
+    let mut streams = Vec::new();
+    for (change, due) in [
+        (json!({ "body": "hello" }), json!(["hello", false, true])),
+        (json!({ "body": "pay now" }), json!(["pay now", false, false])),
+        (stop(), json!(["pay", true, false])),
+    ] {
+        let id = group(cluster.node(0), &["ann", "bot"], json!({})).await;
+        let seq = begin(cluster.node(0), &id, "").await;
+        ask(cluster.node(0), "bot", "append", piece(&id, seq, 0, "pay")).await;
+        streams.push((id, seq, change, due));
+    }
+    let new = json!({ "node": 4, "peer_addr": cluster.start_another(4).await });
+    let (old, admin) = (cluster.node(0), cluster.node(0).admin());
+    for (path, body) in [("/v1/cluster/nodes", new), ("/v1/cluster/leader", json!({ "node": 4 }))] {
+        eventually(path, async || {
+            old.http("POST", path, Some(&admin), Some(body.clone())).await.0 == 200
+        })
+        .await;
+    }
+    let leader = cluster.node(3);
+    leader.ready().await;
+    for (id, seq, change, due) in streams {
+        ask(leader, "bot", "edit", edit(&id, seq, change)).await;
+        assert_eq!(newest(leader, &id).await, due);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_acknowledged_mute_holds_at_another_node() {
     let (cluster, [leader, _, far]) = cluster().await;
     let node = cluster.node(leader);

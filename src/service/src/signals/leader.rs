@@ -40,6 +40,16 @@ pub(super) async fn ask(
     timeout_at(deadline, Box::pin(asking)).await.map_err(|_| silent())?
 }
 
+/// The cluster's time from which this node has run under the present leader, or a little later.
+pub(super) fn since_ms(service: &Service) -> u64 {
+    if !service.cluster.knows_time() {
+        return u64::MAX;
+    }
+    let (term, mut known) = (service.cluster.status().term, service.hub.live.term.lock());
+    known.take_if(|(noticed, _)| *noticed != term);
+    known.get_or_insert_with(|| (term, service.cluster.unix_ms())).1
+}
+
 /// `None` if the message is not streaming, or if a piece follows a gap, has no room or may no longer be written.
 pub(crate) fn answer(
     hub: &Hub,

@@ -48,6 +48,8 @@ pub(crate) struct Live {
     texts: Mutex<Texts>,
     /// The cluster's time at the last [look](silence::run). That of the log stands still while nobody writes.
     clock_ms: AtomicU64,
+    /// The newest term that this node has noticed, and the cluster's time when it did.
+    term: Mutex<Option<(u64, u64)>>,
     paces: Mutex<HashMap<UserId, Pace>>,
 }
 

@@ -1,6 +1,7 @@
 //! Adds the text that members were shown to the commands that end or report a streaming message.
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use roost_cluster::TextRequest;
 use roost_protocol::ErrorBody;
 use roost_protocol::limits::MAX_STREAMING_MS;
@@ -135,7 +136,8 @@ pub(super) async fn compare(
     Ok(())
 }
 
-/// This node's text and the leader's. The latter continues the former, unless the leader has changed.
+/// This node's text and the leader's, which continues all others. If the message is older than the leader's term, the
+/// leader may lack pieces that members have seen, so the text of each node that answers follows.
 async fn texts(
     service: &Service,
     key: &Key,
@@ -143,7 +145,17 @@ async fn texts(
     deadline: Instant,
 ) -> Result<Vec<String>, ErrorBody> {
     let own = service.hub.live.texts.lock().text(key).map(str::to_owned);
-    Ok(own.into_iter().chain(leader::ask(service, key, request, deadline).await?).collect())
+    let leaders = leader::ask(service, key, request, deadline).await?;
+    let mut texts = Vec::from_iter(own.into_iter().chain(leaders));
+    let (wanted, since_ms) = (key.clone(), leader::since_ms(service));
+    let message = service.reads.view(move |view| streaming_message(view, &wanted, view.shown_ms()));
+    if service.version() >= version::STOPS && message.await?.is_some_and(|it| it.at_ms <= since_ms)
+    {
+        let ask = |peer| service.cluster.ask_shown(peer, key.clone());
+        let answers = join_all(service.cluster.peers().into_iter().map(ask)).await;
+        texts.extend(answers.into_iter().flatten().flatten());
+    }
+    Ok(texts)
 }
 
 fn newest(texts: &[String]) -> Option<&str> {

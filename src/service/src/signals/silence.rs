@@ -14,7 +14,7 @@ use roost_storage::version;
 use tokio::time::{Instant, sleep};
 
 use super::texts::Key;
-use super::{shown, streaming_message};
+use super::{leader, shown, streaming_message};
 use crate::Service;
 use crate::reads::shown_ms;
 use crate::settings::active;
@@ -30,6 +30,7 @@ pub(crate) async fn run(service: &Service) {
     let mut leads_since = None;
     loop {
         service.hub.live.clock_ms.store(service.cluster.unix_ms(), Ordering::Relaxed);
+        leader::since_ms(service);
         sleep(LOOK_EVERY).await;
         // Whatever fails is tried again at the next look.
         let _ = drop_ended(service).await;
