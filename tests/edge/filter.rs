@@ -10,6 +10,7 @@ use axum::{Json, Router};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use standardwebhooks::Webhook;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
 use crate::messages::ask;
@@ -248,5 +249,30 @@ async fn a_rewritten_attempt_is_a_duplicate_of_an_overlapping_one_that_passed() 
     let (first, _) = tokio::join!(say(&mut phone, 10, "fickle"), overtake);
     assert!(first["ok"]["seq"] == 1 && first["ok"]["duplicate"] == true, "{first}");
     assert_eq!(code(&say(&mut phone, 10, "damn").await), "client_id_reused");
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_connection_that_the_filter_closes_as_it_is_used_again_lets_nothing_pass() {
+    const REFUSAL: &[u8] = b"HTTP/1.1 200 OK\r\ncontent-length: 15\r\n\r\n{\"refuse\":\"no\"}";
+    let node = TestNode::start().await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/", listener.local_addr().unwrap());
+    tokio::spawn(async move {
+        loop {
+            let ((mut stream, _), mut request) = (listener.accept().await.unwrap(), Vec::new());
+            while !request.ends_with(b"}") {
+                request.push(stream.read_u8().await.unwrap());
+            }
+            stream.write_all(REFUSAL).await.unwrap();
+            // It ends with the first byte of the next request.
+            tokio::spawn(async move { stream.read_u8().await });
+        }
+    });
+    node.administer("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
+    let mut alice = node.client("alice", "phone").await;
+    for id in 10..14 {
+        assert_eq!(code(&say(&mut alice, id, "spam").await), "forbidden");
+    }
     node.node.shutdown().await;
 }

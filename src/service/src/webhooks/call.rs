@@ -134,7 +134,12 @@ impl Caller {
             .header("webhook-timestamp", seconds)
             .header("webhook-signature", signature)
             .body(call.body);
-        let mut answer = http.send(request).await?;
+        // A server closes an idle connection when it likes, also just as it is used again. A filter gets no later attempt.
+        let second = request.try_clone().filter(|_| call.is_asked);
+        let mut answer = match (http.send(request).await, second) {
+            (Err(Error::Connection(_)), Some(second)) => http.send(second).await?,
+            (first, _) => first?,
+        };
         match answer.head.status() {
             StatusCode::GONE => Err(Failure::Gone),
             StatusCode::PAYLOAD_TOO_LARGE => Err(Failure::TooLarge),
