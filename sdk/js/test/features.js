@@ -41,7 +41,9 @@ const FEATURES = {
     let answer = '{"refuse": "No phone numbers"}'
     const filter = createServer((_, response) => response.end(answer))
     await once(filter.listen(PORT + 26, '127.0.0.1'), 'listening')
-    await cluster.call('PUT', '/v1/filter', { url: `http://127.0.0.1:${PORT + 26}/` })
+    // This process is the filter. If it is busy, a message must wait rather than pass.
+    const url = `http://127.0.0.1:${PORT + 26}/`
+    await cluster.call('PUT', '/v1/filter', { url, timeout_ms: 5_000, otherwise: 'refuse' })
     test.after(() => cluster.call('DELETE', '/v1/filter').then(() => filter.close()))
     const has = (/** @type {string} */ text) =>
       until(text, async () => (await ann.field.inputValue()) === text)

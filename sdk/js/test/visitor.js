@@ -107,8 +107,10 @@ export class Visitor {
   async menu(name) {
     const time = this.message(name).locator('[part~=time]')
     if (this.device === 'desktop') {
-      await time.hover()
-      return this.message(name).locator('[part~=more]').click()
+      // The button shows only under the pointer, and a row moves when a later one arrives.
+      const more = this.message(name).locator('[part~=more]')
+      await until('its button', () => time.hover().then(() => more.isVisible()))
+      return more.click()
     }
     await time.tap({ trial: true })
     const { x, y } = await until('its place', () => time.boundingBox())
