@@ -6,7 +6,7 @@ import { web } from './platform.js'
 import { State } from './state.js'
 import { MemoryStore } from './store.js'
 import { Sync } from './sync.js'
-import { Tabs } from './tabs.js'
+import { sharedName, Tabs } from './tabs.js'
 import { claims, Tokens } from './token.js'
 
 /**
@@ -143,7 +143,7 @@ export class Device {
   async #open() {
     const { user, store, name = '' } = this.options
     this.tokens.user = user ?? (await this.#whose())
-    const shared = `roost/${name}/${this.tokens.user}`
+    const shared = sharedName(name, this.tokens.user)
     // A store that opens late would take over from the client that follows this one.
     if (this.#ended) throw closed()
     this.#store = store ?? (await this.#stored(shared)) ?? this.#store

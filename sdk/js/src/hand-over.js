@@ -1,12 +1,58 @@
 // Another user has signed in to the site, and the page has not called `logout()` for the last one.
 
 import { keptTo } from './items.js'
+import { web } from './platform.js'
+import { sharedName, unlessOpen } from './tabs.js'
+
+/** The watched clients of this page that are still opening their stores. @type {Set<Promise<unknown>>} */
+const opening = new Set()
+
+/** A URL may contain a secret, so only this is stored. @param {string} text */
+const checksum = (text) =>
+  String([...text].reduce((sum, letter) => (Math.imul(sum, 31) + letter.charCodeAt(0)) | 0, 0))
 
 /** Logs a user out, but keeps the messages of which this device may have the only copy. @param {import('./roost.js').Roost} client */
 export const handOver = (client) => client.logout({ clear: keepOnlyCopies }).catch(() => {})
 
+/**
+ * Once a node has accepted a client's user, signs out those whose tokens came from the same source earlier.
+ * @param {import('./roost.js').Roost} client @param {string} cluster @param {string} url of its tokens; empty if the page gives them
+ */
+export function succeedOthers(client, cluster, url) {
+  // Any read waits for the store.
+  const opened = client.draft('').catch(() => {})
+  opening.add(opened)
+  opened.then(() => opening.delete(opened))
+  let isNoted = false
+  client.status.subscribe(({ state }) => {
+    if (isNoted || state !== 'online') return
+    isNoted = true
+    // The browser may forbid storage, and React Native has none of this kind.
+    noteUser(client, cluster, url).catch(() => {})
+  })
+}
+
+/** @param {import('./roost.js').Roost} client @param {string} cluster @param {string} url */
+async function noteUser(client, cluster, url) {
+  const own = sharedName(cluster, client.user)
+  const source = url && checksum(new URL(url, document.baseURI).href)
+  localStorage.setItem(own, source)
+  client.status.subscribe(({ error }) => error?.code === 'logged_out' && localStorage.removeItem(own))
+  // A page may show two users side by side.
+  await Promise.all(opening)
+  for (const name of Object.keys(localStorage)) {
+    if (name === own || !name.startsWith(sharedName(cluster, ''))) continue
+    await unlessOpen(name, async () => {
+      if (localStorage.getItem(name) !== source) return
+      const store = await web.open(name, { gone() {}, damaged() {} })
+      if (store) await keepOnlyCopies(store)
+      localStorage.removeItem(name)
+    })
+  }
+}
+
 /** @param {import('./types.js').Store} store */
-export async function keepOnlyCopies(store) {
+async function keepOnlyCopies(store) {
   // A tab that has not heard of the logout yet can no longer store what it receives.
   await store.lead?.()
   const { position, conversations, outbox } = await store.load()

@@ -14,7 +14,7 @@ import {
   useState,
   useSyncExternalStore,
 } from 'react'
-import { handOver } from './hand-over.js'
+import { handOver, succeedOthers } from './hand-over.js'
 import { Live } from './live.js'
 import { Roost } from './roost.js'
 import { userOf } from './token.js'
@@ -144,7 +144,9 @@ export function RoostProvider({ client, children, ...options }) {
         if (!user && !options.store && (userOf(next) ?? first) !== first) replace()
         return next
       }
-      return new Roost({ ...options, token: typeof token === 'string' ? token : fresh })
+      const created = new Roost({ ...options, token: typeof token === 'string' ? token : fresh })
+      if (!options.store && !options.platform) succeedOthers(created, name ?? '', '')
+      return created
     }
     return /** @type {const} */ ([
       new Session(client ?? undefined, client || !token ? undefined : create),

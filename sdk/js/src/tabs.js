@@ -218,3 +218,19 @@ export class Tabs {
 }
 
 const locks = () => globalThis.navigator?.locks
+
+/** The name of a user's database, lock and channel. @param {string} cluster @param {string} user */
+export const sharedName = (cluster, user) => `roost/${cluster}/${user}`
+
+/** Does something, unless a tab has this user's client open. @param {string} name @param {() => Promise<void>} action */
+export async function unlessOpen(name, action) {
+  if (locks()) return locks().request(name, { ifAvailable: true }, (lock) => lock && action())
+  const channel = new BroadcastChannel(name)
+  const isOpen = await new Promise((resolve) => {
+    channel.onmessage = resolve
+    channel.postMessage({ tick: true })
+    setTimeout(resolve, TICK)
+  })
+  channel.close()
+  if (!isOpen) await action()
+}

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { until } from './cluster.js'
-import { bob, cluster, files, NODE, ORIGIN } from './embedding.js'
+import { bob, cluster, files, NODE, newPage, ORIGIN } from './embedding.js'
 import { testFeatures } from './features.js'
 import { Source } from './source.js'
 import { MARKDOWN, Visitor } from './visitor.js'
@@ -128,6 +128,32 @@ test('a change of user between two page views deletes history and drafts', async
   await next.page.evaluate('chat.client.logout()')
   await next.holds(`!('roost//${next.user}' in localStorage)`)
 })
+
+for (const hasLocks of [true, false])
+  test(`another user's \`token\` deletes the last one's data once no element shows it; Web Locks: ${hasLocks}`, async () => {
+    const users = ['first', 'second', 'third'].map((name) => `${name}-${hasLocks}`)
+    const page = await newPage({})
+    if (!hasLocks) await page.addInitScript('delete Navigator.prototype.locks')
+    files['/empty'] = '<script type="module" src="/bundle.js"></script>'
+    await page.goto(`${ORIGIN}/empty`)
+    const show = async (/** @type {string} */ id, /** @type {string} */ user) => {
+      await page.evaluate(`{
+        const chat = window.${id} ?? Object.assign(document.createElement('roost-chat'), { id: '${id}' })
+        Object.assign(chat, { nodes: '${NODE}', token: '${cluster.token(user)}' })
+        document.body.append(chat)
+      }`)
+      await until(user, () => page.evaluate(`'roost//${user}' in localStorage`))
+    }
+    const stored = () =>
+      page.evaluate('indexedDB.databases().then((all) => all.map(({ name }) => name.slice(7)).sort().join())')
+    await show('left', users[0])
+    await show('right', users[1])
+    await page.evaluate('left.client.setDraft("key", "kept")')
+    await show('right', users[2])
+    await until('only the replaced one goes', async () => (await stored()) === `${users[0]},${users[2]}`)
+    assert.equal(await page.evaluate('left.client.draft("key")'), 'kept')
+    await page.close()
+  })
 
 test("a change that has the history read again keeps the reader's place", async () => {
   const ann = await Visitor.create('desktop')

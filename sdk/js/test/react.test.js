@@ -181,6 +181,7 @@ test("a provider opens one client, replaces it for another user, and closes it; 
     await page.evaluate('seen.renders.filter(([, user, count]) => user === "carol" || count)'),
     [],
   )
+  await holds('indexedDB.databases().then((all) => all.map(({ name }) => name).join() === "roost//dave")')
   await render(null)
   await until('no connection is left', () => sockets.size === 0)
 

@@ -72,3 +72,7 @@ export declare class Tabs {
     /** Leaves the lead to whoever has it by now. */
     follow(): void;
 }
+/** The name of a user's database, lock and channel. @param {string} cluster @param {string} user */
+export declare const sharedName: (cluster: string, user: string) => string;
+/** Does something, unless a tab has this user's client open. @param {string} name @param {() => Promise<void>} action */
+export declare function unlessOpen(name: string, action: () => Promise<void>): Promise<void | null>;

@@ -1,11 +1,10 @@
 // The clients that elements make from their attributes. Elements with the same nodes and user share one.
 
 import { base } from '../connection.js'
-import { handOver } from '../hand-over.js'
+import { handOver, succeedOthers } from '../hand-over.js'
 import { web } from '../platform.js'
 import { Roost } from '../roost.js'
 import { claims, userOf } from '../token.js'
-import { noteUser } from './last-user.js'
 
 /**
  * @typedef {import('../roost.js').Options['token']} Token
@@ -43,7 +42,7 @@ class Shared {
     const ask = this.source ?? (() => fetchToken(url ?? ''))
     const next = user ? () => this.#fixed() : () => this.#ask(ask)
     this.client = new Roost({ nodes, name: cluster ?? undefined, user, token: next })
-    if (!token && url) this.#note(cluster ?? '', url)
+    succeedOthers(this.client, cluster ?? '', token ? '' : (url ?? ''))
     /** Notices a sign-in as somebody else, without waiting until the token expires. */
     this.recheck = async () => user || this.#checkUser(await ask())
   }
@@ -56,18 +55,6 @@ class Shared {
       token === this.#given ||
       this.#refused.has(token)
     )
-  }
-
-  /** Waits until a node has accepted the user. @param {string} cluster @param {string} url */
-  #note(cluster, url) {
-    const { client } = this
-    let isNoted = false
-    client.status.subscribe(({ state }) => {
-      if (isNoted || state !== 'online') return
-      isNoted = true
-      // The browser may forbid storage.
-      noteUser(client, cluster, url).catch(() => {})
-    })
   }
 
   /** The longest-lived token that no node has refused. Without one, the client stops trying. */
