@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { begin, complaints, overhang, until, visit } from './support.js'
+import { begin, complaints, nightly, overhang, until, visit } from './support.js'
 
 const { nodes, browser } = await begin(1)
 
-test('every operation of openapi.json is listed, and can be read on a phone', async () => {
+nightly('every operation of openapi.json is listed, and can be read on a phone', async () => {
   const address = `http://${nodes.addresses[0]}`
   /** @type {{ paths: Record<string, Record<string, { operationId: string, summary: string }>> }} */
   const { paths } = await (await fetch(`${address}/openapi.json`)).json()

@@ -170,7 +170,7 @@ nightly('a group is made by keyboard alone', async () => {
   await bo.sees(/^Ada: Who is in\?/)
 })
 
-test('people have names, and conversations are pinned, hidden and refused', async () => {
+nightly('people have names, and conversations are pinned, hidden and refused', async () => {
   const [ada] = await open()
   const ids = await page.evaluate(() => JSON.parse(sessionStorage.getItem('roost-chat') ?? ''))
   const [{ user }] = ids.people
@@ -221,7 +221,7 @@ async function withBot(test) {
 /** A picture of one pixel. */
 const PIXEL = Buffer.from('R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7', 'base64')
 
-test('names and pictures change live, replies grow, and messages are reported', async (test) => {
+nightly('names and pictures change live, replies grow, and messages are reported', async (test) => {
   const { ada, bot, conversation, show, user } = await withBot(test)
   await show()
   const source = new Source()

@@ -174,7 +174,7 @@ nightly('a dropped file and a pasted picture are sent with a text, and downloade
   assert.equal(readFileSync(await download.path(), 'utf8'), 'x'.repeat(2048))
 })
 
-test('an upload shows its progress, holds up the message, and can be cancelled', async () => {
+nightly('an upload shows its progress, holds up the message, and can be cancelled', async () => {
   const [ada] = await open()
   // Only the first chunk gets through.
   await page.route(
@@ -303,7 +303,7 @@ test('uploaded HTML and SVG run no script, even when their URL is opened', async
   assert.deepEqual([disguised.width, disguised.thumbnail], [undefined, undefined])
 })
 
-test("a file's name stays text and reverses nothing, in the chat page and in the console", async () => {
+nightly("a file's name stays text and reverses nothing, in the chat page and in the console", async () => {
   const [ada, bo] = await open()
   const names = [
     '<img src=x onerror=alert(1)>.txt',

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { begin, IS_BROAD, overhang, visit } from './support.js'
+import { begin, IS_BROAD, nightly, overhang, visit } from './support.js'
 
 /** @typedef {import('playwright-core').Page} Page */
 
@@ -32,7 +32,7 @@ async function look(page, name) {
 }
 
 for (const locale of LANGUAGES) {
-  test(`all of the chat page fits in the window: ${locale}`, async () => {
+  nightly(`all of the chat page fits in the window: ${locale}`, async () => {
     const page = await visit(browser, await nodes.link(), { locale })
     const ada = page.locator('.person').first()
     await ada.locator('textarea').fill(`https://example.org/${WORD}`)

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { begin, complaints, overhang, until, visit } from './support.js'
+import { begin, complaints, nightly, overhang, until, visit } from './support.js'
 
 const { nodes, browser } = await begin(1)
 const token = await nodes.run('token', 'ops', '--admin')
 
-test('in the chat page a result jumps to its message', async () => {
+nightly('in the chat page a result jumps to its message', async () => {
   const page = await visit(browser, await nodes.link())
   const [ada, bo] = ['Ada', 'Bo'].map((name) => page.locator(`section[aria-label="${name}"]`))
   await ada.getByRole('textbox').fill('😀明天去故宫吧')

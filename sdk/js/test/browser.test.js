@@ -11,7 +11,7 @@ import { Roost } from '../src/node.js'
 import { NodeWebSocket } from '../src/node-websocket.js'
 import { web } from '../src/platform.js'
 import { launch, Network, PLAIN, serve } from './browser.js'
-import { ALL, Cluster, PORT, until, variants } from './cluster.js'
+import { ALL, Cluster, nightly, PORT, until, variants } from './cluster.js'
 
 const PAGES = PORT + 40
 const LOCAL = `http://127.0.0.1:${PAGES}`
@@ -143,24 +143,27 @@ for (const [kind, origin] of origins) {
 }
 
 for (const [kind, origin] of variants(origins)) {
-  test(`on ${kind}, a tab that sleeps while it leads gives way to another, and does no harm when it wakes`, async (test) => {
-    const context = await person(test)
-    const user = `sleeper-${kind.length}`
-    const sleeper = await open(context, user, { origin })
-    await online(sleeper)
-    const awake = await open(context, user, { origin })
-    await online(awake)
-    const devtools = await context.newCDPSession(sleeper)
-    await devtools.send('Debugger.enable')
-    await devtools.send('Debugger.pause')
-    await send(awake, 'yara', ['one', 'two'])
-    await shows(awake, 'yara', ['one', 'two'])
-    await devtools.send('Debugger.disable')
-    await send(sleeper, 'yara', ['three'])
-    await shows(sleeper, 'yara', ['one', 'two', 'three'])
-    await shows(awake, 'yara', ['one', 'two', 'three'])
-    assert.equal(network.connections, 1)
-  })
+  nightly(
+    `on ${kind}, a tab that sleeps while it leads gives way to another, and does no harm when it wakes`,
+    async (test) => {
+      const context = await person(test)
+      const user = `sleeper-${kind.length}`
+      const sleeper = await open(context, user, { origin })
+      await online(sleeper)
+      const awake = await open(context, user, { origin })
+      await online(awake)
+      const devtools = await context.newCDPSession(sleeper)
+      await devtools.send('Debugger.enable')
+      await devtools.send('Debugger.pause')
+      await send(awake, 'yara', ['one', 'two'])
+      await shows(awake, 'yara', ['one', 'two'])
+      await devtools.send('Debugger.disable')
+      await send(sleeper, 'yara', ['three'])
+      await shows(sleeper, 'yara', ['one', 'two', 'three'])
+      await shows(awake, 'yara', ['one', 'two', 'three'])
+      assert.equal(network.connections, 1)
+    },
+  )
 }
 
 test('a page that is reloaded in mid-send, while the leader is killed, loses nothing and doubles nothing', async (test) => {
@@ -191,7 +194,7 @@ test('a page that is reloaded in mid-send, while the leader is killed, loses not
   await sam.close()
 })
 
-test('a worker sends, over the connection that the page has', async (test) => {
+nightly('a worker sends, over the connection that the page has', async (test) => {
   const page = await open(await person(test), 'wanda')
   await online(page)
   const options = JSON.stringify({ nodes: [network.address], token: cluster.token('wanda') })
@@ -225,30 +228,33 @@ test('logout in one tab ends all of them and removes what was stored', async (te
   await until('no database', async () => (await first.evaluate('indexedDB.databases()')).length === 0)
 })
 
-test('a database connection that the browser closes is opened again, and removed data is no logout', async (test) => {
-  const context = await person(test)
-  await context.addInitScript({
-    content: `const { transaction } = IDBDatabase.prototype
+nightly(
+  'a database connection that the browser closes is opened again, and removed data is no logout',
+  async (test) => {
+    const context = await person(test)
+    await context.addInitScript({
+      content: `const { transaction } = IDBDatabase.prototype
       IDBDatabase.prototype.transaction = function (...given) { return transaction.apply((window.db = this), given) }`,
-  })
-  const page = await open(context, 'ida')
-  await send(page, 'jon', ['before'])
-  await shows(page, 'jon', ['before'])
-  await page.evaluate("db.close(), db.dispatchEvent(new Event('close'))")
-  await send(page, 'jon', ['after the event'])
-  await shows(page, 'jon', ['before', 'after the event'])
-  await page.evaluate('db.close()')
-  await send(page, 'jon', ['without one'])
-  await shows(page, 'jon', ['before', 'after the event', 'without one'])
+    })
+    const page = await open(context, 'ida')
+    await send(page, 'jon', ['before'])
+    await shows(page, 'jon', ['before'])
+    await page.evaluate("db.close(), db.dispatchEvent(new Event('close'))")
+    await send(page, 'jon', ['after the event'])
+    await shows(page, 'jon', ['before', 'after the event'])
+    await page.evaluate('db.close()')
+    await send(page, 'jon', ['without one'])
+    await shows(page, 'jon', ['before', 'after the event', 'without one'])
 
-  const tools = await context.newCDPSession(page)
-  await tools.send('Storage.clearDataForOrigin', { origin: LOCAL, storageTypes: 'indexeddb' })
-  await page.waitForFunction("roost.status.value.state === 'closed'")
-  assert.equal(await page.evaluate('roost.status.value.error.code'), 'storage')
-  await page.reload()
-  await page.evaluate('started')
-  await shows(page, 'jon', ['before', 'after the event', 'without one'])
-})
+    const tools = await context.newCDPSession(page)
+    await tools.send('Storage.clearDataForOrigin', { origin: LOCAL, storageTypes: 'indexeddb' })
+    await page.waitForFunction("roost.status.value.state === 'closed'")
+    assert.equal(await page.evaluate('roost.status.value.error.code'), 'storage')
+    await page.reload()
+    await page.evaluate('started')
+    await shows(page, 'jon', ['before', 'after the event', 'without one'])
+  },
+)
 
 for (const release of ['ffa86b3', '40f098e']) {
   test(`the history and outbox that release ${release} stored show without a network, and go on`, async (test) => {
@@ -338,33 +344,36 @@ test(`${MANY} messages arrive in order, and are all there without a network`, as
   assert.deepEqual(bodies, all)
 })
 
-test('on plain HTTP, a picture gets a thumbnail, and its message waits in the database across a reload', async (test) => {
-  await cluster.upgraded()
-  const page = await open(await person(test), 'pia', { origin: `http://${PLAIN}:${PAGES}` })
-  await online(page)
-  await page.evaluate(`(async () => {
+nightly(
+  'on plain HTTP, a picture gets a thumbnail, and its message waits in the database across a reload',
+  async (test) => {
+    await cluster.upgraded()
+    const page = await open(await person(test), 'pia', { origin: `http://${PLAIN}:${PAGES}` })
+    await online(page)
+    await page.evaluate(`(async () => {
     const canvas = new OffscreenCanvas(1000, 10)
     canvas.getContext('2d')
     window.file = await roost.files.upload(await canvas.convertToBlob(), { name: 'strip.png' })
   })()`)
-  network.cut()
-  test.after(() => network.mend())
-  await page.evaluate("void roost.send({ to: 'quin', files: [file] })")
-  const first = "window.roost?.history({ to: 'quin' }).value[0]"
-  await page.waitForFunction(first)
-  await page.reload()
-  await page.waitForFunction(`${first}?.files[0].name === 'strip.png' && !${first}.seq`)
-  network.mend()
-  await page.waitForFunction(`${first}.seq && !${first}.place`)
-  await page.reload()
-  await page.waitForFunction(first)
-  const sides = await page.evaluate(`(async () => {
+    network.cut()
+    test.after(() => network.mend())
+    await page.evaluate("void roost.send({ to: 'quin', files: [file] })")
+    const first = "window.roost?.history({ to: 'quin' }).value[0]"
+    await page.waitForFunction(first)
+    await page.reload()
+    await page.waitForFunction(`${first}?.files[0].name === 'strip.png' && !${first}.seq`)
+    network.mend()
+    await page.waitForFunction(`${first}.seq && !${first}.place`)
+    await page.reload()
+    await page.waitForFunction(first)
+    const sides = await page.evaluate(`(async () => {
     const [file] = ${first}.files
     const small = await createImageBitmap(await roost.files.blob(file, { thumbnail: true }))
     return [file.width, file.height, small.width, small.height]
   })()`)
-  assert.deepEqual(sides, [1000, 10, 320, 3])
-})
+    assert.deepEqual(sides, [1000, 10, 320, 3])
+  },
+)
 
 /** Runs in a page: one side of a call, which is set up by signals alone. @param {{ conversation: string, to: string, calls: boolean }} side */
 async function call({ conversation, to, calls }) {
@@ -395,41 +404,44 @@ async function call({ conversation, to, calls }) {
   await describe()
 }
 
-test('tabs that follow set up a WebRTC call across nodes by signals, and see names and streamed text', async (test) => {
-  await cluster.upgraded()
-  const tabs = []
-  for (const [at, user] of ['caller', 'callee'].entries()) {
-    const [context, nodes] = [await person(test), [cluster.addresses[at + 1]]]
-    await online(await open(context, user, { nodes }))
-    tabs.push(await open(context, user, { nodes }))
-    await online(tabs[at])
-  }
-  const [caller, callee] = tabs
-  const conversation = await caller.evaluate(
-    "roost.send({ to: 'callee', body: 'ring' }).then((m) => m.conversation)",
-  )
-  await shows(callee, 'caller', ['ring'])
-  await callee.evaluate(call, { conversation, to: 'caller', calls: false })
-  await caller.evaluate(call, { conversation, to: 'callee', calls: true })
-  await Promise.all([
-    caller.waitForFunction('heard.length === 1'),
-    callee.waitForFunction('heard.length === 3'),
-  ])
-  assert.deepEqual(await callee.evaluate('[peer.connectionState, ...heard]'), [
-    'connected',
-    'audio',
-    'video',
-    'hello from caller',
-  ])
+nightly(
+  'tabs that follow set up a WebRTC call across nodes by signals, and see names and streamed text',
+  async (test) => {
+    await cluster.upgraded()
+    const tabs = []
+    for (const [at, user] of ['caller', 'callee'].entries()) {
+      const [context, nodes] = [await person(test), [cluster.addresses[at + 1]]]
+      await online(await open(context, user, { nodes }))
+      tabs.push(await open(context, user, { nodes }))
+      await online(tabs[at])
+    }
+    const [caller, callee] = tabs
+    const conversation = await caller.evaluate(
+      "roost.send({ to: 'callee', body: 'ring' }).then((m) => m.conversation)",
+    )
+    await shows(callee, 'caller', ['ring'])
+    await callee.evaluate(call, { conversation, to: 'caller', calls: false })
+    await caller.evaluate(call, { conversation, to: 'callee', calls: true })
+    await Promise.all([
+      caller.waitForFunction('heard.length === 1'),
+      callee.waitForFunction('heard.length === 3'),
+    ])
+    assert.deepEqual(await callee.evaluate('[peer.connectionState, ...heard]'), [
+      'connected',
+      'audio',
+      'video',
+      'hello from caller',
+    ])
 
-  await caller.evaluate("roost.setProfile({ name: 'Cal' })")
-  await callee.waitForFunction("roost.conversations.value[0].title === 'Cal'")
-  await caller.evaluate(
-    `void roost.stream({ to: 'callee' }, new ReadableStream({ start: (own) => (window.source = own) }))`,
-  )
-  await caller.evaluate("source.enqueue('so far')")
-  await callee.waitForFunction("roost.conversations.value[0].last.body === 'so far'")
-  await caller.evaluate("source.enqueue(', so good'), source.close()")
-  await callee.waitForFunction('!roost.conversations.value[0].last.streaming')
-  await shows(callee, 'caller', ['ring', 'so far, so good'])
-})
+    await caller.evaluate("roost.setProfile({ name: 'Cal' })")
+    await callee.waitForFunction("roost.conversations.value[0].title === 'Cal'")
+    await caller.evaluate(
+      `void roost.stream({ to: 'callee' }, new ReadableStream({ start: (own) => (window.source = own) }))`,
+    )
+    await caller.evaluate("source.enqueue('so far')")
+    await callee.waitForFunction("roost.conversations.value[0].last.body === 'so far'")
+    await caller.evaluate("source.enqueue(', so good'), source.close()")
+    await callee.waitForFunction('!roost.conversations.value[0].last.streaming')
+    await shows(callee, 'caller', ['ring', 'so far, so good'])
+  },
+)

@@ -12,6 +12,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
@@ -23,6 +24,11 @@ export const ALL = Boolean(process.env.ROOST_TEST_ALL)
 
 /** All variants of a test, or only the first. @template T @param {T[]} all */
 export const variants = (all) => (ALL ? all : all.slice(0, 1))
+
+/** Declares a slow test of a kind that a default test covers. @param {string} name @param {(test: import('node:test').TestContext) => Promise<void>} run */
+export function nightly(name, run) {
+  if (ALL) test(name, run)
+}
 
 const BINARY = resolve(
   process.env.ROOST_BINARY ?? fileURLToPath(new URL('../../../target/release/roost', import.meta.url)),

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { until } from './cluster.js'
+import { nightly, until } from './cluster.js'
 import {
   as,
   audit,
@@ -106,7 +106,7 @@ test('hits are text with marks, newest first, and narrow down by chat, sender an
   await status('1 result')
 })
 
-test('by keyboard it pages, jumps far back and into a thread, and returns to the newest', async () => {
+nightly('by keyboard it pages, jumps far back and into a thread, and returns to the newest', async () => {
   const conversation = await bob.createConversation({ name: 'Archive', members: ['eve'] })
   await bob.send({ conversation, body: 'root' })
   await bob.send({ conversation, body: 'needle in a thread', thread: 1 })

@@ -9,7 +9,7 @@ import { renderToString } from 'react-dom/server'
 import { Roost } from '../src/node.js'
 import * as hooks from '../src/react.js'
 import { launch, serve } from './browser.js'
-import { Cluster, PORT, until } from './cluster.js'
+import { Cluster, nightly, PORT, until } from './cluster.js'
 
 const PAGES = PORT + 25
 const path = (/** @type {string} */ name) => fileURLToPath(new URL(name, import.meta.url))
@@ -266,7 +266,7 @@ test("a token function that begins to answer for another user gets that user's c
   await holds('seen.own.bodies.join() === "for tom"')
 })
 
-test("a page's own store is never handed to another user", async (test) => {
+nightly("a page's own store is never handed to another user", async (test) => {
   const { page, holds } = await open(test)
   await bob.send({ to: 'val', body: 'for val' })
   let user = 'val'
