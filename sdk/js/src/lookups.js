@@ -114,8 +114,10 @@ export async function beginning(connection, row, known, stored, now) {
     }
     row.review = undefined
   }
-  if (!known || !keptTo(known)) return messages
-  row.kept_to = Math.min(keptTo(known), await goneTo(connection, row))
+  // The retention may have changed to `until_delivered` while the device was away.
+  const mayKeepTo = known && Math.max(keptTo(known), keptTo(row))
+  if (!mayKeepTo) return messages
+  row.kept_to = Math.min(mayKeepTo, await goneTo(connection, row))
   row.review = true
   const kept = row.kept_to ? await stored(row.id, row.kept_to + 1, row.kept_to) : []
   const shown = kept.filter(({ seq }) => seq > (row.cleared_to ?? 0))

@@ -25,22 +25,26 @@ test('after a hole in the queue, conversations are read anew, and what was recal
   await after.close()
 })
 
-test('after a hole in the queue, a device still has what `until_delivered` released to it', async () => {
-  const [store, more] = [new MemoryStore(), { retention: 'until_delivered', tail: 2 }]
-  const before = new ScriptedNode(withBob([message(1, 'released'), message(2, 'waiting')], more)).client({
-    store,
+for (const retention of ['until_delivered', 'forever'])
+  test(`after a hole in the queue, a device that knew \`${retention}\` still has what \`until_delivered\` released`, async () => {
+    const [store, more] = [new MemoryStore(), { retention: 'until_delivered', tail: 2 }]
+    const before = new ScriptedNode(
+      withBob([message(1, 'released'), message(2, 'waiting')], { ...more, retention }),
+    ).client({
+      store,
+    })
+    await online(before)
+    await until('it has both', () => bodies(before).length === 2)
+    await before.close()
+    const after = new ScriptedNode({
+      ...withBob([message(2, 'waiting')], more),
+      connect: ({ after }) => ({ resumed: after === 500, head: 400, tail: 500 }),
+    }).client({ store })
+    await online(after)
+    await until('both count', () => after.conversations.value[0].unread === 2 && bodies(after).length === 2)
+    assert.deepEqual(bodies(after), ['released', 'waiting'])
+    await after.close()
   })
-  await online(before)
-  await before.close()
-  const after = new ScriptedNode({
-    ...withBob([message(2, 'waiting')], more),
-    connect: ({ after }) => ({ resumed: after === 500, head: 400, tail: 500 }),
-  }).client({ store })
-  await online(after)
-  await until('both count', () => after.conversations.value[0].unread === 2 && bodies(after).length === 2)
-  assert.deepEqual(bodies(after), ['released', 'waiting'])
-  await after.close()
-})
 
 test("where the queue has a hole, a message is looked for among one's own before it is sent again", async () => {
   const store = new MemoryStore()
