@@ -259,20 +259,31 @@ async fn a_connection_that_the_filter_closes_as_it_is_used_again_lets_nothing_pa
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
     tokio::spawn(async move {
-        loop {
-            let ((mut stream, _), mut request) = (listener.accept().await.unwrap(), Vec::new());
-            while !request.ends_with(b"}") {
-                request.push(stream.read_u8().await.unwrap());
-            }
-            stream.write_all(REFUSAL).await.unwrap();
-            // It ends with the first byte of the next request.
-            tokio::spawn(async move { stream.read_u8().await });
+        // The first calls are answered together, so that the node has several idle connections.
+        let together = Arc::new(tokio::sync::Barrier::new(3));
+        for count in 0.. {
+            let ((mut stream, _), together) = (listener.accept().await.unwrap(), together.clone());
+            tokio::spawn(async move {
+                while stream.read_u8().await.unwrap() != b'}' {}
+                if count < 3 {
+                    together.wait().await;
+                }
+                stream.write_all(REFUSAL).await.unwrap();
+                // It ends with the first byte of the next request.
+                stream.read_u8().await
+            });
         }
     });
     node.administer("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
-    let mut alice = node.client("alice", "phone").await;
-    for id in 10..14 {
-        assert_eq!(code(&say(&mut alice, id, "spam").await), "forbidden");
+    let refused = async |user: &str, id| {
+        assert_eq!(
+            code(&say(&mut node.client(user, "phone").await, id, "spam").await),
+            "forbidden"
+        );
+    };
+    tokio::join!(refused("ann", 10), refused("cy", 10), refused("dee", 10));
+    for id in 11..15 {
+        refused("ann", id).await;
     }
     node.node.shutdown().await;
 }

@@ -138,12 +138,22 @@ impl Profile {
 pub struct Client {
     network: Network,
     profile: Profile,
-    /// The newest pools: the direct one, and the proxy's.
-    pools: Mutex<[Option<reqwest::Client>; 2]>,
+    /// The newest pools, by whether they use the proxy and whether they are [`Pool::Empty`].
+    pools: Mutex<[[Option<reqwest::Client>; 2]; 2]>,
     /// Each origin's, and when its route was chosen.
     hosts: Mutex<HashMap<String, (Arc<Host>, Instant)>>,
     /// Bytes in the socket's buffer move unseen, which looks like a stall on a slow link: each doubles the limit for uploads.
     doublings: AtomicU32,
+}
+
+/// Which connections a request may use.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pool {
+    Current,
+    /// The current ones have stalled, and are replaced for all requests.
+    Replaced,
+    /// A new one, which is closed afterwards.
+    Empty,
 }
 
 struct Host {
@@ -176,14 +186,16 @@ impl Client {
         let (mut network, (pools, hosts, doublings)) = (network.clone(), Default::default());
         network.proxy.take_if(|_| profile.has_system_proxy);
         let client = Self { network, profile, pools, hosts, doublings };
-        client.pool(client.network.proxy.is_some(), false).map_err(|why| why.to_string())?;
+        client
+            .pool(client.network.proxy.is_some(), Pool::Current)
+            .map_err(|why| why.to_string())?;
         Ok(client)
     }
 
-    fn pool(&self, is_proxied: bool, is_stalled: bool) -> Result<reqwest::Client, Error> {
+    fn pool(&self, is_proxied: bool, kind: Pool) -> Result<reqwest::Client, Error> {
         let (Self { network, profile, .. }, mut pools) = (self, self.pools.lock());
-        let newest = &mut pools[usize::from(is_proxied)];
-        if let Some(pool) = newest.clone().filter(|_| !is_stalled) {
+        let newest = &mut pools[usize::from(is_proxied)][usize::from(kind == Pool::Empty)];
+        if let Some(pool) = newest.clone().filter(|_| kind != Pool::Replaced) {
             return Ok(pool);
         }
         let http = ClientBuilder::new()
@@ -194,6 +206,7 @@ impl Client {
         let http =
             network.authorities.iter().cloned().fold(http, ClientBuilder::add_root_certificate);
         let http = (profile.adapt)(if profile.has_system_proxy { http } else { http.no_proxy() });
+        let http = if kind == Pool::Empty { http.pool_max_idle_per_host(0) } else { http };
         let proxy = network.proxy.clone().filter(|_| is_proxied);
         let (reach, is_shuffled) = (profile.reach.clone(), profile.is_shuffled);
         let resolver = Resolver { reach, proxy: proxy.clone(), is_shuffled };
@@ -239,7 +252,8 @@ impl Client {
         let host = match hosts.remove(&origin).filter(|(host, _)| host.is_proxied == is_proxied) {
             Some((host, _)) if works(&host) => host,
             stalled => {
-                let pool = self.pool(is_proxied, stalled.is_some())?;
+                let pool =
+                    self.pool(is_proxied, stalled.map_or(Pool::Current, |_| Pool::Replaced))?;
                 Arc::new(Host { pool, is_proxied, stalls: 0.into() })
             }
         };
@@ -255,8 +269,26 @@ impl Client {
     /// # Errors
     /// Why there is no response.
     pub async fn send(&self, request: RequestBuilder) -> Result<Response, Error> {
+        self.send_over(Pool::Current, request).await
+    }
+
+    /// Makes a request, and repeats it over a new connection if its own fails: a server or a NAT router may have
+    /// closed any of the idle ones.
+    ///
+    /// # Errors
+    /// Why there is no response.
+    pub async fn send_repeatable(&self, request: RequestBuilder) -> Result<Response, Error> {
+        match (request.try_clone(), self.send(request).await) {
+            (Some(second), Err(Error::Connection(_))) => self.send_over(Pool::Empty, second).await,
+            (_, first) => first,
+        }
+    }
+
+    async fn send_over(&self, kind: Pool, request: RequestBuilder) -> Result<Response, Error> {
         let mut request = request.build()?;
         let host = self.host(request.url()).await?;
+        let pool =
+            if kind == Pool::Empty { self.pool(host.is_proxied, kind)? } else { host.pool.clone() };
         let (stall, moved) = (self.profile.stall, Arc::new(Notify::new()));
         let len = request.body().and_then(Body::as_bytes).map_or(0, <[u8]>::len);
         if let Some(body) = request.body_mut().take_if(|_| len > PIECE_BYTES) {
@@ -271,7 +303,7 @@ impl Client {
         let doublings = self.doublings.load(Relaxed).min(4);
         let buffered = Duration::from_secs(len as u64 / SLOWEST);
         let limit = stall.saturating_mul(1 << doublings).min(stall.saturating_add(buffered));
-        let (mut sent, unanswered) = (pin!(host.pool.execute(request)), Unanswered(&host));
+        let (mut sent, unanswered) = (pin!(pool.execute(request)), Unanswered(&host));
         let head = loop {
             tokio::select! {
                 biased;

@@ -134,11 +134,10 @@ impl Caller {
             .header("webhook-timestamp", seconds)
             .header("webhook-signature", signature)
             .body(call.body);
-        // A server closes an idle connection when it likes, also just as it is used again. A filter gets no later attempt.
-        let second = request.try_clone().filter(|_| call.is_asked);
-        let mut answer = match (http.send(request).await, second) {
-            (Err(Error::Connection(_)), Some(second)) => http.send(second).await?,
-            (first, _) => first?,
+        // A filter gets no later attempt, and a user waits for a bot's reply.
+        let mut answer = match call.is_asked {
+            true => http.send_repeatable(request).await?,
+            false => http.send(request).await?,
         };
         match answer.head.status() {
             StatusCode::GONE => Err(Failure::Gone),
