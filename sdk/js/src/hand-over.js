@@ -32,22 +32,33 @@ export function succeedOthers(client, cluster, url) {
   })
 }
 
+/**
+ * What is noted of a store: the checksums of its tokens' source, and of the stores that were open at the same time.
+ * @param {string} name @returns {string[]}
+ */
+const noteOf = (name) => localStorage.getItem(name)?.split(' ') ?? []
+
 /** @param {import('./roost.js').Roost} client @param {string} cluster @param {string} url */
 async function noteUser(client, cluster, url) {
   const own = sharedName(cluster, client.user)
   const source = url && checksum(new URL(url, document.baseURI).href)
-  localStorage.setItem(own, source)
+  localStorage.setItem(own, [source, ...noteOf(own).slice(1)].join(' '))
   client.status.subscribe(({ error }) => error?.code === 'logged_out' && localStorage.removeItem(own))
-  // A page may show two users side by side.
   await Promise.all(opening)
   for (const name of Object.keys(localStorage)) {
-    if (name === own || !name.startsWith(sharedName(cluster, ''))) continue
+    const isPredecessor = () =>
+      noteOf(name)[0] === source &&
+      !noteOf(name).includes(checksum(own), 1) &&
+      !noteOf(own).includes(checksum(name), 1)
+    if (name === own || !name.startsWith(sharedName(cluster, '')) || !isPredecessor()) continue
     await unlessOpen(name, async () => {
-      if (localStorage.getItem(name) !== source) return
+      if (!isPredecessor()) return
       const store = await web.open(name, { gone() {}, damaged() {} })
       if (store) await keepOnlyCopies(store)
       localStorage.removeItem(name)
     })
+    // A page that shows two users side by side may load either of them first. A URL answers for one user at a time.
+    if (!url && isPredecessor() && own in localStorage) localStorage[own] += ` ${checksum(name)}`
   }
 }
 
