@@ -93,6 +93,7 @@ impl World {
                 Some(Ok(NodeChanged::Done)) => return self.finish_step(),
                 // It was done, and the answer got lost.
                 Some(Err(NodeChangeError::NotFound(_))) => return self.finish_step(),
+                Some(Err(NodeChangeError::Upgrading(_))) if self.remove_lost_first() => {}
                 Some(other) => self.trace.line(&format!("{step:?}: {other:?}")),
                 None => {}
             }
@@ -102,6 +103,16 @@ impl World {
         if self.now_ms >= self.roster.again_ms {
             self.ask_for(wish);
         }
+    }
+
+    /// An upgrade waits for every voter, and demotions wait for the upgrade. Returns whether there is a lost member.
+    fn remove_lost_first(&mut self) -> bool {
+        let lost = self.members().into_iter().find(|id| self.node(*id).lost);
+        let Some(node) = lost else { return false };
+        self.roster.steps.retain(|step| !matches!(step, Step::Demote { node: it } if *it == node));
+        self.roster.steps.push_front(Step::Leave { node, dead: true });
+        self.roster.began_ms = None;
+        true
     }
 
     /// Whether all other members know a run of this node that is not on the copy of its disk.

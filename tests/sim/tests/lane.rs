@@ -45,6 +45,8 @@ fn the_commits_seeds_break_no_promise() {
 fn three_voters_and_two_replicas_break_no_promise() {
     let first = seed_from_env(1_000).wrapping_mul(SEEDS).to_string();
     assert_well(&sim(&[&first, "--replicas", "--seeds", "8", "--jobs", JOBS]));
+    // A voter is lost before the upgrade that demotions need.
+    assert_well(&sim(&["1230710192", "--replicas"]));
 }
 
 #[test]
