@@ -51,8 +51,10 @@ async fn are_filled(
         .await
         .then_some(())
         .ok_or(NodeChangeError::NotAvailable)?;
-    let usage = group.view(|view| view.file_usage(None)).await;
-    if usage.map_err(|_| NodeChangeError::NotAvailable)?.files == 0 {
+    // A deleted file that a backup holds is in nobody's usage.
+    let is_empty = group
+        .view(|view| Ok(view.file_usage(None)?.files == 0 && view.kept_files(None, 1)?.is_empty()));
+    if is_empty.await.map_err(|_| NodeChangeError::NotAvailable)? {
         return Ok(true);
     }
     let (time, members) =
