@@ -20,7 +20,9 @@ impl Model {
             .iter()
             .filter(|it| {
                 let other = it.more.clone().unwrap_or_default().extras;
+                // An emptied message no longer has its thread or tone.
                 extras.reply_to.is_some()
+                    || known.emptied.contains(&(it.seq as usize - 1))
                     || [None, extras.thread].contains(&other.thread)
                         && [Tone::Normal, Tone::Silent].contains(&other.tone)
             })
