@@ -174,6 +174,8 @@ test('a thread has its replies, and its count follows replies, recalls and expir
   const { seq: thread } = await ann.roost.send({ conversation, body: 'root' })
   const first = await ann.roost.send({ conversation, body: 'one', thread })
   await ann.roost.send({ conversation, body: 'beside' })
+  // Bob's node may not have the thread yet.
+  await shows(bob.roost.history(conversation), ['root', 'one', 'beside'])
   const [replies, history] = [bob.roost.history(conversation, { thread }), bob.roost.history(conversation)]
   const counts = (/** @type {number} */ count) =>
     until(`${count}`, () => history.value[0]?.reply_count === count)
