@@ -6,7 +6,6 @@ import argparse
 import http.client
 import json
 import os
-import signal
 import subprocess
 import tempfile
 import threading
@@ -20,7 +19,7 @@ from unittest.mock import patch
 
 from buckets.files import MIB, refused, send, status, upload, wait_moved
 from buckets.seaweed import Seaweed
-from launcher import HOST, Server, free_port
+from launcher import HOST, Server, free_port, suspend
 from search.nodes import Cluster, Node, until
 from search.wire import Json
 
@@ -182,7 +181,7 @@ class Check:
     def outage(self) -> None:
         """A bucket that hangs and then dies stops only the moved files, and raises an alert."""
         moved = next(iter(self.files))
-        self.bucket.process.send_signal(signal.SIGSTOP)
+        suspend(self.bucket.process.pid)
         with ThreadPoolExecutor(40) as pool:
             waiting = [pool.submit(self.get, moved) for _ in range(40)]
             until("they wait", lambda: self.node.api.metric("roost_file_transfers") == 40)

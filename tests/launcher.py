@@ -48,6 +48,20 @@ def until(what: str, look: Callable[[], T | None], seconds: float = DEADLINE_S) 
     return found
 
 
+def suspend(pid: int) -> None:
+    """Stops a process. Its threads go on for a while after the signal, so this waits for all."""
+
+    def is_stopped() -> bool:
+        # A thread may end meanwhile.
+        with suppress(FileNotFoundError, ProcessLookupError):
+            threads = Path(f"/proc/{pid}/task").iterdir()
+            return all(b"\nState:\tT" in (thread / "status").read_bytes() for thread in threads)
+        return False
+
+    os.kill(pid, signal.SIGSTOP)
+    until(f"process {pid} has stopped", is_stopped)
+
+
 def _is_free(port: int) -> bool:
     with (
         suppress(OSError),
@@ -307,7 +321,7 @@ class DevCluster:
     def frozen(self, node: int) -> Iterator[None]:
         """Suspends a node, which keeps its sockets open."""
         pid = self._pid(node)
-        os.kill(pid, signal.SIGSTOP)
+        suspend(pid)
         try:
             yield
         finally:
