@@ -4,6 +4,9 @@ import { keptTo } from './items.js'
 import { web } from './platform.js'
 import { sharedName, unlessOpen } from './tabs.js'
 
+/** After so many, a store that other tabs keep writing to is left as it is. */
+const ATTEMPTS = 5
+
 /** The watched clients of this page that are still opening their stores. @type {Set<Promise<unknown>>} */
 const opening = new Set()
 
@@ -62,24 +65,33 @@ async function noteUser(client, cluster, url) {
   }
 }
 
-/** @param {import('./types.js').Store} store */
+/** Starts again if another tab wrote meanwhile. @param {import('./types.js').Store} store */
 async function keepOnlyCopies(store) {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await deleteCopies(store)
+    } catch (error) {
+      if (/** @type {{ code?: string }} */ (error).code === 'superseded' && attempt < ATTEMPTS) continue
+      await store.close()
+      throw error
+    }
+  }
+}
+
+/** @param {import('./types.js').Store} store */
+async function deleteCopies(store) {
   // A tab that has not heard of the logout yet can no longer store what it receives.
-  await store.lead?.()
+  const term = await store.lead?.()
   const { position, conversations, outbox } = await store.load()
   const delivered = conversations.filter(keptTo)
-  if (!delivered.length && outbox.every(({ seq }) => seq)) return store.clear()
+  if (!delivered.length && outbox.every(({ seq }) => seq)) return store.clear(term)
   const pages = await Promise.all(delivered.map((row) => store.page(row.id, keptTo(row) + 1, Infinity)))
   // After a restore, a group's name tells whether its ID has gone to another.
   const addressed = conversations
     .filter((row) => !keptTo(row) && outbox.some(({ conversation }) => conversation === row.id))
     .map((row) => ({ ...row, last: null, from: row.tail + 1 }))
-  await store.commit({
-    reset: true,
-    position: position && { ...position, emptied: true },
-    conversations: [...delivered, ...addressed],
-    messages: pages.flat(),
-  })
+  const kept = { conversations: [...delivered, ...addressed], messages: pages.flat() }
+  await store.commit({ reset: true, position: position && { ...position, emptied: true }, ...kept }, term)
   await store.clearDrafts?.()
   await store.close()
 }

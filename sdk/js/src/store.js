@@ -98,6 +98,7 @@ export class MemoryStore {
 
 const STORES = ['state', 'conversations', 'messages', 'outbox']
 const OUTDATED = new RoostError('outdated', 'another tab has a newer version: load this page again')
+const superseded = () => new RoostError('superseded', 'another tab leads')
 /** What browsers call the failures of a connection that they closed. */
 const DISCONNECTED = ['InvalidStateError', 'UnknownError', 'AbortError']
 
@@ -238,16 +239,26 @@ export class IndexedStore {
     this.db.close()
   }
 
-  /** Empties the database at once, and removes it when no tab has it open any more. */
-  async clear() {
-    try {
-      await this.#use(STORES, (...stores) => {
-        for (const store of stores) store.clear()
-        return finished(stores[0].transaction)
-      })
-    } finally {
+  /** Empties the database at once, and removes it when no tab has it open any more. @param {number} [term] */
+  async clear(term) {
+    const remove = () => {
       this.close()
       indexedDB.deleteDatabase(this.db.name)
+    }
+    try {
+      await this.#use(STORES, async (...stores) => {
+        const [state, , , outbox] = stores
+        if (term) {
+          const [current, entries] = await Promise.all([done(state.get('term')), done(outbox.getAll())])
+          if (current !== term || entries.some(({ seq }) => !seq)) throw superseded()
+        }
+        for (const store of stores) store.clear()
+        // In the same step, so that a tab that writes later is told that it was logged out.
+        if (term) remove()
+        return finished(state.transaction)
+      })
+    } finally {
+      if (!term) remove()
     }
   }
 
@@ -317,5 +328,5 @@ const done = (request) =>
 const finished = (transaction) =>
   new Promise((resolve, reject) => {
     transaction.oncomplete = () => resolve()
-    transaction.onabort = () => reject(transaction.error ?? new RoostError('superseded', 'another tab leads'))
+    transaction.onabort = () => reject(transaction.error ?? superseded())
   })

@@ -217,7 +217,8 @@
  * @property {() => Promise<void>} [clearDrafts]
  * @property {() => Promise<number>} [lead] the next term; a store without it belongs to one client
  * @property {() => unknown} close may return a promise, which is awaited
- * @property {() => Promise<void>} clear
+ * @property {(term?: number) => Promise<void>} clear with `term`, fails if another tab leads since, or
+ *   the outbox has an unsent message
  */
 
 /**

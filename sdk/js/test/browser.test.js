@@ -228,6 +228,36 @@ test('logout in one tab ends all of them and removes what was stored', async (te
   await until('no database', async () => (await first.evaluate('indexedDB.databases()')).length === 0)
 })
 
+const ONLY_COPIES = {
+  'an unsent message': "await other.enqueue({ to: 'vic', body: 'the only copy', seq: 0 })",
+  'a message under `until_delivered`': `await other.commit({
+    conversations: [{ id: '7', retention: 'until_delivered' }],
+    messages: [{ conversation: '7', seq: 1, body: 'the only copy' }],
+  }, await other.lead())`,
+}
+for (const [what, write] of Object.entries(ONLY_COPIES))
+  test(`a change of user keeps ${what} that another tab stores at that moment`, async (test) => {
+    const page = await open(await person(test), 'wanda')
+    await online(page)
+    const kept = await page.evaluate(`(async () => {
+      const [{ handOver }, { IndexedStore }] = [await import('/src/hand-over.js'), await import('/src/store.js')]
+      await roost.setDraft('key', 'a draft')
+      const other = await IndexedStore.open('roost//wanda', () => {})
+      const { load } = IndexedStore.prototype
+      IndexedStore.prototype.load = async function () {
+        IndexedStore.prototype.load = load
+        const stored = await this.load()
+        ${write}
+        return stored
+      }
+      await handOver(roost)
+      const after = await IndexedStore.open('roost//wanda', () => {})
+      const messages = [...(await after.load()).outbox, ...(await after.page('7', 2, 10))]
+      return [messages.map(({ body }) => body), await after.draft('key')]
+    })()`)
+    assert.deepEqual(kept, [['the only copy'], undefined])
+  })
+
 nightly(
   'a database connection that the browser closes is opened again, and removed data is no logout',
   async (test) => {

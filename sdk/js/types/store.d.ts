@@ -85,6 +85,6 @@ export declare class IndexedStore implements Store {
     clearDrafts(): Promise<void>;
     lead(): Promise<number>;
     close(): void;
-    /** Empties the database at once, and removes it when no tab has it open any more. */
-    clear(): Promise<void>;
+    /** Empties the database at once, and removes it when no tab has it open any more. @param {number} [term] */
+    clear(term?: number): Promise<void>;
 }

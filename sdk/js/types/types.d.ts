@@ -310,7 +310,11 @@ export type Store = {
      * may return a promise, which is awaited
      */
     close: () => unknown;
-    clear: () => Promise<void>;
+    /**
+     * with `term`, fails if another tab leads since, or
+     * the outbox has an unsent message
+     */
+    clear: (term?: number) => Promise<void>;
 };
 export type Stored = {
     device: string;
@@ -506,7 +510,8 @@ export type Stored = {
  * @property {() => Promise<void>} [clearDrafts]
  * @property {() => Promise<number>} [lead] the next term; a store without it belongs to one client
  * @property {() => unknown} close may return a promise, which is awaited
- * @property {() => Promise<void>} clear
+ * @property {(term?: number) => Promise<void>} clear with `term`, fails if another tab leads since, or
+ *   the outbox has an unsent message
  */
 /**
  * @typedef {object} Stored
