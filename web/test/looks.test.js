@@ -1,22 +1,22 @@
 // Every view of the chat page and the console, in a narrow and a wide window: nothing stands out at the side.
-// ROOST_TEST_BREADTH adds a third width, the dark scheme and Chinese. ROOST_SCREENSHOTS names a folder that gets a
+// ROOST_TEST_ALL adds a third width, the dark scheme and Chinese. ROOST_SCREENSHOTS names a folder that gets a
 // picture of each.
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { begin, IS_BROAD, nightly, overhang, visit } from './support.js'
+import { ALL, begin, nightly, overhang, visit } from './support.js'
 
 /** @typedef {import('playwright-core').Page} Page */
 
 const PICTURES = process.env.ROOST_SCREENSHOTS
-const WIDTHS = IS_BROAD ? [360, 768, 1440] : [360, 1440]
-const LANGUAGES = IS_BROAD ? ['en', 'zh'] : ['en']
+const WIDTHS = ALL ? [360, 768, 1440] : [360, 1440]
+const LANGUAGES = ALL ? ['en', 'zh'] : ['en']
 /** @type {('light' | 'dark')[]} */
-const SCHEMES = IS_BROAD ? ['light', 'dark'] : ['light']
+const SCHEMES = ALL ? ['light', 'dark'] : ['light']
 const WORD = 'Donaudampfschifffahrtsgesellschaft'.repeat(3)
 
-const { nodes, browser } = await begin(IS_BROAD ? 3 : 1)
+const { nodes, browser } = await begin(ALL ? 3 : 1)
 
 /** Looks at what a page shows now, in all widths and colours. @param {Page} page @param {string} name */
 async function look(page, name) {

@@ -1,23 +1,19 @@
 // How soon the pages show something, and whether long lists scroll without a jerk, in real Chromium.
 //
 // Times are printed, never asserted. The test is for their causes: modules are preloaded, and long lists render only
-// the rows near the view and leave no gap. ROOST_LONG=1 is the benchmark: it takes as much as anybody has, for some
-// minutes, and says what docs/performance.md quotes.
+// the rows near the view and leave no gap. With ROOST_TEST_ALL=1, ROOST_LONG=1 is the benchmark: it takes as much as
+// anybody has, for some minutes, and says what docs/performance.md quotes.
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { before, test } from 'node:test'
-import { begin, complaints, IS_BROAD, nightly, until, visit } from './support.js'
+import { ALL, begin, complaints, nightly, until, visit } from './support.js'
 
 /** @typedef {import('playwright-core').Locator} Locator */
 
-const [MESSAGES, CONVERSATIONS] = process.env.ROOST_LONG
-  ? [100_000, 2_000]
-  : IS_BROAD
-    ? [2_000, 500]
-    : [600, 250]
+const [MESSAGES, CONVERSATIONS] = process.env.ROOST_LONG ? [100_000, 2_000] : ALL ? [2_000, 500] : [600, 250]
 /** Of each page, for the median of its first paint. */
-const VISITS = IS_BROAD ? 3 : 1
+const VISITS = ALL ? 3 : 1
 /** Most rows that a list may have in the document, however long it is. */
 const MOST_ROWS = 200
 /** Requests that fill the node at a time. */

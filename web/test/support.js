@@ -10,24 +10,16 @@
 
 import { accessSync, constants } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { after, test } from 'node:test'
+import { after } from 'node:test'
 import { chromium } from 'playwright-core'
-import { DevCluster, until } from '../../sdk/js/test/cluster.js'
+import { ALL, DevCluster, nightly, until } from '../../sdk/js/test/cluster.js'
 
-export { until }
+export { ALL, nightly, until }
 
 /** @typedef {import('playwright-core').Page} Page */
 
 /** Below those that systems give to outgoing connections: a killed node needs its own again. */
 const FIRST_PORT = Number(process.env.ROOST_TEST_PORT ?? 31_100)
-
-/** Whether the nightly checks run too: `npm run test:breadth`, and the benchmark. */
-export const IS_BROAD = Boolean(process.env.ROOST_TEST_BREADTH || process.env.ROOST_LONG)
-
-/** Declares a slow test of a kind that a default test covers. @param {string} name @param {(test: import('node:test').TestContext) => Promise<void>} run */
-export function nightly(name, run) {
-  if (IS_BROAD) test(name, run)
-}
 
 /** Starts nodes and a browser for the tests of a file, and ends them after the last one. @param {number} [count] of nodes */
 export async function begin(count = 3) {
