@@ -96,12 +96,7 @@ impl Relay {
     ) -> Result<Option<String>, Silent> {
         let leader =
             self.group.replica.leader().filter(|it| *it != self.group.node_id).ok_or(Silent)?;
-        let call =
-            Call::Text { shard: self.group.shard, applied: self.group.applied(), message, request };
-        match self.tell(leader, &call, self.group.deadline(2 * TELL_TIMEOUT)).await? {
-            Answer::Text(text) => Ok(text),
-            _ => Err(Silent),
-        }
+        self.ask(leader, message, request, 2 * TELL_TIMEOUT).await
     }
 
     /// Asks a peer what it has shown of a streaming message.
@@ -110,9 +105,19 @@ impl Relay {
         peer: NodeId,
         message: (ConversationId, u64),
     ) -> Result<Option<String>, Silent> {
-        let (shard, applied) = (self.group.shard, self.group.applied());
-        let call = Call::Text { shard, applied, message, request: TextRequest::Shown };
-        match self.tell(peer, &call, self.group.deadline(TELL_TIMEOUT)).await? {
+        self.ask(peer, message, TextRequest::Shown, TELL_TIMEOUT).await
+    }
+
+    async fn ask(
+        &self,
+        peer: NodeId,
+        message: (ConversationId, u64),
+        request: TextRequest,
+        timeout: Duration,
+    ) -> Result<Option<String>, Silent> {
+        let call =
+            Call::Text { shard: self.group.shard, applied: self.group.applied(), message, request };
+        match self.tell(peer, &call, self.group.deadline(timeout)).await? {
             Answer::Text(text) => Ok(text),
             _ => Err(Silent),
         }

@@ -40,8 +40,8 @@ pub(super) async fn ask(
     timeout_at(deadline, Box::pin(asking)).await.map_err(|_| silent())?
 }
 
-/// The cluster's time from which this node has run under the present leader, or a little later.
-pub(super) fn since_ms(service: &Service) -> u64 {
+/// Records a new term. Returns the cluster's time at which the present one was first noted here.
+pub(super) fn note_term(service: &Service) -> u64 {
     if !service.cluster.knows_time() {
         return u64::MAX;
     }

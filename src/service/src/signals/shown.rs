@@ -147,7 +147,7 @@ async fn texts(
     let own = service.hub.live.texts.lock().text(key).map(str::to_owned);
     let leaders = leader::ask(service, key, request, deadline).await?;
     let mut texts = Vec::from_iter(own.into_iter().chain(leaders));
-    let (wanted, since_ms) = (key.clone(), leader::since_ms(service));
+    let (wanted, since_ms) = (key.clone(), leader::note_term(service));
     let message = service.reads.view(move |view| streaming_message(view, &wanted, view.shown_ms()));
     if service.version() >= version::STOPS && message.await?.is_some_and(|it| it.at_ms <= since_ms)
     {

@@ -30,7 +30,7 @@ pub(crate) async fn run(service: &Service) {
     let mut leads_since = None;
     loop {
         service.hub.live.clock_ms.store(service.cluster.unix_ms(), Ordering::Relaxed);
-        leader::since_ms(service);
+        leader::note_term(service);
         sleep(LOOK_EVERY).await;
         // Whatever fails is tried again at the next look.
         let _ = drop_ended(service).await;
