@@ -2,66 +2,96 @@
 
 import { keptTo } from './items.js'
 import { web } from './platform.js'
+import { Roost } from './roost.js'
 import { sharedName, unlessOpen } from './tabs.js'
 
 /** After so many, a store that other tabs keep writing to is left as it is. */
 const ATTEMPTS = 5
 
-/** The watched clients of this page that are still opening their stores. @type {Set<Promise<unknown>>} */
-const opening = new Set()
+/** This page's open clients: the name of each one's store, once known, and when it is open. @type {Map<Roost, { name: string, opened?: Promise<unknown> }>} */
+const watched = new Map()
+
+/** By the name of a store: settles when this page has finished signing its user out. @type {Map<string, Promise<unknown>>} */
+const signOuts = new Map()
 
 /** A URL may contain a secret, so only this is stored. @param {string} text */
 const checksum = (text) =>
   String([...text].reduce((sum, letter) => (Math.imul(sum, 31) + letter.charCodeAt(0)) | 0, 0))
 
-/** Logs a user out, but keeps the messages of which this device may have the only copy. @param {import('./roost.js').Roost} client */
-export const handOver = (client) => client.logout({ clear: keepOnlyCopies }).catch(() => {})
+/** Has the user's next client wait for a sign-out, which would end it too. @param {string} name @param {Promise<unknown>} work */
+async function signingOut(name, work) {
+  const all = Promise.allSettled([signOuts.get(name), work])
+  signOuts.set(name, all)
+  await all
+  if (signOuts.get(name) === all) signOuts.delete(name)
+}
 
-/**
- * Once a node has accepted a client's user, signs out those whose tokens came from the same source earlier.
- * @param {import('./roost.js').Roost} client @param {string} cluster @param {string} url of its tokens; empty if the page gives them
- */
-export function succeedOthers(client, cluster, url) {
-  // Any read waits for the store.
-  const opened = client.draft('').catch(() => {})
-  opening.add(opened)
-  opened.then(() => opening.delete(opened))
-  let isNoted = false
-  client.status.subscribe(({ state }) => {
-    if (isNoted || state !== 'online') return
-    isNoted = true
-    // The browser may forbid storage, and React Native has none of this kind.
-    noteUser(client, cluster, url).catch(() => {})
-  })
+/** Logs a user out, but keeps the messages of which this device may have the only copy. @param {Roost} client */
+export function handOver(client) {
+  const name = watched.get(client)?.name ?? ''
+  watched.delete(client)
+  return signingOut(name, client.logout({ clear: keepOnlyCopies }))
 }
 
 /**
- * What is noted of a store: the checksums of its tokens' source, and of the stores that were open at the same time.
+ * Opens a client. Once a node has accepted its user, it signs out those whose tokens came from the same source earlier.
+ * @param {import('./roost.js').Options} options @param {string} url of its tokens; empty if the page gives them
+ */
+export function openSuccessor(options, url) {
+  /** @type {{ name: string, opened?: Promise<unknown> }} */
+  const store = { name: '' }
+  /** @type {typeof web.open} */
+  const open = async (name, events) => {
+    store.name = name
+    await signOuts.get(name)
+    return web.open(name, events)
+  }
+  const client = new Roost({ ...options, platform: { open } })
+  // Any read waits for the store.
+  store.opened = client.draft('').catch(() => {})
+  watched.set(client, store)
+  let isNoted = false
+  client.status.subscribe(({ state }) => {
+    if (state === 'closed') watched.delete(client)
+    if (isNoted || state !== 'online') return
+    isNoted = true
+    // The browser may forbid storage, and React Native has none of this kind.
+    noteUser(client, options.name ?? '', url).catch(() => {})
+  })
+  return client
+}
+
+/**
+ * What is noted of a store: the checksums of its tokens' source, and of the stores that one page had open with it.
  * @param {string} name @returns {string[]}
  */
 const noteOf = (name) => localStorage.getItem(name)?.split(' ') ?? []
 
-/** @param {import('./roost.js').Roost} client @param {string} cluster @param {string} url */
+/** @param {Roost} client @param {string} cluster @param {string} url */
 async function noteUser(client, cluster, url) {
   const own = sharedName(cluster, client.user)
   const source = url && checksum(new URL(url, document.baseURI).href)
   localStorage.setItem(own, [source, ...noteOf(own).slice(1)].join(' '))
   client.status.subscribe(({ error }) => error?.code === 'logged_out' && localStorage.removeItem(own))
-  await Promise.all(opening)
+  await Promise.all([...watched.values()].map(({ opened }) => opened))
   for (const name of Object.keys(localStorage)) {
     const isPredecessor = () =>
       noteOf(name)[0] === source &&
       !noteOf(name).includes(checksum(own), 1) &&
       !noteOf(own).includes(checksum(name), 1)
     if (name === own || !name.startsWith(sharedName(cluster, '')) || !isPredecessor()) continue
-    await unlessOpen(name, async () => {
+    // Whoever came after this user signs the others out.
+    if (!watched.has(client)) return
+    const signOut = async () => {
       if (!isPredecessor()) return
       const store = await web.open(name, { gone() {}, damaged() {} })
       if (store) await keepOnlyCopies(store)
       localStorage.removeItem(name)
-    })
+    }
+    const isShown = [...watched.values()].some((store) => store.name === name)
+    if (!isShown) await signingOut(name, unlessOpen(name, signOut))
     // A page that shows two users side by side may load either of them first. A URL answers for one user at a time.
-    if (!url && isPredecessor() && own in localStorage) localStorage[own] += ` ${checksum(name)}`
+    else if (!url && own in localStorage) localStorage[own] += ` ${checksum(name)}`
   }
 }
 

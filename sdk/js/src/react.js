@@ -14,7 +14,7 @@ import {
   useState,
   useSyncExternalStore,
 } from 'react'
-import { handOver, succeedOthers } from './hand-over.js'
+import { handOver, openSuccessor } from './hand-over.js'
 import { Live } from './live.js'
 import { Roost } from './roost.js'
 import { userOf } from './token.js'
@@ -144,9 +144,8 @@ export function RoostProvider({ client, children, ...options }) {
         if (!user && !options.store && (userOf(next) ?? first) !== first) replace()
         return next
       }
-      const created = new Roost({ ...options, token: typeof token === 'string' ? token : fresh })
-      if (!options.store && !options.platform) succeedOthers(created, name ?? '', '')
-      return created
+      const all = { ...options, token: typeof token === 'string' ? token : fresh }
+      return options.store || options.platform ? new Roost(all) : openSuccessor(all, '')
     }
     return /** @type {const} */ ([
       new Session(client ?? undefined, client || !token ? undefined : create),

@@ -227,8 +227,9 @@ export async function unlessOpen(name, action) {
   if (locks()) return locks().request(name, { ifAvailable: true }, (lock) => lock && action())
   const channel = new BroadcastChannel(name)
   const isOpen = await new Promise((resolve) => {
-    channel.onmessage = resolve
-    channel.postMessage({ tick: true })
+    // Another tab may be asking the same.
+    channel.onmessage = ({ data }) => data.isProbe || resolve(true)
+    channel.postMessage({ tick: true, isProbe: true })
     setTimeout(resolve, TICK)
   })
   channel.close()

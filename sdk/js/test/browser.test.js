@@ -228,6 +228,17 @@ test('logout in one tab ends all of them and removes what was stored', async (te
   await until('no database', async () => (await first.evaluate('indexedDB.databases()')).length === 0)
 })
 
+test('without Web Locks, two tabs that ask whether a user is open do not take each other for that user', async (test) => {
+  const page = await open(await person(test), 'walt', { origin: `http://${PLAIN}:${PAGES}` })
+  await online(page)
+  const closed = await page.evaluate(`import('/src/tabs.js').then(async ({ unlessOpen }) => {
+    const closed = []
+    await Promise.all(['walt', 'gone', 'gone'].map((user) => unlessOpen('roost//' + user, async () => closed.push(user))))
+    return closed
+  })`)
+  assert.deepEqual(closed, ['gone', 'gone'])
+})
+
 const ONLY_COPIES = {
   'an unsent message': "await other.enqueue({ to: 'vic', body: 'the only copy', seq: 0 })",
   'a message under `until_delivered`': `await other.commit({

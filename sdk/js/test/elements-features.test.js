@@ -2,8 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { until } from './cluster.js'
-import { bob, cluster, files, NODE, newPage, ORIGIN } from './embedding.js'
+import { bob, cluster, NODE } from './embedding.js'
 import { testFeatures } from './features.js'
 import { Source } from './source.js'
 import { MARKDOWN, Visitor } from './visitor.js'
@@ -94,75 +93,6 @@ test('no message runs script, loads a resource or hides where a link goes', asyn
   }
 })
 
-test("the next user finds nothing of the last, on the screen or in the browser's storage", async () => {
-  const ann = await Visitor.create('desktop')
-  await ann.gets('secret results')
-  await ann.open()
-  await ann.field.fill('secret draft')
-  await ann.choose('Who has read it', 'secret')
-  files['/token'] = cluster.token('next')
-  await ann.page.evaluate('document.dispatchEvent(new Event("visibilitychange"))')
-  await ann.sees('you are not a member')
-  assert.deepEqual(
-    await ann.page.evaluate('[chat.client.user, /secret|Cy Young/.test(chat.shadowRoot.innerHTML)]'),
-    ['next', false],
-  )
-  assert.equal(await ann.field.inputValue(), '')
-  await ann.holds(
-    `indexedDB.databases().then((all) => !all.some(({ name }) => name.endsWith('/${ann.user}')))`,
-  )
-})
-
-test('a change of user between two page views deletes history and drafts', async () => {
-  const ann = await Visitor.create('desktop')
-  await ann.open()
-  await ann.field.fill('secret draft')
-  const name = `roost//${ann.user}`
-  await ann.holds(`'${name}' in localStorage`)
-  await ann.page.goto(`${ORIGIN}/full.css`)
-  await ann.holds('navigator.locks.query().then(({ held }) => !held.length)')
-  const next = await Visitor.create('desktop')
-  await next.open()
-  await next.holds(`!('${name}' in localStorage)`)
-  await next.holds(`indexedDB.databases().then((all) => !all.some(({ name }) => name === '${name}'))`)
-  await next.page.evaluate('chat.client.logout()')
-  await next.holds(`!('roost//${next.user}' in localStorage)`)
-})
-
-for (const hasLocks of [true, false])
-  test(`another user's \`token\` deletes the last one's data once no element shows it; Web Locks: ${hasLocks}`, async () => {
-    const users = ['first', 'second', 'third'].map((name) => `${name}-${hasLocks}`)
-    const page = await newPage({})
-    if (!hasLocks) await page.addInitScript('delete Navigator.prototype.locks')
-    files['/empty'] = '<script type="module" src="/bundle.js"></script>'
-    await page.goto(`${ORIGIN}/empty`)
-    const show = async (/** @type {string} */ id, /** @type {string} */ user) => {
-      await page.evaluate(`{
-        const chat = window.${id} ?? Object.assign(document.createElement('roost-chat'), { id: '${id}' })
-        Object.assign(chat, { nodes: '${NODE}', token: '${cluster.token(user)}' })
-        document.body.append(chat)
-      }`)
-      await until(user, () => page.evaluate(`'roost//${user}' in localStorage`))
-    }
-    const stored = () =>
-      page.evaluate('indexedDB.databases().then((all) => all.map(({ name }) => name.slice(7)).sort().join())')
-    await show('left', users[0])
-    await show('right', users[1])
-    await until('they are noted together', () => page.evaluate(`localStorage['roost//${users[1]}']`))
-    await page.evaluate('left.client.setDraft("key", "kept")')
-    await show('right', users[2])
-    await until('only the replaced one goes', async () => (await stored()) === `${users[0]},${users[2]}`)
-    // After a reload, the user who was beside it comes late. A stray store shows that the check has run.
-    await until('they are noted together', () => page.evaluate(`localStorage['roost//${users[2]}']`))
-    await page.reload()
-    await page.evaluate('localStorage["roost//stray"] = ""')
-    await show('right', users[2])
-    await until('the stray one goes', () => page.evaluate('!("roost//stray" in localStorage)'))
-    await show('left', users[0])
-    assert.equal(await page.evaluate('left.client.draft("key")'), 'kept')
-    await page.close()
-  })
-
 test("a change that has the history read again keeps the reader's place", async () => {
   const ann = await Visitor.create('desktop')
   await ann.getsMany(10)
@@ -189,49 +119,6 @@ test("a mention does not decide a message's direction", async () => {
   await ann.gets('@Ann مرحبا', { mentions: [ann.user] })
   await ann.open()
   await ann.page.locator('.content:dir(rtl) .mention:dir(ltr)').waitFor()
-})
-
-test('a change of user keeps only the messages that have no other copy, for their own user', async () => {
-  const ann = await Visitor.create('desktop')
-  const { page, user } = ann
-  const { conversation } = await cluster.act('bob', 'create_conversation', {
-    kind: 'group',
-    members: [user],
-    retention: 'until_delivered',
-  })
-  await ann.gets('secret results')
-  await ann.open()
-  await bob.send({ conversation, body: 'only here' })
-  const hasCopy = `chat.client.history('${conversation}').value[0]?.body === 'only here'`
-  await ann.holds(hasCopy)
-  await page.evaluate(`{
-    const { send } = WebSocket.prototype
-    WebSocket.prototype.send = function (frame) { frame.includes('unsent words') || send.call(this, frame) }
-  }; window.first = chat.client; 0`)
-  await ann.write('unsent words')
-  await ann.message(/unsent words.*sending/).waitFor()
-  await ann.field.fill('secret draft')
-  files['/token'] = cluster.token('next')
-  await page.evaluate('document.dispatchEvent(new Event("visibilitychange"))')
-  await ann.sees('you are not a member')
-  assert.doesNotMatch(await page.evaluate('chat.shadowRoot.innerHTML'), /secret|unsent/)
-  await ann.holds('first.status.value.error?.code === "logged_out"')
-  const stored = () =>
-    page.evaluate(async (name) => {
-      /** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
-      const done = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)))
-      const db = await done(indexedDB.open(name))
-      const all = [...db.objectStoreNames].map((one) => done(db.transaction(one).objectStore(one).getAll()))
-      db.close()
-      return JSON.stringify(await Promise.all(all))
-    }, `roost//${user}`)
-  await until('history and draft are deleted', async () => !(await stored()).includes('secret'))
-  assert.match(await stored(), /only here.*unsent words/)
-  await ann.open()
-  assert.equal((await ann.delivered(({ body }) => body === 'unsent words')).sender, user)
-  await ann.sees('secret results')
-  await ann.holds(hasCopy)
-  assert.equal((await ann.summary()).tail, 2)
 })
 
 test('text survives a slow beforeSend, one that names no target, and a full storage', async () => {

@@ -79,6 +79,12 @@ function watch(page) {
 /** A page in a browser of its own. @param {import('playwright-core').BrowserContextOptions} options */
 export const newPage = async (options) => watch(await browser.newPage({ locale: 'en', ...options }))
 
+/** Several tabs of a browser of its own. @param {number} length */
+export async function newTabs(length) {
+  const context = await browser.newContext({ locale: 'en' })
+  return Promise.all(Array.from({ length }, async () => watch(await context.newPage())))
+}
+
 /** Opens a page with this body. @param {string} body @param {string} [script] */
 export async function open(body, script = '/bundle.js') {
   files['/'] =

@@ -1,7 +1,8 @@
-/** Logs a user out, but keeps the messages of which this device may have the only copy. @param {import('./roost.js').Roost} client */
-export declare const handOver: (client: import('./roost.js').Roost) => Promise<void>;
+import { Roost } from './roost.js';
+/** Logs a user out, but keeps the messages of which this device may have the only copy. @param {Roost} client */
+export declare function handOver(client: Roost): Promise<void>;
 /**
- * Once a node has accepted a client's user, signs out those whose tokens came from the same source earlier.
- * @param {import('./roost.js').Roost} client @param {string} cluster @param {string} url of its tokens; empty if the page gives them
+ * Opens a client. Once a node has accepted its user, it signs out those whose tokens came from the same source earlier.
+ * @param {import('./roost.js').Options} options @param {string} url of its tokens; empty if the page gives them
  */
-export declare function succeedOthers(client: import('./roost.js').Roost, cluster: string, url: string): void;
+export declare function openSuccessor(options: import('./roost.js').Options, url: string): Roost;

@@ -1,12 +1,12 @@
 // The clients that elements make from their attributes. Elements with the same nodes and user share one.
 
 import { base } from '../connection.js'
-import { handOver, succeedOthers } from '../hand-over.js'
+import { handOver, openSuccessor } from '../hand-over.js'
 import { web } from '../platform.js'
-import { Roost } from '../roost.js'
 import { claims, userOf } from '../token.js'
 
 /**
+ * @typedef {import('../roost.js').Roost} Roost
  * @typedef {import('../roost.js').Options['token']} Token
  * @typedef {{ nodes: string | null, cluster: string | null, token: Token | undefined, url: string | null }} Settings
  * @typedef {object} Problem
@@ -27,6 +27,8 @@ class Shared {
   /** @type {Set<string>} */
   #refused = new Set()
   #given = ''
+  /** Whose token came first. @type {string | undefined} */
+  #user
   #replaced
   /** @type {Problem | undefined} */
   problem
@@ -41,8 +43,10 @@ class Shared {
     this.source = typeof token === 'function' ? token : undefined
     const ask = this.source ?? (() => fetchToken(url ?? ''))
     const next = user ? () => this.#fixed() : () => this.#ask(ask)
-    this.client = new Roost({ nodes, name: cluster ?? undefined, user, token: next })
-    succeedOthers(this.client, cluster ?? '', token ? '' : (url ?? ''))
+    this.client = openSuccessor(
+      { nodes, name: cluster ?? undefined, user, token: next },
+      token ? '' : (url ?? ''),
+    )
     /** Notices a sign-in as somebody else, without waiting until the token expires. */
     this.recheck = async () => user || this.#checkUser(await ask())
   }
@@ -74,8 +78,9 @@ class Shared {
 
   /** Another user's token means that this one has signed out of the site. @param {string} token */
   #checkUser(token) {
-    const [before, now] = [this.client?.user, userOf(token)]
-    if (!before || !now || before === now || !open.delete(this)) return
+    const now = userOf(token)
+    this.#user ??= now
+    if (!now || now === this.#user || !open.delete(this)) return
     handOver(this.client)
     this.#replaced()
   }

@@ -1,4 +1,4 @@
-import { Roost } from '../roost.js';
+export type Roost = import('../roost.js').Roost;
 export type Token = import('../roost.js').Options['token'];
 export type Settings = {
     nodes: string | null;
