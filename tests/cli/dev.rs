@@ -76,6 +76,10 @@ fn a_cluster_survives_its_nodes_and_its_supervisor_and_goes_on_with_its_data() {
     assert!(dev.run(&["status"]).status.success());
     let one = dev.children()[0];
     signal(one, Signal::STOP).unwrap();
+    // Its threads go on until one of them has taken the signal.
+    eventually("the node has stopped", || {
+        std::fs::read_to_string(format!("/proc/{one}/stat")).unwrap().contains(") T ")
+    });
     let one_down = dev.run(&["status"]);
     signal(one, Signal::CONT).unwrap();
     assert_eq!(one_down.status.code(), Some(7));
