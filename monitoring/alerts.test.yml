@@ -274,7 +274,17 @@ tests:
       - {series: 'roost_push_credentials_rejected{instance="a", name="ios"}', values: '1x20'}
       - {series: 'roost_wechat_credentials_rejected{instance="a", name="shop"}', values: '1x20'}
       - {series: 'roost_wechat_callbacks_total{instance="a", name="shop", outcome="uncommitted"}', values: '0x10 4x10'}
+      - {series: 'roost_wechat_callbacks_total{instance="a", name="shop", outcome="invalid"}', values: '0+1x20'}
+      - {series: 'roost_wechat_callbacks_total{instance="a", name="desk", outcome="invalid"}', values: '0+1x20'}
+      - {series: 'roost_wechat_callbacks_total{instance="b", name="desk", outcome="stored"}', values: '0+1x20'}
     alert_rule_test:
+      - eval_time: 8m
+        alertname: RoostWeChatCallbacksInvalid
+        exp_alerts:
+          - exp_labels: {name: 'shop', severity: 'warning'}
+            exp_annotations:
+              summary: 'All recent callbacks of the official account shop are invalid'
+              to_do: "Compare the bridge's token with WeChat's console. If they match, somebody else sends the requests"
       - eval_time: 8m
         alertname: RoostPushCredentialsRejected
         exp_alerts:

@@ -2,6 +2,8 @@
 # Each alert's `to_do` annotation suggests an action. See docs/operations/monitoring.md.
 groups:
   - name: roost
+    # Prometheus's default of a minute would delay each alert by up to two.
+    interval: 15s
     rules:
       - alert: RoostNodeDown
         expr: up{job="roost"} == 0
@@ -157,6 +159,15 @@ groups:
         annotations:
           summary: "Messages to the official account {{ $labels.name }} may be lost"
           to_do: "WeChat retries only three times. The log says why they were not committed"
+      - alert: RoostWeChatCallbacksInvalid
+        # A node cannot tell a wrong token from a stranger, so it does not warn.
+        expr: >-
+          sum by (name) (increase(roost_wechat_callbacks_total{outcome="invalid"}[10m])) > 5
+          unless sum by (name) (increase(roost_wechat_callbacks_total{outcome="stored"}[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "All recent callbacks of the official account {{ $labels.name }} are invalid"
+          to_do: "Compare the bridge's token with WeChat's console. If they match, somebody else sends the requests"
       - alert: RoostSearchPurgeOverdue
         expr: roost_search_purge_age_seconds > 45 * 60
         labels: {severity: critical}
