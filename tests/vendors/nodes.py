@@ -103,6 +103,10 @@ class Cluster:
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
+    def at(self, node: int, *arguments: str) -> str:
+        """The same, with only one node's address."""
+        return self._run(*arguments, "--addr", self.addresses[node], *self._keys)
+
     def start(self) -> None:
         """Starts the nodes that are down, and waits until they can serve."""
         for node in self._nodes:

@@ -368,3 +368,10 @@ def test_a_warning_names_the_remedy(cluster: Cluster, apns: Apns, fcm: Fcm) -> N
     write_to_all(cluster, [*sandboxed, iphone, *androids], "一")
     words = "4 of 4 recent devices", "--sandbox", "1 of 4 recent devices", "APNs or Web Push key"
     until("both are reported", lambda: all(map(cluster.warnings().__contains__, words)))
+    # Given only a follower, the command finds the leader.
+    status = cluster.at(cluster.leader() - 1, "push", "status")
+    assert (
+        f"{apns.name}  apns  failing\n  0 delivered, 0 waiting, 0 failed attempts, 4 dropped"
+        in status
+    )
+    assert "--sandbox" in status

@@ -294,6 +294,9 @@ def test_a_wrong_key_is_reported_and_the_previous_one_works(
     assert bridge.status()["last_error"] is None
     assert bridge.post(*bridge.wechat.seal(document, key=word(43)), leader - 1).status == 400
     until("it is reported", lambda: f"`{bridge.name}` is failing" in cluster.warnings())
+    status = cluster.command("wechat", "status").partition(f"{bridge.name}  ")[2].splitlines()
+    assert status[0].endswith("  failing"), status
+    assert "check the EncodingAESKey" in status[2], status
     key = word(43)
     assert [bridge.set(aes_key=key).status for _ in range(2)] == [200, 200]
     until("it is forgotten", lambda: f"`{bridge.name}`" not in cluster.warnings())

@@ -16,8 +16,13 @@ export class Findings {
 
   /** @param {Finding[]} found the worst first */
   show(found) {
-    const keys = found.map(
-      ({ kind, values }) => `${kind} ${values.code ?? ''} ${values.webhook ?? values.node ?? ''}`,
+    const subjects = found.map(
+      ({ kind, values }) =>
+        `${kind} ${values.code ?? ''} ${values.name ?? ''} ${values.webhook ?? values.node ?? ''}`,
+    )
+    // One sender may fail in several ways.
+    const keys = subjects.map(
+      (subject, index) => `${subject} ${subjects.slice(0, index).filter((it) => it === subject).length}`,
     )
     for (const [key, { node }] of this.#shown)
       if (!keys.includes(key)) {

@@ -51,17 +51,29 @@ function ofAll({ nodes, serves, up, voters, needed, view, webhooks = [] }) {
   return [...found, ...ofWarnings(nodes), ...webhooks.flatMap(ofWebhook)]
 }
 
+/** @param {string} code of a warning @param {string} name @returns {Kind} */
+function kindOf(code, name) {
+  if (code === 'issuer_unchecked') return 'issuer'
+  if (code.startsWith('certificate_')) return 'certificate'
+  return name ? 'outbound' : 'warning'
+}
+
 /** The warnings that the nodes report, each once. @param {Node[]} nodes @returns {Finding[]} */
 function ofWarnings(nodes) {
   /** @type {Map<string, Finding>} */
   const found = new Map()
   for (const { id, up, view } of nodes)
-    for (const { code, message, action, unhealthy } of (up && view?.warnings) || []) {
+    for (const { code, message, action, unhealthy, name = '' } of (up && view?.warnings) || []) {
       const earlier = found.get(message)?.values.nodes
-      const values = { code, message, action, node: id, nodes: earlier ? `${earlier}, ${id}` : String(id) }
-      const kind =
-        code === 'issuer_unchecked' ? 'issuer' : code.startsWith('certificate_') ? 'certificate' : 'warning'
-      found.set(message, { kind, level: unhealthy ? 'bad' : 'warn', values })
+      const values = {
+        code,
+        message,
+        action,
+        name,
+        node: id,
+        nodes: earlier ? `${earlier}, ${id}` : String(id),
+      }
+      found.set(message, { kind: kindOf(code, name), level: unhealthy ? 'bad' : 'warn', values })
     }
   return [...found.values()]
 }

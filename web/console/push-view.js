@@ -9,7 +9,7 @@ import { say } from './words-push.js'
  * A sender or a bridge.
  * @typedef {{
  *   name: string, kind?: 'web_push' | 'apns' | 'fcm' | null, user?: string, app_id?: string, paused?: string | null,
- *   credentials_rejected: boolean, last_error?: string | null,
+ *   credentials_rejected: boolean, last_error?: string | null, failure?: { message: string, action: string },
  * } & Partial<Record<(typeof COUNTS)[number], number>>} Outlet
  */
 
@@ -26,8 +26,8 @@ const COUNTS = /** @type {const} */ ([
 /** @param {import('./main.js').Context} context */
 export function pushView(context) {
   const lists = [list(context, 'senders', 'push'), list(context, 'accounts', 'wechat')]
-  const stop = context.watch.subscribe(({ leader }) => {
-    for (const { look } of lists) look(leader)
+  const stop = context.watch.subscribe((cluster) => {
+    for (const { look } of lists) look(cluster)
   })
   const node = el(
     'div',
@@ -52,26 +52,39 @@ function list({ api, watch }, field, name) {
     el('div', { class: 'card stack' }, el('p', {}, say(`no_${field}`)), copyable(`roost ${name} set --help`))
   return {
     node: el('section', { class: 'record', ariaLabel: say(field) }, el('h2', {}, say(field)), cards),
-    /** @param {import('./watch.js').Node | undefined} leader */
-    look: (leader) =>
-      (leader ? watch.at(leader, `/v1/${name}`) : api.get(`/v1/${name}`)).then(
-        ({ [field]: outlets }) => show(outlets, () => (outlets.length ? outlets.map(card) : [none()])),
+    /** @param {import('./watch.js').Cluster} cluster */
+    look({ leader, nodes }) {
+      // Any node may refuse a bridge's callbacks.
+      const warnings = nodes.flatMap(({ up, view }) => (up && view?.warnings) || [])
+      /** @param {Outlet} outlet */
+      const judged = (outlet) => ({
+        ...outlet,
+        failure: warnings.find((it) => it.code.startsWith(name) && it.name === outlet.name),
+      })
+      const asked = leader ? watch.at(leader, `/v1/${name}`) : api.get(`/v1/${name}`)
+      asked.then(
+        ({ [field]: found }) => {
+          const outlets = found.map(judged)
+          show(outlets, () => (outlets.length ? outlets.map(card) : [none()]))
+        },
         (error) => show(error.message, () => [trouble(error)]),
-      ),
+      )
+    },
   }
 }
 
 /** @param {Outlet} outlet */
 function card(outlet) {
-  const { name, kind, user, app_id, paused, credentials_rejected, last_error } = outlet
-  const state = credentials_rejected ? 'rejected' : paused ? 'paused' : 'active'
-  const level = { rejected: 'bad', paused: 'warn', active: 'good' }[state]
+  const { name, kind, user, app_id, paused, credentials_rejected, last_error, failure } = outlet
+  const state = credentials_rejected ? 'rejected' : paused ? 'paused' : failure ? 'failing' : 'active'
+  const level = { rejected: 'bad', paused: 'warn', failing: 'bad', active: 'good' }[state]
   const pairs = /** @type {[string, string | null | undefined][]} */ ([
     [say('kind'), kind && say(kind)],
     [say('user'), user],
     [say('app_id'), app_id],
     ...COUNTS.map((key) => [say(key), key in outlet ? count(outlet[key]) : '']),
     [say('why'), paused],
+    [say('warning'), failure && `${failure.message}. ${failure.action}.`.replaceAll('`', '')],
     [say('error'), last_error],
   ])
   return el(

@@ -16,7 +16,7 @@ import { grown, parse, reading } from './metrics.js'
  *   last_log: number | null, applied: number | null, committed: number | null, checkpoint: number | null,
  *   purged: number | null, removed?: string | null, alarm?: string | null, room?: { used: number, most: number } | null, connected_devices: number,
  *   backups?: { state: string, reason: string | null } | null,
- *   warnings?: { code: string, message: string, action: string, unhealthy: boolean }[],
+ *   warnings?: { code: string, message: string, action: string, unhealthy: boolean, name?: string }[],
  *   latency?: {
  *     expected_ms: number, sync_ms: number | null, avoids_leading: boolean, peers: Record<string, { round_trip_ms: number }>,
  *   },

@@ -381,6 +381,10 @@ export const FINDINGS = {
     },
     zh: { title: '证书需要处理', means: '节点 {nodes}：{message}。', todo: ['{action}。'] },
   },
+  outbound: {
+    en: { title: 'Calls of {name} keep failing', means: 'On node {nodes}, {message}.', todo: ['{action}.'] },
+    zh: { title: '{name} 的调用持续失败', means: '节点 {nodes}：{message}。', todo: ['{action}。'] },
+  },
   warning: {
     en: { title: 'A warning from node {nodes}', means: '{message}.', todo: ['{action}.'] },
     zh: { title: '来自节点 {nodes} 的警告', means: '{message}。', todo: ['{action}。'] },

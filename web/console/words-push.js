@@ -15,6 +15,7 @@ export const { say } = words(
     fcm: 'FCM',
     active: 'active',
     paused: 'paused',
+    failing: 'failing',
     rejected: 'credentials rejected',
     kind: 'Service',
     user: 'User',
@@ -27,6 +28,7 @@ export const { say } = words(
     dropped: 'Dropped',
     removed: 'Dead tokens removed',
     why: 'Paused because',
+    warning: 'Warning',
     error: 'Last error',
   },
   {
@@ -41,6 +43,7 @@ export const { say } = words(
     fcm: 'FCM',
     active: '运行中',
     paused: '已暂停',
+    failing: '持续失败',
     rejected: '凭据被拒绝',
     kind: '服务',
     user: '用户',
@@ -53,6 +56,7 @@ export const { say } = words(
     dropped: '已丢弃',
     removed: '已移除的失效令牌',
     why: '暂停原因',
+    warning: '警告',
     error: '最近的错误',
   },
 )

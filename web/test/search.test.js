@@ -89,6 +89,27 @@ test('an operator sees the push senders and the bridges', async () => {
   )
   await page.getByRole('region', { name: 'web', exact: true }).getByText('paused', { exact: true }).waitFor()
   await page.getByRole('region', { name: 'store' }).getByText('wx123').waitFor()
+
+  const warnings = ['the key is wrong', 'the service is down'].map((message) => ({
+    code: 'wechat_failing',
+    name: 'store',
+    message,
+    action: 'Repair it',
+    unhealthy: false,
+  }))
+  await page.route('**/v1/cluster', async (route) => {
+    const response = await route.fetch()
+    await route.fulfill({ response, json: { ...(await response.json()), warnings } })
+  })
+  await page.getByRole('region', { name: 'store' }).getByText('failing', { exact: true }).waitFor()
+  await page.getByText('the key is wrong. Repair it.').waitFor()
+  assert.equal(await overhang(page), 0)
+  await page.getByRole('link', { name: 'Cluster' }).click()
+  await page
+    .getByRole('heading', { name: /^Calls of .?store.? keep failing/ })
+    .nth(1)
+    .waitFor()
+  await page.unrouteAll({ behavior: 'ignoreErrors' })
   assert.deepEqual([await overhang(page), complaints(page)], [0, []])
   await page.close()
 })

@@ -15,11 +15,15 @@ pub struct Warning {
     pub action: String,
     /// Whether something already fails because of it.
     pub unhealthy: bool,
+    /// The name of the push sender, WeChat bridge or webhook that it is about.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub name: Option<String>,
 }
 
 impl Warning {
     /// A warning of the kind `code`.
     pub fn new(code: &str, message: String, action: &str, unhealthy: bool) -> Self {
-        Self { code: code.to_owned(), message, action: action.to_owned(), unhealthy }
+        Self { code: code.to_owned(), message, action: action.to_owned(), unhealthy, name: None }
     }
 }

@@ -60,7 +60,10 @@ pub(crate) fn warnings(service: &Service) -> Vec<Warning> {
             };
             let place = if destination.is_empty() { destination } else { destination + ", " };
             let message = format!("{what}: {problem} ({place}{failed} of {of} recent {unit})");
-            all.push(Warning::new(&format!("{caller}_{code}"), message, problem.remedy, false));
+            let mut warning =
+                Warning::new(&format!("{caller}_{code}"), message, problem.remedy, false);
+            warning.name = Some(name.clone()).filter(|it| !it.is_empty());
+            all.push(warning);
         }
     }
     all

@@ -12,7 +12,6 @@ use roost_config::duration;
 use super::api::Api;
 use super::output::{note, say, time};
 use super::queue;
-use super::survey::ask_all;
 use super::target::Target;
 
 /// Show or change what happens when a node's disk is nearly full
@@ -70,7 +69,7 @@ impl Disk {
     async fn count(&self, wanted: &DiskChange) -> anyhow::Result<()> {
         let access = self.target.access()?;
         let (mut most, mut failure) = (None, None);
-        for node in ask_all(self.target.addresses()?, &access).await? {
+        for node in self.target.survey().await? {
             let api = Api::new(std::slice::from_ref(&node.address), &access)?;
             let answer = match api.submit(Method::POST, DISK_DRY_RUN_PATH, wanted).await {
                 Ok(answer) => answer,

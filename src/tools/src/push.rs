@@ -14,6 +14,8 @@ use roost_config::{path_parser, read_text};
 use serde_json::Value;
 
 use super::output::{name, note, pretty_json, say, text};
+use super::status::failures;
+use super::survey::Answer;
 use super::target::Target;
 
 /// Manage the senders of push notifications: Web Push, APNs and FCM
@@ -164,10 +166,11 @@ impl Push {
                 let senders: Senders = target
                     .at_leader(SENDERS_PATH, |it: &Senders| it.leader == Some(it.node))
                     .await?;
-                match json {
-                    true => pretty_json(&senders)?,
-                    false => senders.senders.iter().for_each(show),
+                if json {
+                    return pretty_json(&senders);
                 }
+                let answers = target.survey().await?;
+                senders.senders.iter().for_each(|sender| show(sender, &answers));
             }
             Action::Pause(sender) => sender.pause(true).await?,
             Action::Resume(sender) => sender.pause(false).await?,
@@ -240,18 +243,21 @@ impl Set {
     }
 }
 
-fn show(sender: &Sender) {
+fn show(sender: &Sender, answers: &[Answer]) {
+    let failures = failures(answers, "push", &sender.name);
     let Sender { waiting, delivered, failed, dropped, removed, .. } = sender;
     let state = match (&sender.paused, sender.kind) {
         (Some(why), _) => format!("paused: {}", text(why)),
         (_, None) => "incomplete: set it again".to_owned(),
         _ if sender.credentials_rejected => "its credentials are rejected".to_owned(),
+        _ if !failures.is_empty() => "failing".to_owned(),
         _ => "running".to_owned(),
     };
     say!("{}  {}  {state}", name(&sender.name), sender.kind.map_or("", SenderKind::as_str));
     say!(
         "  {delivered} delivered, {waiting} waiting, {failed} failed attempts, {dropped} dropped, {removed} dead tokens removed"
     );
+    failures.iter().for_each(|failure| say!("  {failure}"));
     sender.last_error.iter().for_each(|why| say!("  last error: {}", text(why)));
     if let Some(key) = &sender.public_key {
         say!("  public key: {}\n  hosts: {}", name(key), text(&sender.hosts.join(",")));

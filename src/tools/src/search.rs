@@ -23,7 +23,6 @@ use super::api::Api;
 use super::connect::as_user;
 use super::exit::{Cause, Failure};
 use super::output::{aligned, json_line, name, note, say, styled_line, text, time};
-use super::survey::ask_all;
 use super::target::{Actor, Link, Target, dashed};
 
 /// The time between two looks at the indexes with `--wait`.
@@ -300,7 +299,7 @@ impl Nodes {
     ) -> anyhow::Result<Vec<SearchStatus>> {
         let access = self.target.access()?;
         let (mut found, mut failures) = (Vec::new(), Vec::new());
-        for node in ask_all(self.target.addresses()?, &access).await? {
+        for node in self.target.survey().await? {
             if only.is_some() && node.node().is_some() && only != node.node() {
                 continue;
             }

@@ -7,6 +7,7 @@ use std::fmt;
 use std::time::Duration;
 
 use clap::Args;
+use roost_api::Warning;
 use roost_api::backups::{BackupHealth, BackupState};
 use roost_api::cluster::ClockTrust;
 use roost_cluster::DiskSpace;
@@ -14,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::exit::{Cause, Failure};
 use super::output::{aligned, name, note, pretty_json, say};
-use super::survey::{Answer, NodeStatus, ask_all};
+use super::survey::{Answer, NodeStatus};
 use super::target::Target;
 use super::watch;
 
@@ -58,12 +59,11 @@ impl Status {
         if self.watch {
             return watch::run(self.target.addresses()?, &self.target.access()?).await;
         }
-        let ask = async || ask_all(self.target.addresses()?, &self.target.access()?).await;
-        let mut answers = ask().await?;
+        let mut answers = self.target.survey().await?;
         let until = Instant::now() + FOUND_WITHIN;
         while cut_links(&answers).next().is_some() && Instant::now() < until {
             sleep(ASK_AGAIN).await;
-            answers = ask().await?;
+            answers = self.target.survey().await?;
         }
         let troubles = troubles(&answers);
         if self.json {
@@ -239,9 +239,18 @@ pub(crate) fn troubles(answers: &[Answer]) -> Vec<Trouble> {
 
 /// The warnings that the nodes report, each once. They are no [`troubles`]: none is a reason to postpone a restart.
 pub(crate) fn notices(answers: &[Answer]) -> Vec<Trouble> {
+    notices_where(answers, |_| true)
+}
+
+/// Those about a push sender or a WeChat bridge. `caller` begins their codes.
+pub(crate) fn failures(answers: &[Answer], caller: &str, name: &str) -> Vec<Trouble> {
+    notices_where(answers, |it| it.code.starts_with(caller) && it.name.as_deref() == Some(name))
+}
+
+fn notices_where(answers: &[Answer], is_wanted: impl Fn(&Warning) -> bool) -> Vec<Trouble> {
     let mut nodes = BTreeMap::<_, Vec<String>>::new();
     for status in statuses(answers) {
-        for warning in &status.warnings {
+        for warning in status.warnings.iter().filter(|it| is_wanted(it)) {
             let key = (&warning.message, &warning.action);
             nodes.entry(key).or_default().push(status.node.to_string());
         }

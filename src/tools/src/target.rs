@@ -24,7 +24,8 @@ use super::api::Api;
 use super::connect::PATIENCE;
 use super::exit::{Cause, Failure};
 use super::folder::Description;
-use super::output::name;
+use super::output::{name, note};
+use super::survey::{Answer, ask_all};
 
 /// How long a token lives that a command mints for itself, in seconds.
 const OWN_TOKEN_TTL_S: u64 = 7 * 24 * 60 * 60;
@@ -267,21 +268,37 @@ impl Target {
         Api::new(&self.addresses()?, &self.access()?)
     }
 
-    /// Reads a path at the node whose response `is_leaders`; at another one if that gives none.
+    /// Asks every node of the cluster for its status.
+    pub(crate) async fn survey(&self) -> anyhow::Result<Vec<Answer>> {
+        ask_all(self.addresses()?, &self.access()?).await
+    }
+
+    /// Reads a path at the node whose response `is_leaders`, even if it was not named; at another one if that gives none.
     pub(crate) async fn at_leader<T: serde::de::DeserializeOwned>(
         &self,
         path: &str,
         is_leaders: impl Fn(&T) -> bool,
     ) -> anyhow::Result<T> {
-        let mut found = None;
+        let (access, mut found) = (self.access()?, None);
+        let read = async |address: String| -> anyhow::Result<T> {
+            Ok(Api::new(&[address], &access)?.fetch(reqwest::Method::GET, path).await?)
+        };
         for address in self.addresses()? {
-            match Api::new(&[address], &self.access()?)?.fetch(reqwest::Method::GET, path).await {
+            match read(address).await {
                 Ok(answer) if is_leaders(&answer) => return Ok(answer),
                 answer if !matches!(found, Some(Ok(_))) => found = Some(answer),
                 _ => {}
             }
         }
-        Ok(found.context("no node answers")??)
+        let followers = found.context("no node answers")??;
+        let leads = |it: &Answer| it.status.as_ref().is_some_and(|it| it.leader == Some(it.node));
+        if let Some(leader) = self.survey().await?.into_iter().find(leads)
+            && let Ok(answer) = read(leader.address).await
+        {
+            return Ok(answer);
+        }
+        note!("no leader responds, so its counts and errors are missing");
+        Ok(followers)
     }
 
     /// How to connect as `user`.

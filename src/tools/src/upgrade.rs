@@ -6,7 +6,7 @@ use roost_storage::version;
 use super::exit::{Cause, Failure};
 use super::output::{aligned, name, note, say};
 use super::status::{replicas, statuses, troubles, verdict};
-use super::survey::{Answer, NodeStatus, ask_all};
+use super::survey::{Answer, NodeStatus};
 use super::target::Target;
 
 /// Entries that a node may be behind the others.
@@ -39,7 +39,7 @@ impl Upgrade {
     /// Carries the wish out.
     pub async fn run(self) -> anyhow::Result<()> {
         let Wish::Check { target } = self.wish;
-        let mut answers = ask_all(target.addresses()?, &target.access()?).await?;
+        let mut answers = target.survey().await?;
         table(&answers).iter().for_each(|line| say!("{line}"));
         let (failure, advice, replicas) =
             (verdict(&answers, 0), advice(&answers), replicas(&answers));

@@ -10,6 +10,8 @@ use roost_api::wechat::{
 use roost_api::{Removed, escape};
 
 use super::output::{name, note, pretty_json, say, text};
+use super::status::failures;
+use super::survey::Answer;
 use super::target::{Target, dashed};
 
 /// Connect WeChat official accounts
@@ -155,10 +157,12 @@ impl WeChat {
                 let all = target
                     .at_leader(ACCOUNTS_PATH, |it: &WeChatAccounts| it.leader == Some(it.node))
                     .await?;
-                match json {
-                    true => pretty_json(&all)?,
-                    false => all.accounts.iter().for_each(show),
+                if json {
+                    return pretty_json(&all);
                 }
+                // Any node may refuse callbacks.
+                let answers = target.survey().await?;
+                all.accounts.iter().for_each(|account| show(account, &answers));
             }
             Action::Followers { account, held, json } => account.list(held, json).await?,
             Action::Bind { account, openid, user } => {
@@ -232,14 +236,17 @@ impl Named {
     }
 }
 
-fn show(account: &WeChatAccount) {
+fn show(account: &WeChatAccount, answers: &[Answer]) {
+    let failures = failures(answers, "wechat", &account.name);
     let WeChatAccount { delivered, failed, dropped, .. } = account;
     let state = match &account.paused {
         Some(why) => format!("paused: {}", text(why)),
         None if account.credentials_rejected => "its credentials are rejected".to_owned(),
+        None if !failures.is_empty() => "failing".to_owned(),
         None => "running".to_owned(),
     };
     say!("{}  {}  {}  {state}", name(&account.name), name(&account.app_id), name(&account.user));
     say!("  {delivered} replies delivered, {failed} failed attempts, {dropped} dropped");
+    failures.iter().for_each(|failure| say!("  {failure}"));
     account.last_error.iter().for_each(|why| say!("  last error: {}", text(why)));
 }
