@@ -124,8 +124,7 @@ impl Relay {
     }
 
     async fn tell(&self, peer: NodeId, call: &Call, deadline: Instant) -> Result<Answer, Silent> {
-        let is_lost = || self.reachability.peers().get(&peer).is_some_and(|it| !it.reached);
-        if self.group.replica.is_replica(peer) && is_lost() {
+        if self.group.replica.is_replica(peer) && self.reachability.is_lost(peer) {
             // It has no clients then, and nobody's presence or typing is to wait for it.
             return Err(Silent);
         }

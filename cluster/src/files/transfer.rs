@@ -1,6 +1,6 @@
 //! Storing and reading one part, on this node's disk, at a peer or in the bucket.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,6 +26,8 @@ use crate::wire::{Answer, Call};
 pub(super) const PARTS_PER_LANE: usize = 4;
 /// How long a peer may take for a part, behind the others of its lane.
 const PART_TIMEOUT: Duration = Duration::from_secs(20);
+/// How often a fetch checks whether its peer has been lost.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Moves parts between this node and its peers.
@@ -215,15 +217,29 @@ impl Transfer {
         name: PartName,
         part: Part,
     ) -> Result<Bytes, BTreeSet<NodeId>> {
-        let (seen, mut peers) = (self.reachability.peers(), self.group.peers().collect::<Vec<_>>());
-        // Spread the parts over the peers, and ask last who was silent lately.
+        let is_lost = |node: &NodeId| self.reachability.is_lost(*node);
+        let mut peers = self.group.peers().collect::<VecDeque<_>>();
+        // Spread the parts over the peers.
         let first = name.number as usize % peers.len().max(1);
         peers.rotate_left(first);
-        peers.sort_by_key(|(node, _)| seen.get(node).is_some_and(|peer| !peer.reached));
         let (call, mut lacking) =
             (Call::FetchPart { shard: self.group.shard, name, part }, BTreeSet::new());
-        for (node, member) in peers {
-            match self.ask((node, &member), &call).await {
+        while let Some((node, member)) = peers.pop_front() {
+            // A lost peer is asked last, even if that is noticed only now, as after this node's start.
+            let has_better = async {
+                while !is_lost(&node) || peers.iter().all(|(other, _)| is_lost(other)) {
+                    tokio::time::sleep(LOOK_EVERY).await;
+                }
+            };
+            let answer = tokio::select! {
+                biased;
+                () = has_better => {
+                    peers.push_back((node, member));
+                    continue;
+                }
+                answer = self.ask((node, &member), &call) => answer,
+            };
+            match answer {
                 Some(Answer::Part(Some(bytes))) if part.matches(&bytes) => return Ok(bytes),
                 Some(Answer::Part(None)) => drop(lacking.insert(node)),
                 _ => {}

@@ -48,6 +48,11 @@ impl Reachability {
         seen.heard.keys().map(status).gather()
     }
 
+    /// Whether a peer has been silent for a while.
+    pub(crate) fn is_lost(&self, peer: NodeId) -> bool {
+        self.0.lock().lost.contains(&peer)
+    }
+
     /// Takes the outcome of one look at all other members. Says whether the next one should come soon: somebody is
     /// silent, and not yet lost.
     pub(crate) fn update(
