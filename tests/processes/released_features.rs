@@ -1,20 +1,62 @@
-//! On the data directories and backups of release 40f098e, today's build responds as that release did.
-//! `tests/released/record_features.py` had it write the archives, and says what they hold.
+//! On the data directories and backups of releases 40f098e and ede8f65, today's build responds as they did.
+//! `tests/released/record_features.py` had them write the archives, and says what they hold.
 
 use std::fs;
 use std::path::Path;
-use std::time::UNIX_EPOCH;
+use std::process::Command;
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
+use axum::Router;
+use axum::http::{Method, StatusCode, Uri};
+use axum::routing::get;
 use roost_storage::limits::REPORT_KEPT_MS;
 use roost_storage::store::NEWEST_RULES;
 use serde_json::{Value, json};
+use tokio::net::TcpListener;
 
-use crate::files::{content, download};
-use crate::harness::{Cluster, eventually, roost};
+use crate::files::{content, download, request};
+use crate::harness::{Cluster, DEADLINE, eventually, roost};
 use crate::programs::{restored, succeeds};
-use crate::released_data::{ENGINES, messages, restart_all, start_on, unpack};
+use crate::released_data::{ENGINES, messages, restart_all, unpack};
 
-const RELEASE: &str = "40f098e";
+/// The first release whose data has imports, files in a bucket and messages with a lifetime.
+const WITH_IMPORTS: &str = "ede8f65";
+
+/// Each release with each engine.
+fn recordings() -> impl Iterator<Item = (&'static str, &'static str)> {
+    ["40f098e", WITH_IMPORTS]
+        .into_iter()
+        .flat_map(|release| ENGINES.map(|engine| (release, engine)))
+}
+
+/// Starts today's build on the recorded node, with a read-only bucket that serves the recorded objects.
+fn start_with_bucket(stored: &Path) -> Cluster {
+    let cluster = Cluster::stopped(1, &[]);
+    fs::rename(stored.join("node"), cluster.data(0)).unwrap();
+    let objects = stored.join("bucket");
+    let read = move |uri: Uri| {
+        let object = fs::read(objects.join(uri.path().trim_start_matches('/')));
+        std::future::ready(object.map_err(|_| (StatusCode::NOT_FOUND, "<Code>NoSuchKey</Code>")))
+    };
+    let address = cluster.run(async {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        tokio::spawn(
+            axum::serve(listener, Router::new().route("/{*key}", get(read))).into_future(),
+        );
+        address
+    });
+    let script = format!(
+        "#!/bin/sh\nexec env -i AWS_ENDPOINT=http://{address} AWS_ALLOW_HTTP=true \
+         AWS_ACCESS_KEY_ID=roost AWS_SECRET_ACCESS_KEY=secret '{}' \"$@\"\n",
+        env!("CARGO_BIN_EXE_roost")
+    );
+    // A file that this process wrote could still be open in another test's child, and would not run.
+    let (source, program) = (stored.join("roost.sh"), stored.join("roost"));
+    fs::write(&source, script).unwrap();
+    succeeds(Command::new("install").arg(&source).arg(&program));
+    cluster.launch(Some(&program))
+}
 
 /// Asserts equality, except that objects may have gained fields.
 fn assert_contains(found: &Value, recorded: &Value, at: &str) {
@@ -80,23 +122,62 @@ fn assert_large_channel_delivers(cluster: &Cluster) {
     }
 }
 
+/// The held import can be finished, and repeating the finished ones adds nothing.
+fn assert_imports_continue(cluster: &Cluster, stored: &Path) {
+    let listed = || {
+        let page = cluster.administer(0, "GET", "/v1/users/jon/conversations", &Value::Null);
+        page["conversations"].as_array().unwrap().len()
+    };
+    assert_eq!(listed(), 2);
+    for name in ["first", "second", "held"] {
+        let input = stored.join(format!("imports/{name}.jsonl"));
+        succeeds(cluster.command("import").arg(&input));
+        succeeds(cluster.command("import").arg(&input).arg("--verify"));
+    }
+    assert_eq!(listed(), 3);
+}
+
+/// The release had hidden the expired messages, but not yet erased them.
+fn assert_expired_text_is_erased(cluster: &Cluster) {
+    let is_erased = || {
+        let request = request(cluster, 0, Method::GET, "/v1/backup");
+        let backup =
+            cluster.run(async { request.send().await?.error_for_status()?.bytes().await }).ok()?;
+        let text = String::from_utf8_lossy(&backup);
+        assert!(text.contains("long-lived first") && text.contains("long-lived second"));
+        Some(!text.contains("short-lived"))
+    };
+    // The leader may take a minute to look for expired messages.
+    let deadline = Instant::now() + Duration::from_secs(60) + DEADLINE;
+    while is_erased() != Some(true) {
+        assert!(Instant::now() < deadline, "backups still have the expired text");
+        std::thread::sleep(Duration::from_secs(1));
+    }
+}
+
 #[test]
 fn a_killed_nodes_directory_opens_and_is_rewritten_in_the_newest_layout() {
-    for engine in ENGINES {
-        let stored = unpack(RELEASE, engine);
+    for (release, engine) in recordings() {
+        let stored = unpack(release, engine);
         let recording = stored.path().join("latest.json");
-        let mut cluster = start_on(&[&stored.path().join("node")]);
+        let mut cluster = start_with_bucket(stored.path());
         assert_as_recorded(&cluster, &recording);
         restart_all(&mut cluster);
         assert_as_recorded(&cluster, &recording);
         assert_large_channel_delivers(&cluster);
+        if release == WITH_IMPORTS {
+            let files = cluster.administer(0, "GET", "/v1/file-store", &Value::Null);
+            assert_eq!(files["bucket_files"], 2, "{files}");
+            assert_imports_continue(&cluster, stored.path());
+            assert_expired_text_is_erased(&cluster);
+        }
     }
 }
 
 #[test]
 fn full_and_incremental_backups_are_restored_with_their_files() {
-    for engine in ENGINES {
-        let stored = unpack(RELEASE, engine);
+    for (release, engine) in recordings() {
+        let stored = unpack(release, engine);
         let backups = stored.path().join("backups");
         let verified = succeeds(roost().args(["backup", "verify"]).arg(&backups));
         assert!(verified.contains(" files"), "{verified}");

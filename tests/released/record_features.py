@@ -1,14 +1,18 @@
 """Has a release write what tests/processes/released_features.rs opens.
 
     tests/released/build RELEASE
-    PYTHONPATH=tests python3 -B tests/released/record_features.py RELEASE
+    PYTHONPATH=tests python3 -B tests/released/record_features.py RELEASE [PROGRAM]
 
-data/RELEASE-ENGINE.tar.gz gets:
+Needs `weed` and `rclone`, from conda-forge. data/RELEASE-ENGINE.tar.gz gets:
 
     node/          a killed node with each feature twice: in a checkpoint, and in the log after it
     backups/       a full backup of the first half and an incremental one of the second, with files
     full.json      the release's responses to reads, at the full backup
     latest.json    the same at the end
+    bucket/        the objects of the sent files, which the node no longer has; encrypted on sled
+    imports/       the inputs of two finished imports, one in each half, and of one that is held
+
+The archives of 40f098e have no bucket, imports or messages with a lifetime.
 """
 
 import json
@@ -17,15 +21,21 @@ import sys
 import tempfile
 from pathlib import Path
 
-from search.nodes import Cluster, Node
+from buckets.files import status
+from buckets.seaweed import Seaweed
+from search.nodes import Cluster, Node, until
 from search.wire import Api, Json
 
 HERE = Path(__file__).resolve().parent
-CONTENTS = ["node", "backups", "full.json", "latest.json"]
+CONTENTS = ["node", "backups", "full.json", "latest.json", "bucket", "imports"]
 #: With the owner and the reader, just enough for a stream.
 CROWD = [f"m{number}" for number in range(5_000)]
 #: Two parts.
 FILE_BYTES = (1 << 20) + 5
+#: Encrypted objects do not compress.
+ENCRYPTED_FILE_BYTES = 20_000
+#: The longest lifetime of a message.
+TEN_YEARS_MS = 3_650 * 86_400_000
 
 
 def upload(api: Api, size: int) -> str:
@@ -42,14 +52,14 @@ def create(api: Api, kind: str, key: str, members: list[str]) -> str:
     return conversation
 
 
-def write(api: Api, half: str, channel: str) -> list[str]:
+def write(api: Api, half: str, channel: str, file_bytes: int) -> list[str]:
     """Uses each feature once, and returns the paths that show the result."""
     group = create(api, "group", f"order-{half}", ["ann", "bob", "cat"])
 
     def act(user: str, operation: str, **fields: object) -> None:
         api.act(user, operation, conversation=group, **fields)
 
-    files = [upload(api, FILE_BYTES)]
+    files = [upload(api, file_bytes)]
     act("ann", "send", client_id=f"{half}-1", body="the plan", files=files, data={"page": "1"})
     act("bob", "send", client_id=f"{half}-2", body="a good plan", thread=1, mentions=["ann"])
     act("cat", "send", client_id=f"{half}-3", body="spam", reply_to=2)
@@ -80,6 +90,39 @@ def write(api: Api, half: str, channel: str) -> list[str]:
     ]
 
 
+def write_lifetimes(api: Api, half: str) -> str:
+    """Sends a message that is hidden but not yet erased, and one that lasts. Returns their path."""
+    group = create(api, "group", f"lifetimes-{half}", ["ann", "eve"])
+    for body, ttl_ms in (f"short-lived {half}", 1_000), (f"long-lived {half}", TEN_YEARS_MS):
+        key = f"{half}-{ttl_ms}"
+        api.act("ann", "send", conversation=group, client_id=key, body=body, ttl_ms=ttl_ms)
+    until("a message expires", lambda: len(list(api.history(group, None))) == 1)
+    return f"/v1/conversations/{group}/messages"
+
+
+def import_group(node: Node, key: str, *flags: str) -> list[str]:
+    """Imports a group of ida and jon, and returns the paths that show it."""
+    messages: list[Json] = [
+        {"sender": "ida", "body": "lunch?", "reactions": [{"reaction": "👍", "users": ["jon"]}]},
+        {"sender": "jon", "body": "好", "thread": 1, "edited_at_ms": 1_500_000_060_000},
+        {"sender": "kim", "body": "me too", "reply_to": 1, "pinned": True},
+    ]
+    lines: list[Json] = [
+        {"conversation": {"id": key, "kind": "group", "name": key}},
+        {"member": {"conversation": key, "user": "ida", "role": "owner"}},
+        {"member": {"conversation": key, "user": "jon", "read": 1}},
+    ]
+    for number, fields in enumerate(messages, 1):
+        place = {"conversation": key, "id": number, "at_ms": 1_500_000_000_000 + number}
+        lines.append({"message": place | fields})
+    file = node.data.parent / f"imports/{key}.jsonl"
+    file.parent.mkdir(exist_ok=True)
+    file.write_text("".join(json.dumps(line) + "\n" for line in lines))
+    node.run("import", file, *flags)
+    (group,) = node.api.call("GET", f"/v1/conversations?key={key}")["conversations"]
+    return [f"/v1/conversations/{group['id']}{part}" for part in ("", "/members", "/messages")]
+
+
 def save_responses(node: Node, paths: list[str], file: Path) -> None:
     """Saves reads with their responses, less the log position."""
     node.wait_indexed()
@@ -92,12 +135,13 @@ def save_responses(node: Node, paths: list[str], file: Path) -> None:
     file.write_text(json.dumps(reads))
 
 
-def record(cluster: Cluster) -> None:
+def record(cluster: Cluster, bucket: Seaweed, *, encrypt: bool) -> None:
     """Writes everything into the cluster's folder."""
     cluster.bootstrap()
     cluster.set_search(enabled=True)
     node, folder = cluster.nodes[0], cluster.folder
-    api = node.api
+    api, file_bytes = node.api, ENCRYPTED_FILE_BYTES if encrypt else FILE_BYTES
+    api.call("PUT", "/v1/file-store", {"to": "s3://chat/files", "after_ms": 0, "encrypt": encrypt})
     channel = create(api, "channel", "news", ["ann", "bob"])
     for first in range(0, len(CROWD), 1_000):
         api.act("ann", "add_members", conversation=channel, members=CROWD[first : first + 1_000])
@@ -110,31 +154,43 @@ def record(cluster: Cluster) -> None:
         "/v1/users/cat/queue",
         f"/v1/users/{CROWD[-1]}/queue",
         "/v1/reports",
+        "/v1/imports",
+        "/v1/users/jon/conversations",
+        *import_group(node, "held", "--hold"),
     ]
 
-    paths += write(api, "first", channel)
+    def write_half(half: str) -> None:
+        paths.extend(write(api, half, channel, file_bytes))
+        paths.extend(import_group(node, half))
+        paths.append(write_lifetimes(api, half))
+        until("the file has left the disk", lambda: status(node)["disk_bytes"] < file_bytes)
+
+    write_half("first")
     node.run("backup", folder / "backups")
     save_responses(node, paths, folder / "full.json")
     node.stop()
     node.start()
     node.wait()
-    paths += write(api, "second", channel)
+    write_half("second")
     node.run("backup", folder / "backups", "--since-last")
     save_responses(node, paths, folder / "latest.json")
     node.kill()
     for name in ("token.key", "token.pub", "node.toml"):
         (node.data / name).unlink()
     node.data.rename(folder / "node")
+    bucket.rclone("move", ":s3:chat", folder / "bucket/chat")
+    bucket.kill()
 
 
 def main() -> None:
     """Writes an archive for each engine."""
-    (release,) = sys.argv[1:]
-    binary = HERE.parent.parent / f"target/debug/roost-{release}"
+    release, *program = sys.argv[1:]
+    binary = Path(*program) if program else HERE.parent.parent / f"target/debug/roost-{release}"
     for engine in ("fjall", "sled"):
         with tempfile.TemporaryDirectory() as folder:
+            bucket = Seaweed(Path(folder) / "seaweed")
             with Cluster(binary, Path(folder), 1, "--engine", engine).running() as cluster:
-                record(cluster)
+                record(cluster, bucket, encrypt=engine == "sled")
             shrink = "find node -type f -size +1M -exec fallocate --dig-holes {} ;"
             pack = ["tar", "-czSf", f"{HERE}/data/{release}-{engine}.tar.gz", *CONTENTS]
             for command in (shrink.split(), pack):
