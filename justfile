@@ -112,7 +112,7 @@ alerts:
 
 # A node whose disk others fill, on a small disk of its own. Needs root, to mount that.
 full-disk:
-    cargo test --workspace --locked --test cli -- --ignored others_fill
+    cargo test --workspace --locked --test cli -- --ignored fill_the_disk
 
 # A snapshot, a join and a backup of 100 MiB each over a 100 ms, 20 Mbit/s link, while messages flow.
 narrow-link:
@@ -179,6 +179,11 @@ macos:
 jepsen *ARGS:
     cargo run --release --locked -p roost-jepsen -- run {{ ARGS }}
 
+# Three nodes for half an hour on disks that are 85 % full, with deletions, eviction and kills. As root; `--help` lists the options.
+soak *ARGS:
+    cargo build --release --locked -p roost -p roost-checker
+    python3 -B tests/soak.py target/release/roost target/release/roost-checker {{ ARGS }}
+
 # An engine alone on disks that lose their power: does it keep what it said to be durable? As root:
 # `just engines --engine sled --disks 40`.
 engines *ARGS:
@@ -220,6 +225,11 @@ search-bench *ARGS:
 import-bench *ARGS:
     cargo build --release --locked
     python3 -B tests/import_bench.py target/release/roost {{ ARGS }}
+
+# What a store of a million messages costs: disk, memory, restart, deletion and daily writes. `--help` lists the options.
+size-bench *ARGS:
+    cargo build --release --locked
+    python3 -B tests/size_bench.py target/release/roost {{ ARGS }}
 
 # For a night of HOURS hours, as root: real processes through every fault, alone and several at a time, on
 # both engines and with three and five nodes; then the fuzzer, then fresh seeds of the simulation.

@@ -1,0 +1,71 @@
+"""What a node uses, as Linux counts it."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections import Counter
+from contextlib import suppress
+from pathlib import Path
+
+from size.disks import files
+from size.nodes import Node
+
+
+def _proc(node: Node) -> Path:
+    assert node.process
+    return Path(f"/proc/{node.process.pid}")
+
+
+def _field(file: Path, name: str) -> int:
+    return int(file.read_text().split(f"\n{name}:")[1].split()[0])
+
+
+def cpu_s(node: Node) -> float:
+    """Its processor time since it started."""
+    fields = (_proc(node) / "stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def resident_mib(node: Node, *, peak: bool = False) -> float:
+    """Its resident memory."""
+    return _field(_proc(node) / "status", "VmHWM" if peak else "VmRSS") / 1_024
+
+
+def read_bytes(node: Node) -> int:
+    """What it has read from the disk itself."""
+    return _field(_proc(node) / "io", "read_bytes")
+
+
+def written(node: Node) -> Counter[str]:
+    """The bytes that `compaction` and `checkpoints` have written.
+
+    Each checkpoint has a thread of its own, so they are the total less the lasting threads.
+    """
+    threads: Counter[str] = Counter()
+    for task in (_proc(node) / "task").iterdir():
+        with suppress(FileNotFoundError, ProcessLookupError):
+            threads[(task / "comm").read_text().strip()] += _field(task / "io", "wchar")
+    return Counter(
+        compaction=sum(count for name, count in threads.items() if "fjall" in name),
+        checkpoints=_field(_proc(node) / "io", "wchar") - threads.total() + threads["roost-low"],
+    )
+
+
+def settle(node: Node, quiet_s: float) -> int:
+    """Waits until the engine's files have not changed for this long, and returns their size."""
+    found, since = files(node.engine), time.monotonic()
+    while time.monotonic() < since + quiet_s:
+        time.sleep(0.25)
+        if found != (found := files(node.engine)):
+            since = time.monotonic()
+    node.assert_running()
+    return sum(found.values())
+
+
+def drop_page_cache(node: Node) -> None:
+    """Has the kernel forget the contents of the engine's files."""
+    for path in files(node.engine):
+        with suppress(FileNotFoundError), path.open("rb") as file:
+            os.fsync(file)
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

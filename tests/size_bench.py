@@ -1,0 +1,275 @@
+"""Measures what a large store costs one node with 256 MiB of memory; see docs/benchmarks.md."""
+
+from __future__ import annotations
+
+import argparse
+import gzip
+import itertools
+import json
+import shutil
+import time
+from collections import defaultdict
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
+from pathlib import Path
+from random import Random
+from typing import NamedTuple
+
+from launcher import until
+from search.corpus import generated
+from search.wire import Json
+from size.disks import allocated, copy, files, scratch
+from size.ledger import create_group, send
+from size.nodes import Cluster, Connection, Node
+from size.usage import cpu_s, drop_page_cache, read_bytes, resident_mib, settle, written
+
+PHASES = ["store", "restart", "writes", "delete", "pace"]
+MB = 1e6
+#: The most messages of one import.
+IMPORT_MESSAGES = 1_000_000
+#: Messages for each user, and for each group of ten, in the whole store.
+PER_USER, PER_GROUP = 50, 250
+SENDS_PER_MINUTE = 300
+CONNECTIONS = 16
+
+
+class Line(NamedTuple):
+    """A message of a trace."""
+
+    day: str
+    minute: str
+    sender: str
+    text: str
+
+
+def read_trace(path: Path | None, rng: Random) -> list[Line]:
+    """A trace in the format of `roost replay`, or seven generated messages a minute."""
+    if not path:
+        return [
+            Line(str(n // 1_000), str(n // 7), f"u{rng.randrange(80)}", text)
+            for n, (_, text) in enumerate(itertools.chain(*generated(100_000, rng)))
+        ]
+    data = gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
+    rows = (line.decode().split("\t", 4) for line in data.splitlines())
+    return [Line(day, at, who, text) for day, at, kind, who, text in rows if kind == "say" and text]
+
+
+def show(name: str, value: float, unit: str = "") -> None:
+    """Prints a figure."""
+    print(f"{name}: {round(value, 3 if value < 10 else 1):,} {unit}".rstrip(), flush=True)
+
+
+def by_key(node: Node, key: str) -> str:
+    """An imported group's ID."""
+    return str(node.api.call("GET", f"/v1/conversations?key={key}")["conversations"][0]["id"])
+
+
+class Bench:
+    """The phases. Each but `pace` begins with a copy of the loaded store."""
+
+    def __init__(self, options: argparse.Namespace, folder: Path) -> None:
+        self.options, self.folder, self.rng = options, folder, Random(1)  # noqa: S311
+        self.trace = read_trace(options.trace, self.rng)
+        self.texts = itertools.cycle(line.text for line in self.trace)
+        self.imports: int = -(-options.messages // IMPORT_MESSAGES)
+        self.each: int = options.messages // self.imports
+        source = options.trace.name if options.trace else "generated"
+        self.loaded: Path = (options.keep or folder) / f"{options.messages}-{source}"
+        self.ids: dict[str, str] = {}
+
+    @contextmanager
+    def node(self, *, is_loaded: bool = True) -> Iterator[Node]:
+        """A running node."""
+        if is_loaded and not self.loaded.exists():
+            self.load()
+        with Cluster(self.options.binary, self.folder / "run", 1).running() as cluster:
+            (node,) = cluster.nodes
+            if is_loaded:
+                copy(self.loaded, node.data)
+            cluster.start_upgraded()
+            settle(node, self.options.quiet)
+            yield node
+        shutil.rmtree(cluster.folder)
+
+    def rest(self, node: Node) -> int:
+        """Forces a checkpoint, and returns the store's size after the compactions that follow."""
+        node.checkpoint()
+        return settle(node, self.options.quiet)
+
+    def user(self, part: int, number: int) -> str:
+        """A user of one import. The imports' users alternate in key order."""
+        return f"u{number % (self.each // PER_USER) * self.imports + part:07}"
+
+    def records(self, part: int) -> Iterator[Json]:
+        """An import: 40 % direct messages, 40 % in groups of ten, and 20 % in one large group."""
+        plan = [(f"d{part}-{n}", [n, n + 7], 20) for n in range(self.each // PER_USER)]
+        plan += [
+            (f"g{part}-{n}", [*range(5 * n, 5 * n + 10)], 100)
+            for n in range(self.each // PER_GROUP)
+        ]
+        plan.append((f"large{part}", [*range(10)], self.each // 5))
+        for key, numbers, count in plan:
+            users = [self.user(part, number) for number in numbers]
+            if len(users) == 2:
+                yield {"conversation": {"id": key, "kind": "direct", "users": users}}
+            else:
+                yield {"conversation": {"id": key, "kind": "group"}}
+                yield from ({"member": {"conversation": key, "user": user}} for user in users)
+            for n in range(count):
+                at_ms = 1_600_000_000_000 + n * 70_000 + self.rng.getrandbits(16)
+                fields = {"sender": self.rng.choice(users), "body": next(self.texts)}
+                yield {"message": {"conversation": key, "id": n + 1, "at_ms": at_ms, **fields}}
+
+    def load(self) -> None:
+        """Imports the messages, and keeps the data directory."""
+        with self.node(is_loaded=False) as node:
+            path = node.data.with_name("import.jsonl")
+            for part in range(self.imports):
+                with path.open("w") as file:
+                    file.writelines(json.dumps(record) + "\n" for record in self.records(part))
+                node.run("import", path, "--rate=0")
+            self.rest(node)
+            show("import, CPU", cpu_s(node), "s")
+            show("import, peak memory", resident_mib(node, peak=True), "MiB")
+            node.stop()
+            unfinished = self.loaded.with_name(f"{self.loaded.name}.tmp")
+            shutil.rmtree(unfinished, ignore_errors=True)
+            copy(node.data, unfinished)
+            unfinished.rename(self.loaded)
+
+    def random_group(self, node: Node) -> tuple[str, str]:
+        """A group of ten, and one of its members."""
+        part, n = self.rng.randrange(self.imports), self.rng.randrange(self.each // PER_GROUP)
+        if (key := f"g{part}-{n}") not in self.ids:
+            self.ids[key] = by_key(node, key)
+        return self.ids[key], self.user(part, 5 * n + self.rng.randrange(10))
+
+    def chat(self, node: Node, connections: int = CONNECTIONS) -> None:
+        """Sends at once what five sends a second bring between two checkpoints."""
+        count = self.options.checkpoint_minutes * SENDS_PER_MINUTE
+        sends = [(*self.random_group(node), next(self.texts)) for _ in range(count)]
+
+        def run(lane: int) -> None:
+            with closing(Connection(node)) as api:
+                for one in sends[lane::connections]:
+                    send(api, *one)
+
+        with ThreadPoolExecutor(connections) as pool:
+            list(pool.map(run, range(connections)))
+
+    def store(self) -> None:
+        """Size, memory and cold reads."""
+        with self.node() as node:
+            show("store", allocated(node.engine) / MB, "MB")
+            show("store, for each message", allocated(node.engine) / self.options.messages, "bytes")
+            show("store, files", len(files(node.engine)))
+            show("log", allocated(node.data / "shards/0/log") / MB, "MB")
+            groups = dict(self.random_group(node) for _ in range(500))
+            node.stop()
+            node.start()
+            node.wait()
+            drop_page_cache(node)
+            cpu, read = cpu_s(node), read_bytes(node)
+            for group in groups:
+                node.api.call("GET", f"/v1/conversations/{group}/messages?before=60&limit=50")
+            show("cold history page, CPU", (cpu_s(node) - cpu) * 1_000 / len(groups), "ms")
+            show("cold history page, read", (read_bytes(node) - read) / 1_000 / len(groups), "kB")
+            time.sleep(5 * self.options.quiet)
+            show("memory, idle", resident_mib(node), "MiB")
+            node.assert_consistent()
+            show("memory, peak in a check of the store", resident_mib(node, peak=True), "MiB")
+
+    def restart(self) -> None:
+        """A kill just before a checkpoint, when there is most to replay."""
+        with self.node() as node:
+            # One log entry for each send, as at five a second.
+            self.chat(node, connections=1)
+            status = node.status()
+            node.crash()
+            node.start()
+            node.wait()
+            until("the log is replayed", lambda: node.status()["applied"] >= status["applied"])
+            show("restart after a kill, CPU", cpu_s(node), "s")
+            show("restart after a kill, entries", status["applied"] - status["checkpoint"])
+
+    def writes(self) -> None:
+        """What the engine writes at five sends a second."""
+        minutes = self.options.checkpoint_minutes
+        rounds = max(1, round(self.options.hours * 60 / minutes))
+        with self.node() as node:
+            first = last = written(node)
+            for number in range(1, rounds + 1):
+                self.chat(node)
+                self.rest(node)
+                before, last = last, written(node)
+                parts = (f"{name} {(last[name] - before[name]) / MB:.1f} MB" for name in last)
+                print(f"  minute {number * minutes}:", ", ".join(parts), flush=True)
+            days = rounds * minutes / 1_440
+            for name in last:
+                show(f"5 sends/s, {name}", (last[name] - first[name]) / days / 1e9, "GB a day")
+            show("5 sends/s, peak memory", resident_mib(node, peak=True), "MiB")
+
+    def delete(self) -> None:
+        """The extra disk space while a fifth of the messages is deleted."""
+        with self.node() as node, ThreadPoolExecutor(1) as pool:
+            store, before = allocated(node.engine), allocated(node.data)
+            left = node.status()["counts"]["messages"] - (self.each // 5 - 1) * self.imports
+
+            def run() -> int:
+                for part in range(self.imports):
+                    node.api.call("DELETE", f"/v1/conversations/{by_key(node, f'large{part}')}")
+                until("the deletion", lambda: node.status()["counts"]["messages"] <= left, 7_200)
+                node.checkpoint()
+                return settle(node, 10 * self.options.quiet)
+
+            deletion, peak = pool.submit(run), before
+            while not deletion.done():
+                peak = max(peak, allocated(node.data))
+                time.sleep(0.02)
+            show("deleting a fifth, extra disk", (peak - before) / MB, "MB")
+            show("deleting a fifth, extra disk", 100 * (peak - before) / store, "% of the store")
+            show("deleting a fifth, freed", 100 - 100 * deletion.result() / store, "% of the store")
+
+    def pace(self) -> None:
+        """The trace's start, with a group for each day, and checkpoints by the trace's clock."""
+        lines, members = self.trace[: self.options.pace_messages], defaultdict(set)
+        for line in lines:
+            members[line.day].add(line.sender)
+        for every in sorted({1, self.options.checkpoint_minutes}):
+            with self.node(is_loaded=False) as node:
+                groups = {day: create_group(node.api, sorted(it)) for day, it in members.items()}
+                minutes = itertools.groupby(lines, lambda line: (line.day, line.minute))
+                for number, (_, minute) in enumerate(minutes, 1):
+                    for line in minute:
+                        send(node.api, groups[line.day], line.sender, line.text)
+                    if number % every == 0:
+                        node.checkpoint()
+                name = f"the trace with a checkpoint every {every} min"
+                show(name, self.rest(node) / len(lines), "bytes a message")
+                show(name, len(files(node.engine)), "files")
+
+
+def main() -> None:
+    """Runs the command line."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary", type=Path)
+    parser.add_argument("--phases", nargs="+", choices=PHASES, default=PHASES)
+    parser.add_argument("--messages", type=int, default=1_000_000, help="in the store")
+    parser.add_argument("--trace", type=Path, help="by default the text is generated")
+    parser.add_argument("--keep", type=Path, help="a folder that keeps the loaded store for reuse")
+    parser.add_argument("--hours", type=float, default=24, help="that `writes` plays")
+    parser.add_argument("--checkpoint-minutes", type=int, default=60, help="1 for release ede8f65")
+    parser.add_argument("--pace-messages", type=int, default=10_000, help="that `pace` plays")
+    parser.add_argument("--quiet", type=float, default=12, help="seconds that show an idle engine")
+    options = parser.parse_args()
+    if options.messages < 1_000:
+        parser.error("--messages must be at least 1000")
+    with scratch() as folder:
+        bench = Bench(options, folder)
+        for phase in options.phases:
+            getattr(bench, phase)()
+
+
+if __name__ == "__main__":
+    main()

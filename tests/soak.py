@@ -1,0 +1,182 @@
+"""Runs three nodes on nearly full disks, with deletions, recalls, eviction and kills. Needs root.
+
+Each node has 256 open files and a file system of its own, in memory. Large messages keep that about
+85 % full, where eviction begins. No node may stop by itself, sends must go on, the checker must
+accept what the clients saw, and every large message must stay until it is deleted or evicted.
+"""
+
+from __future__ import annotations
+
+import argparse
+import math
+import os
+import statistics
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from random import Random
+
+from launcher import execute
+from size.disks import MIB, fullness, scratch
+from size.history import Client, History
+from size.ledger import LARGE_BYTES, Ledger, kept_from_ms
+from size.nodes import Cluster, Connection
+
+#: From here on the disks fill slowly. Eviction begins at 85.5 %.
+FULL = 0.84
+#: The share of a disk that is written in a whole run at the slow pace, and at the fast one.
+SLOW, FAST = 0.3, 3.0
+#: The groups of large messages.
+GROUPS = 8
+#: The history is checked this often, since eviction later excuses the loss of old messages.
+ROUND_S = 300
+#: A client's pause between calls.
+THINK_S = 0.4
+
+
+class Soak:
+    """One run."""
+
+    def __init__(self, cluster: Cluster, options: argparse.Namespace) -> None:
+        self.cluster, self.options = cluster, options
+        self.rng = Random(options.seed)  # noqa: S311
+        self.history, self.ledger, self.api = History(), Ledger(), Connection(cluster.nodes[0])
+        self.clients = [Client(cluster, self.history, number, options.seed) for number in (1, 2)]
+        self.counts = Counter({"kills": 0, "large deletions": 0, "evictions": 0})
+        self.kept_from_ms, self.is_deletion_due = 0, True
+        #: Held for a kill, and for a large deletion, which cannot be retried.
+        self.killing = threading.Lock()
+
+    def fullest(self) -> float:
+        """The used share of the fullest disk."""
+        return max(fullness(node.data) for node in self.cluster.nodes)
+
+    def fill(self) -> None:
+        """Fills the disks at full speed. The clients begin too, so that they meet eviction."""
+        for _ in range(GROUPS):
+            self.ledger.create(self.api)
+        while self.fullest() < FULL:
+            self.ledger.send_to_all(self.api)
+            self.rng.choice(self.clients).step()
+        self.api.call("PUT", "/v1/disk", {"when_full": "evict"})
+
+    def refill(self) -> float:
+        """Writes more, and deletes a group on full disks between evictions. Returns a pause."""
+        is_full = self.fullest() >= FULL
+        if (since := kept_from_ms(self.api)) > self.kept_from_ms:
+            self.kept_from_ms = since
+            self.counts["evictions"] += 1
+        if not is_full:
+            self.is_deletion_due = self.counts["large deletions"] <= self.counts["evictions"]
+        elif self.is_deletion_due:
+            with self.killing:
+                self.ledger.delete_oldest(self.api)
+            self.ledger.create(self.api)
+            self.is_deletion_due = False
+            self.counts["large deletions"] += 1
+        self.ledger.send_to_all(self.api)
+        share = GROUPS * LARGE_BYTES / (self.options.mib * MIB)
+        return float(self.options.seconds * share / (SLOW if is_full else FAST))
+
+    def kill(self) -> None:
+        """Kills a node, or sometimes all, and starts it again."""
+        nodes = self.cluster.nodes
+        with self.killing:
+            for node in nodes if self.rng.random() < 0.1 else [self.rng.choice(nodes)]:
+                node.crash()
+                self.counts["kills"] += 1
+            time.sleep(self.rng.uniform(0, 2))
+            self.cluster.start()
+
+    def play(self, seconds: float) -> None:
+        """Runs the clients and the faults."""
+        ended, samples = threading.Event(), []
+
+        def repeat(step: Callable[[], float | None]) -> None:
+            try:
+                while not ended.wait(step() or THINK_S):
+                    pass
+            finally:
+                ended.set()
+
+        def watch() -> None:
+            samples.append(self.fullest())
+            for node in self.cluster.nodes:
+                node.assert_running()
+
+        steps: list[Callable[[], float | None]] = [watch, self.refill]
+        steps += [client.step for client in self.clients]
+        end = time.monotonic() + seconds
+        with ThreadPoolExecutor(len(steps)) as pool:
+            tasks = [pool.submit(repeat, step) for step in steps]
+            try:
+                while (left := end - time.monotonic()) > 0:
+                    if ended.wait(min(left, self.rng.uniform(0, 2 * self.options.kill_every))):
+                        break
+                    self.kill()
+            finally:
+                ended.set()
+        for task in tasks:
+            task.result()
+        print(
+            f"the fullest disk: {min(samples):.0%} to {max(samples):.0%},",
+            f"median {statistics.median(samples):.0%}; so far",
+            ", ".join(f"{count} {name}" for name, count in self.counts.items()),
+            flush=True,
+        )
+
+    def check(self) -> None:
+        """Reads everything, and has the checker judge the history so far."""
+        self.cluster.assert_equal_states()
+        file, length = self.options.out / "history.jsonl", len(self.history.events)
+        self.clients[0].read_everything([group for it in self.clients for group in it.groups])
+        self.history.write(file, kept_from_ms(self.api))
+        # A history has only one last reading.
+        del self.history.events[length:]
+        verdict = execute(Path.cwd(), self.options.checker.resolve(), file)
+        print(verdict.stdout + verdict.stderr, end="", flush=True)
+        assert verdict.returncode == 0, f"the checker rejects {file}"
+
+
+def main() -> None:
+    """Runs the command line."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary", type=Path)
+    parser.add_argument("checker", type=Path, help="the program roost-checker")
+    parser.add_argument("--seconds", type=float, default=1_800, help="after the disks are filled")
+    parser.add_argument("--mib", type=int, default=1_024, help="of each disk")
+    parser.add_argument("--kill-every", type=float, default=60, help="seconds, on average")
+    parser.add_argument("--seed", type=int, default=os.environ.get("ROOST_TEST_SEED", "1"))
+    parser.add_argument("--out", type=Path, default="target/soak", help="for the history and logs")
+    parser.add_argument("--latency", help="that the nodes expect, on an overloaded machine")
+    options = parser.parse_args()
+    settings = ["--peer-latency", options.latency] if options.latency else []
+    options.out.mkdir(parents=True, exist_ok=True)
+    with (
+        scratch() as folder,
+        Cluster(options.binary, folder, 3, *settings).running(options.mib * MIB) as cluster,
+    ):
+        for node in cluster.nodes:
+            node.log = options.out / node.log.name
+            node.log.unlink(missing_ok=True)
+        cluster.start_upgraded()
+        soak = Soak(cluster, options)
+        soak.fill()
+        print(f"filled with {soak.ledger.live_bytes() // MIB} MiB of messages", flush=True)
+        rounds = math.ceil(options.seconds / ROUND_S)
+        for _ in range(rounds):
+            soak.play(options.seconds / rounds)
+            soak.check()
+        for node in cluster.nodes:
+            kept = soak.ledger.verify(node.api) * LARGE_BYTES
+            node.assert_consistent()
+        assert kept > options.mib * MIB / 3, f"eviction has left only {kept // MIB} MiB"
+        assert all(soak.counts.values()), f"not everything happened: {dict(soak.counts)}"
+        print(f"no node stopped, and each has all {kept // MIB} MiB that were to be kept")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,279 @@
+"""Upgrades stores of release ede8f65, which keeps large values in blob files. Needs root.
+
+- aged: hundreds of checkpoints, on a disk that is 75 % full.
+- full-disk: after a deletion, the old build fills its disk at every start.
+- open-files: after a deletion, the old build runs out of open files at every start.
+- rollback: one node of three returns to the old build, during and after its migration.
+
+The new build is killed during the migration. It must never stop by itself, must keep every
+message, and must return the deleted space. Nodes have 256 open files, and disks in memory.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import shutil
+import sys
+import time
+import traceback
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import asdict
+from pathlib import Path
+from random import Random
+
+from launcher import NETWORK_ERRORS, until
+from size.disks import MIB, allocated, copy, files, fullness, resize, scratch
+from size.ledger import LARGE_BYTES, Ledger, create_group
+from size.nodes import Cluster, Node, Stopped
+
+CASES = ["aged", "full-disk", "open-files", "rollback"]
+#: More than a node may open files.
+CHECKPOINTS = 320
+#: How long a migration, a crash or the return of space may take.
+WORK_S = 600
+SMALL_BYTES = 300
+
+
+def blobs(node: Node) -> set[Path]:
+    """The files that the migration has yet to remove."""
+    return {path for path in files(node.engine) if path.parent.name == "blobs"}
+
+
+def age(cluster: Cluster, ledger: Ledger, checkpoints: int, size: float) -> None:
+    """Spreads about this many bytes over all groups, and over checkpoints at every node."""
+    api, each = cluster.nodes[0].api, int(size / checkpoints / len(ledger.groups))
+    for _ in range(checkpoints):
+        for left in range(each, 0, -LARGE_BYTES):
+            ledger.send_to_all(api, min(left, LARGE_BYTES))
+        for node in cluster.nodes:
+            node.checkpoint()
+
+
+def shrink_disk(node: Node, share: float) -> None:
+    """Makes its disk this full, without the recycled log segments, which are easy to free."""
+    log = node.data / "shards/0/log"
+    # A restart purges the log at once.
+    node.stop()
+    node.start()
+    node.wait()
+    until("the log is purged", lambda: len(list(log.glob("*.log"))) <= 2, WORK_S)
+    node.stop()
+    for segment in log.glob("*.old"):
+        segment.unlink()
+    node.start()
+    node.wait()
+    resize(node.data, share)
+
+
+def enter_crash_loop(node: Node, ledger: Ledger, cause: str) -> None:
+    """Deletes a group. The node must stop for this cause, and again after a restart."""
+    # Not in the ledger, since the last send's outcome is unknown.
+    path = f"/v1/conversations/{create_group(node.api, ['ann'])}/messages"
+    ledger.delete_oldest(node.api)
+
+    def has_stopped() -> bool:
+        message = {"sender": "ann", "body": "hi", "client_id": str(time.time_ns())}
+        try:
+            node.wait()
+            with suppress(*NETWORK_ERRORS):
+                node.api.once("POST", path, json.dumps(message).encode())
+            node.checkpoint()
+        except Stopped:
+            return True
+        time.sleep(0.5)
+        return False
+
+    for attempt in range(2):
+        if attempt:
+            node.start()
+        until("the old build stops", has_stopped, WORK_S)
+        until(f"it reports: {cause}", lambda: cause in node.output())
+        node.kill()
+        print(f"  the old build stopped at {fullness(node.data):.0%}: {cause}", flush=True)
+
+
+def prepare(case: str, cluster: Cluster, disk_bytes: int, kept: Path) -> None:
+    """Has the old build write a case's data directories, and copies them to `kept`."""
+    cluster.start_upgraded()
+    node, ledger = cluster.nodes[0], Ledger()
+    for _ in range(2 if case == "open-files" else 5):
+        ledger.create(node.api)
+    if case == "aged":
+        age(cluster, ledger, CHECKPOINTS, disk_bytes * 0.7)
+        shrink_disk(node, 0.75)
+    elif case == "full-disk":
+        age(cluster, ledger, 20, disk_bytes * 0.6)
+        shrink_disk(node, 0.7)
+        enter_crash_loop(node, ledger, "No space left")
+    elif case == "open-files":
+        age(cluster, ledger, CHECKPOINTS, disk_bytes * 0.1)
+        enter_crash_loop(node, ledger, "Too many open files")
+    else:
+        age(cluster, ledger, 50, disk_bytes * 0.2)
+    cluster.kill()
+    shutil.rmtree(kept, ignore_errors=True)
+    for one in cluster.nodes:
+        copy(one.data, kept / one.data.name)
+    state = {"ledger": asdict(ledger), "fullness": [fullness(it.data) for it in cluster.nodes]}
+    (kept / "state.json").write_text(json.dumps(state))
+
+
+def chat_until(what: str, node: Node, ledger: Ledger, is_done: Callable[[], bool]) -> None:
+    """Sends a few short messages each second, and forces no checkpoint."""
+    began, peak = time.monotonic(), fullness(node.data)
+    while not is_done():
+        assert time.monotonic() < began + WORK_S, f"not within {WORK_S} s: {what}"
+        ledger.send_to_all(node.api, SMALL_BYTES)
+        for _ in range(20):
+            time.sleep(0.05)
+            peak = max(peak, fullness(node.data))
+    print(f"  {what} after {time.monotonic() - began:.0f} s; disk peak {peak:.0%}", flush=True)
+
+
+def migrate(cluster: Cluster, ledger: Ledger, options: argparse.Namespace) -> None:
+    """Runs the new build on a lone node."""
+    (node,), rng = cluster.nodes, Random(options.seed)  # noqa: S311
+    left: list[int] = []
+    node.binary, total = options.new.resolve(), len(blobs(node))
+    while len(left) < options.kills and (before := len(blobs(node))):
+        node.start()
+        # Some kills hit the start. The others come sooner if the migration is fast.
+        end = time.monotonic() + rng.uniform(0, 8 if len(left) % 3 else 0.5)
+        enough = max(0, before - rng.uniform(0, total / options.kills))
+        while time.monotonic() < end and len(blobs(node)) > enough:
+            time.sleep(0.02)
+        time.sleep(rng.uniform(0, 0.1))
+        node.crash()
+        left.append(len(blobs(node)))
+    print(f"  blob files at the kills: {left}", flush=True)
+    assert any(left) or not options.kills, "no kill came during the migration; raise --mib"
+    cluster.start_upgraded()
+    chat_until("migrated", node, ledger, lambda: not blobs(node))
+    if not ledger.deleted_bytes:
+        ledger.verify(node.api)
+        ledger.delete_oldest(node.api)
+
+    def is_space_back() -> bool:
+        return allocated(node.engine) < ledger.live_bytes() * 1.02 + ledger.deleted_bytes / 3
+
+    chat_until("the deleted space is back", node, ledger, is_space_back)
+    node.crash()
+    cluster.start()
+    verify(cluster, ledger, "after the migration")
+
+
+def roll_back(cluster: Cluster, ledger: Ledger, options: argparse.Namespace) -> None:
+    """Takes the first node to the new build and back, twice, and then upgrades all."""
+    cluster.start()
+    node, other, _ = cluster.nodes
+
+    def switch(one: Node, binary: Path) -> None:
+        one.crash()
+        one.binary = binary.resolve()
+        one.start()
+
+    def continue_on_old(when: str) -> None:
+        switch(node, options.old)
+        node.wait()
+        ledger.delete_oldest(node.api)
+        # Enough checkpoints for several compactions.
+        age(cluster, ledger, 12, 2 * MIB)
+        verify(cluster, ledger, f"rolled back {when} the migration")
+
+    def has_begun() -> bool:
+        node.assert_running()
+        ledger.send_to_all(other.api, SMALL_BYTES)
+        return bool(original - blobs(node))
+
+    node.stop()
+    # The others have a leader before the migration begins.
+    ledger.send_to_all(other.api)
+    original = blobs(node)
+    switch(node, options.new)
+    until("the migration has begun", has_begun, WORK_S)
+    node.crash()
+    assert blobs(node), "the migration ended before the rollback; raise --mib"
+    print(f"  killed with {len(blobs(node))} of {len(original)} blob files left", flush=True)
+    continue_on_old("during")
+
+    switch(node, options.new)
+    chat_until("migrated", node, ledger, lambda: not blobs(node))
+    age(cluster, ledger, 6, MIB)
+    verify(cluster, ledger, "with one node upgraded")
+    ledger.send_to_all(node.api)
+    node.stop()
+    continue_on_old("after")
+
+    for one in cluster.nodes:
+        switch(one, options.new)
+        one.wait()
+    cluster.start_upgraded()
+    chat_until("all migrated", node, ledger, lambda: not any(map(blobs, cluster.nodes)))
+    verify(cluster, ledger, "with all nodes upgraded")
+
+
+def verify(cluster: Cluster, ledger: Ledger, when: str) -> None:
+    """Checks every node's messages, store and digest."""
+    for node in cluster.nodes:
+        count = ledger.verify(node.api)
+        node.assert_consistent()
+    cluster.assert_equal_states()
+    print(f"  {when}: all {count} messages; {describe(cluster.nodes[0])}", flush=True)
+
+
+def describe(node: Node) -> str:
+    """The size of a node's store."""
+    store = f"{allocated(node.engine) // MIB} MiB in {len(files(node.engine))} files"
+    return f"{store}, disk {fullness(node.data):.0%} full"
+
+
+def check(case: str, folder: Path, options: argparse.Namespace) -> None:
+    """Prepares a case unless it was kept, and runs it on a copy."""
+    kept, disk_bytes = (options.keep or folder) / f"{case}-{options.mib}", options.mib * MIB
+    # A lone node has little log to purge for space. A cluster needs it, or would send snapshots.
+    size, settings = (3, []) if case == "rollback" else (1, ["--log-keep-entries=10"])
+    settings += ["--peer-latency", options.latency] if options.latency else []
+    if not (kept / "state.json").exists():
+        with Cluster(options.old, folder / "old", size, *settings).running(2 * disk_bytes) as old:
+            prepare(case, old, disk_bytes, kept)
+    if options.prepare_only:
+        return
+    state = json.loads((kept / "state.json").read_text())
+    with Cluster(options.old, folder / "new", size, *settings).running(2 * disk_bytes) as cluster:
+        for node, share in zip(cluster.nodes, state["fullness"], strict=True):
+            copy(kept / node.data.name, node.data)
+            resize(node.data, share)
+        assert blobs(cluster.nodes[0]), "the old build has written no blob files"
+        print(f"  before: {describe(cluster.nodes[0])}", flush=True)
+        (roll_back if case == "rollback" else migrate)(cluster, Ledger(**state["ledger"]), options)
+
+
+def main() -> None:
+    """Runs the command line."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("old", type=Path, help="the program of release ede8f65")
+    parser.add_argument("new", type=Path)
+    parser.add_argument("--cases", nargs="+", choices=CASES, default=CASES)
+    parser.add_argument("--mib", type=int, default=512, help="roughly, of a nearly full disk")
+    parser.add_argument("--kills", type=int, default=8, help="during each migration, at most")
+    parser.add_argument("--seed", type=int, default=os.environ.get("ROOST_TEST_SEED", "1"))
+    parser.add_argument("--keep", type=Path, help="a folder that keeps the old stores for reuse")
+    parser.add_argument("--prepare-only", action="store_true", help="do not run the new build")
+    parser.add_argument("--latency", help="that the nodes expect, on an overloaded machine")
+    options, failed = parser.parse_args(), []
+    for case in options.cases:
+        print(case, flush=True)
+        try:
+            with scratch() as folder:
+                check(case, folder, options)
+        except (AssertionError, TimeoutError):
+            traceback.print_exc()
+            failed.append(case)
+    sys.exit(f"failed: {', '.join(failed)}" if failed else 0)
+
+
+if __name__ == "__main__":
+    main()
