@@ -252,12 +252,13 @@ struct Owned {
     files: &'static [&'static str],
 }
 
-const OWNED: [Owned; 7] = [
+const OWNED: [Owned; 8] = [
     Owned { name: "tantivy", manifests: &["roost-search"], files: &["search/src/"] },
     Owned { name: "openraft", manifests: &["roost-raft"], files: &["raft/"] },
     Owned { name: "openraft-rt-tokio", manifests: &["roost-raft"], files: &["raft/"] },
     Owned { name: "sled", manifests: &["roost-storage"], files: &["storage/src/engine/sled.rs"] },
-    Owned { name: "fjall", manifests: &["roost-storage"], files: &["storage/src/engine/fjall.rs"] },
+    Owned { name: "fjall", manifests: &["roost-storage"], files: &["storage/src/engine/fjall"] },
+    Owned { name: "lsm-tree", manifests: &["roost-storage"], files: &["storage/src/engine/fjall"] },
     Owned {
         name: "quinn",
         manifests: &["roost-client", "roost-edge", "roost"],

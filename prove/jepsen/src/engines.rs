@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
+use std::ops::Range;
 use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
@@ -13,7 +14,9 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
-use roost_storage::engine::{self, ChangeRef, Engine};
+use roost_storage::engine::fjall::FjallEngine;
+use roost_storage::engine::fjall::testing::BlobEngine;
+use roost_storage::engine::{self, ChangeRef, Engine, EngineKind};
 
 use crate::lives::{Part, Subject};
 use crate::witness::END;
@@ -118,14 +121,27 @@ fn checkpoint(seed: u64, number: u64) -> BTreeMap<u64, Option<usize>> {
 
 /// A value that says of which checkpoint it is.
 fn value(number: u64, length: usize) -> Vec<u8> {
-    number.to_be_bytes().iter().copied().cycle().take(length.max(8)).collect()
+    // Noise, so that the tables grow and split.
+    let mut value = vec![0; length.max(8)];
+    StdRng::seed_from_u64(number << 16 | length as u64).fill(&mut value[8..]);
+    value[..8].copy_from_slice(&number.to_be_bytes());
+    value
 }
 
 /// Writes checkpoints until it is killed or the engine fails, and says which are durable.
 pub(crate) fn write(part: &Part) -> anyhow::Result<()> {
-    let engine = open(part)?;
+    let mut next = part.from;
+    if part.engine == EngineKind::Fjall && part.seed.is_multiple_of(2) {
+        // As an earlier release, so that the power also fails during the migration.
+        next += STRETCH / 2;
+        write_checkpoints(part, &BlobEngine::open(&part.folder)?, part.from..next)?;
+    }
+    write_checkpoints(part, &*open(part)?, next..u64::MAX)
+}
+
+fn write_checkpoints(part: &Part, engine: &dyn Engine, numbers: Range<u64>) -> anyhow::Result<()> {
     let mut stdout = std::io::stdout().lock();
-    for number in part.from.. {
+    for number in numbers {
         writeln!(stdout, "begins {number}")?;
         engine.write_sorted(&mut |sink| {
             for (key, length) in checkpoint(part.seed, number) {
@@ -163,5 +179,8 @@ pub(crate) fn read(part: &Part) -> anyhow::Result<()> {
 }
 
 fn open(part: &Part) -> anyhow::Result<Arc<dyn Engine>> {
-    Ok(engine::open(part.engine, &part.folder)?)
+    Ok(match part.engine {
+        EngineKind::Fjall => Arc::new(FjallEngine::with_small_tables(&part.folder)?),
+        EngineKind::Sled => engine::open(part.engine, &part.folder)?,
+    })
 }

@@ -10,7 +10,9 @@ use std::time::Duration;
 
 use roost_cluster::Cluster;
 use roost_storage::Fault;
-use roost_storage::engine::{Change, Direction, Engine, EngineSnapshot, Feed, Visitor};
+use roost_storage::engine::{
+    Change, Compacted, Direction, Engine, EngineSnapshot, Feed, Goal, Visitor,
+};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// From this sync time on, a stall comes near the shortest election timeout. Faster disks avoid the cost of a handover.
@@ -104,6 +106,10 @@ impl Engine for Guarded {
 
     fn reclaim(&self) -> Result<(), Fault> {
         self.engine.reclaim()
+    }
+
+    fn compact(&self, from: &[u8], goal: Goal) -> Result<Compacted, Fault> {
+        self.engine.compact(from, goal)
     }
 
     fn tidy(&self) -> Result<(), Fault> {

@@ -1,68 +1,56 @@
 //! The default engine: fjall 3, a log-structured merge tree.
 //!
-//! One keyspace holds everything. A checkpoint goes past fjall's journal, straight into tables, and
-//! is there as a whole once they are listed: the cold tier writes no journal of its own for it.
+//! One keyspace holds everything, with the values in its tables. A checkpoint bypasses fjall's journal and memtable: it
+//! is written as tables, and counts once the manifest names them, so the cold tier needs no journal either.
 //!
-//! Checkpoints wait to be merged in the tree's first level. fjall lists what is there, counts it in a
-//! byte, and can't read a list again that counted past its end: so they wait for merges before.
-//!
-//! Nothing else is written. What fjall gathers in memory goes into files whose names it does not sync, and
-//! its own `clear` stays in the journal, to be done again at the next start: also to tables that came
-//! later. So small writes are small checkpoints, and to clear is to begin another keyspace (`keyspaces`).
-//! Where fjall leaves it at a file's content, the names of files are synced here and in `merges`.
+//! fjall provides the file formats, reads, caches and crash recovery. Roost decides which tables are merged and when,
+//! because fjall's strategies bound neither a step's disk space nor how long replaced values stay
+//! (`docs/decisions/0010-compaction.md`).
 
+mod tree;
+mod tables;
+mod layout;
+mod compaction;
+mod blobs;
 mod keyspaces;
-mod merges;
 mod unchecked;
+#[doc(hidden)]
+pub mod testing;
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
 use std::path::Path;
 use std::sync::Arc;
-use std::thread::sleep;
-use std::time::Duration;
+use std::sync::mpsc::{SyncSender, sync_channel};
 
-use fjall::compaction::filter;
 use fjall::config::PartitioningPolicy;
-use fjall::{
-    AbstractTree as _, Database, Keyspace, KeyspaceCreateOptions, KvSeparationOptions, LsmError,
-    PersistMode, Readable as _,
-};
-use parking_lot::{Mutex, RwLock};
+use fjall::{Database, Keyspace, KeyspaceCreateOptions, LsmError};
+use lsm_tree::{AbstractTree as _, Guard as _, InternalValue, ValueType};
 
-use self::merges::{Merges, sync_blobs};
-use super::writeback::Writeback;
+use self::compaction::{Compactor, MAX_DEPTH};
+use self::layout::{Layout, PIECES_PER_TABLE};
+use self::tables::Output;
+use self::tree::{STAGING, Tree, Version};
 use super::{
-    Change, ChangeRef, Direction, Engine, EngineSnapshot, Feed, Visitor, cannot_open, is_loss,
-    visit_pairs,
+    Change, ChangeRef, Compacted, Direction, Engine, EngineSnapshot, Feed, Goal, Visitor,
+    cannot_open, is_loss, visit_pairs,
 };
+use crate::Fault;
 use crate::Gather as _;
+use crate::background::Worker;
 use crate::limits::ENGINE_CACHE_BYTES;
-use crate::{Fault, background};
 
-/// Values from this size on, in bytes, are kept beside the tree, so that merging its tables does
-/// not write them again: segments of messages, which seldom change once they are full.
-const SEPARATE_FROM_BYTES: u32 = 192;
-/// Threads that merge tables. With more, one of them passes work to the others again and again
-/// while they are busy; and merging is to take its time, so that requests need not wait for it.
-const WORKERS: usize = 1;
-/// Checkpoints that may be there unmerged when another one comes. Each is looked through by reads, so
-/// it is far fewer than the 255 that fjall can list; and more than merges at a low priority are behind
-/// in a busy time.
-const MAX_UNMERGED: usize = 64;
-/// From so many on, merges do not take their time any more: four are what fjall begins one for.
-const MERGE_IN_A_HURRY: usize = 8;
-/// How often it is looked whether they were merged.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+/// The size of a full table in a small store.
+const MIN_TABLE_BYTES: u64 = 4 * 1024 * 1024;
+/// A segment below this size is extended. A larger one costs more to rewrite than another key costs to keep.
+const MERGE_BYTES: usize = 128;
 
 /// A fjall database.
 pub struct FjallEngine {
-    db: Database,
-    keyspace: RwLock<Keyspace>,
-    writeback: Writeback,
-    merges: Merges,
-    /// Held while tables are taken in: one checkpoint at a time.
-    taking_in: Mutex<()>,
+    wake: SyncSender<()>,
+    /// Ends once `wake` is dropped.
+    worker: Option<Worker>,
+    compactor: Arc<Compactor>,
+    _db: Database,
 }
 
 impl FjallEngine {
@@ -72,102 +60,134 @@ impl FjallEngine {
     }
 
     pub(super) fn with_cache(path: &Path, cache_bytes: usize) -> Result<Self, Fault> {
-        Self::open_with(path, WORKERS, cache_bytes)
+        Self::open_idle(path, cache_bytes, MIN_TABLE_BYTES)?.start()
     }
 
-    fn open_with(path: &Path, workers: usize, cache_bytes: usize) -> Result<Self, Fault> {
-        let failed = |error: fjall::Error| cannot_open(path, error.into());
-        super::await_unlocked(&path.join("lock"))?;
-        keyspaces::remove_unfinished(path).map_err(|error| {
-            Fault::io(format!("remove an unfinished database in {}", path.display()), error)
+    /// Opens it without background compaction.
+    fn open_idle(path: &Path, cache_bytes: usize, min_table_bytes: u64) -> Result<Self, Fault> {
+        let (db, keyspace) = open_keyspace(path, cache_bytes, options)?;
+        let tree = Tree::new(&keyspace, db.supervisor.seqno.clone(), path);
+        let compactor = Arc::new(Compactor::new(tree, min_table_bytes));
+        Ok(Self { wake: sync_channel(0).0, worker: None, compactor, _db: db })
+    }
+
+    fn start(mut self) -> Result<Self, Fault> {
+        if let files @ 1.. = self.current().blob_files {
+            tracing::info!(
+                files,
+                "migrating the store from blob files to tables, in the background"
+            );
+        }
+        let ((wake, woken), compactor) = (sync_channel(1), self.compactor.clone());
+        let worker = Worker::start("fjall-compact", move || compactor.run(&woken))
+            .map_err(|error| Fault::io("start the compaction thread", error))?;
+        (self.wake, self.worker) = (wake, Some(worker));
+        Ok(self)
+    }
+
+    fn current(&self) -> Arc<Version> {
+        self.compactor.tree.current()
+    }
+
+    fn wake_compaction(&self) {
+        // A full channel will wake it as well.
+        let _ = self.wake.try_send(());
+    }
+
+    /// Writes changes into new tables. A range with many of them ends a table, which then needs no splitting.
+    fn write_tables(&self, feed: &mut Feed<'_>) -> Result<Output, Fault> {
+        let version = self.current();
+        let (mut output, stored) = (Output::new(&version.keyspace.tree), version.bytes);
+        let starts = Layout::of(version.tables.clone(), 0).starts;
+        drop(version);
+        let (mut ends, mut in_range, mut written) = (&starts[..], 0, 0);
+        let mut previous = lsm_tree::UserKey::empty();
+        feed(&mut |change| {
+            if change.key() <= &*previous {
+                return Err(Fault::invariant("the keys of a sorted write do not ascend"));
+            }
+            previous = change.key().into();
+            // A snapshot is one write, and compresses to about a half.
+            let table_bytes = self.compactor.table_bytes(stored.max(written / 2));
+            if ends.first().is_some_and(|end| previous >= *end) {
+                ends = &ends[ends.partition_point(|end| *end <= previous)..];
+                if std::mem::take(&mut in_range) >= table_bytes / PIECES_PER_TABLE {
+                    output.end_table().map_err(fault)?;
+                }
+            }
+            in_range += change.size() as u64;
+            written += change.size() as u64;
+            let (value, kind) = match change {
+                ChangeRef::Put(_, value) => (value, ValueType::Value),
+                ChangeRef::Delete(_) => (&[][..], ValueType::Tombstone),
+            };
+            output
+                .write(
+                    InternalValue::from_components(previous.clone(), value, 0, kind),
+                    table_bytes,
+                )
+                .map_err(fault)
         })?;
-        unchecked::check(path).map_err(|error| failed(error.into()))?;
-        let merges = Merges::of(path);
-        let paced = merges.clone();
-        let builder = Database::builder(path)
-            .cache_size(cache_bytes as u64)
-            .max_cached_files(Some(crate::fs::real::engine_files()))
-            .manual_journal_persist(true)
-            .with_compaction_filter_factories(Arc::new(move |_| Some(Arc::new(paced.clone()))))
-            .worker_threads_unchecked(workers);
-        // Its workers get the priority of the thread that opens it.
-        let opened = background::run(|| builder.open())
-            .map_err(|error| Fault::io("start a thread to open fjall", error))?;
-        let db = opened.map_err(failed)?;
-        let namesakes = keyspaces::older_namesakes(&db, path)?;
-        if !namesakes.is_empty() {
-            drop(db);
-            for folder in namesakes {
-                std::fs::remove_dir_all(folder)
-                    .map_err(|error| Fault::io("remove a keyspace that was replaced", error))?;
-            }
-            return Self::open_with(path, workers, cache_bytes);
-        }
-        keyspaces::count_on(&db, path)
-            .map_err(|error| Fault::io("list fjall's version files", error))?;
-        let keyspace = RwLock::new(keyspaces::newest(&db)?);
-        let taking_in = Mutex::default();
-        Ok(Self { db, keyspace, writeback: Writeback::start(), merges, taking_in })
-    }
-
-    fn keyspace(&self) -> Keyspace {
-        self.keyspace.read().clone()
-    }
-
-    /// Removes the files of what merges replaced. fjall keeps them until a later merge comes after a later checkpoint:
-    /// an empty one will do, and then it can be told to look.
-    fn remove_replaced(&self) -> Result<(), Fault> {
-        let keyspace = self.keyspace();
-        let _alone = self.taking_in.lock();
-        keyspace.start_ingestion()?.finish()?;
-        let unseen = self.db.supervisor.snapshot_tracker.get_seqno_safe_to_gc();
-        let mut versions = keyspace.tree.get_version_history_lock();
-        Ok(versions.maintenance(keyspace.path(), unseen).map_err(fjall::Error::from)?)
-    }
-
-    /// Waits until another checkpoint may come.
-    ///
-    /// # Errors
-    /// [`Fault::Engine`] if a merge failed, now or since the last call: fjall merges nothing more then,
-    /// and says so only to whoever asks.
-    fn await_merges(&self, keyspace: &Keyspace) -> Result<(), Fault> {
-        loop {
-            self.db.persist(PersistMode::Buffer)?;
-            self.merges.check()?;
-            let unmerged = keyspace.tree.l0_run_count();
-            self.merges.hurry(unmerged >= MERGE_IN_A_HURRY);
-            if unmerged < MAX_UNMERGED {
-                return Ok(());
-            }
-            sleep(LOOK_EVERY);
-            // fjall looks for a merge once for each checkpoint, and another level's may have been more
-            // urgent each time. Nothing is dropped here that an older reader could want.
-            if self.db.active_compactions() == 0 {
-                let strategy = keyspace.config.compaction_strategy.clone();
-                keyspace.tree.compact(strategy, 0).map_err(fjall::Error::from)?;
-            }
-        }
+        output.end_table().map_err(fault)?;
+        Ok(output)
     }
 }
 
+/// Opens or creates the database and its one keyspace. fjall starts no threads.
+fn open_keyspace(
+    path: &Path,
+    cache_bytes: usize,
+    options: fn() -> KeyspaceCreateOptions,
+) -> Result<(Database, Keyspace), Fault> {
+    let failed = |error: fjall::Error| cannot_open(path, error.into());
+    super::await_unlocked(&path.join("lock"))?;
+    keyspaces::unless_missing(std::fs::remove_dir_all(path.join(STAGING)))
+        .and_then(|_| keyspaces::remove_unfinished(path))
+        .map_err(|error| {
+            Fault::io(format!("remove unfinished files in {}", path.display()), error)
+        })?;
+    unchecked::check(path).map_err(|error| failed(error.into()))?;
+    let builder = Database::builder(path)
+        .cache_size(cache_bytes as u64)
+        .max_cached_files(Some(crate::fs::real::engine_files()))
+        .manual_journal_persist(true)
+        .worker_threads_unchecked(0);
+    let db = builder.open().map_err(failed)?;
+    let namesakes = keyspaces::older_namesakes(&db, path)?;
+    if !namesakes.is_empty() {
+        drop(db);
+        for folder in namesakes {
+            std::fs::remove_dir_all(folder)
+                .map_err(|error| Fault::io("remove a keyspace that was replaced", error))?;
+        }
+        return open_keyspace(path, cache_bytes, options);
+    }
+    keyspaces::count_on(&db, path)
+        .map_err(|error| Fault::io("list fjall's version files", error))?;
+    let had_older = db.keyspace_count() > 1;
+    let keyspace = keyspaces::newest(&db, options)?;
+    if had_older {
+        // Without workers, fjall removes their files only when it closes.
+        drop((keyspace, db));
+        return open_keyspace(path, cache_bytes, options);
+    }
+    // Only the first release wrote to the journal.
+    keyspace.tree.flush_active_memtable(0).map_err(fault)?;
+    Ok((db, keyspace))
+}
+
+/// A new keyspace's options. They matter only to an earlier release, which has fjall write the tables.
 fn options() -> KeyspaceCreateOptions {
-    // A merge writes anew whichever of those files it finds outdated by a tenth, which is less than an eviction round
-    // deletes. By default it takes only the oldest quarter of them: of three none, and what was taken back would stay.
-    let separated = KvSeparationOptions::default()
-        .separation_threshold(SEPARATE_FROM_BYTES)
-        .staleness_threshold(0.1)
-        .age_cutoff(1.0);
     KeyspaceCreateOptions::default()
-        .with_kv_separation(Some(separated))
-        // By parts of a few KiB. A large table's filter is one block of megabytes else, that no cache
-        // holds and each look-up of a new dedup record reads and checks anew.
         .filter_block_partitioning_policy(PartitioningPolicy::all(true))
         .index_block_partitioning_policy(PartitioningPolicy::all(true))
 }
 
 impl Engine for FjallEngine {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
-        Ok(self.keyspace.read().get(key)?.map(|value| value.to_vec()))
+        let version = self.current();
+        let value = version.keyspace.tree.get(key, version.seqno).map_err(fault)?;
+        Ok(value.map(|value| value.to_vec()))
     }
 
     fn visit(
@@ -177,12 +197,11 @@ impl Engine for FjallEngine {
         direction: Direction,
         visitor: &mut Visitor<'_>,
     ) -> Result<(), Fault> {
-        let keyspace = self.keyspace();
-        visit_range(start, end, direction, visitor, |range| keyspace.range::<&[u8], _>(range))
+        self.current().visit(start, end, direction, visitor)
     }
 
     fn snapshot(&self) -> Option<Box<dyn EngineSnapshot>> {
-        Some(Box::new(Moment { keyspace: self.keyspace(), snapshot: self.db.snapshot() }))
+        Some(Box::new(self.current()))
     }
 
     fn write(&self, changes: Vec<Change>) -> Result<(), Fault> {
@@ -193,58 +212,48 @@ impl Engine for FjallEngine {
     }
 
     fn merge_bytes(&self) -> usize {
-        0
+        MERGE_BYTES
     }
 
-    /// Straight into tables, past journal and memory. fjall syncs them and their folder, then the list
-    /// of tables that names them, and then replaces the file that names the list. The large values' files
-    /// are in a folder that it does not sync; all of them have their names before the end.
     fn write_sorted(&self, feed: &mut Feed<'_>) -> Result<(), Fault> {
-        let keyspace = self.keyspace();
-        self.await_merges(&keyspace)?;
-        let _alone = self.taking_in.lock();
-        self.writeback.expect(keyspace.path());
-        let mut ingestion = keyspace.start_ingestion()?;
-        feed(&mut |change| {
-            match change {
-                ChangeRef::Put(key, value) => ingestion.write(key, value)?,
-                ChangeRef::Delete(key) => ingestion.write_tombstone(key)?,
-            }
-            Ok(())
-        })?;
-        sync_blobs(keyspace.path())
-            .map_err(|error| Fault::io("sync the directories of a checkpoint's files", error))?;
-        Ok(ingestion.finish()?)
+        self.compactor.check()?;
+        self.compactor.compact_below(MAX_DEPTH).map_err(fault)?;
+        self.compactor.tree.add(self.write_tables(feed)?).map_err(fault)?;
+        self.wake_compaction();
+        Ok(())
     }
 
     fn writes_sorted_whole(&self) -> bool {
         true
     }
 
+    /// Every write is durable on return.
     fn flush(&self) -> Result<(), Fault> {
-        Ok(self.db.persist(PersistMode::SyncAll)?)
+        self.compactor.check()
     }
 
     fn clear(&self) -> Result<(), Fault> {
-        let mut keyspace = self.keyspace.write();
-        *keyspace = keyspaces::next(&self.db, &keyspace)?;
+        self.compactor.clear().map_err(fault)
+    }
+
+    fn reclaim(&self) -> Result<(), Fault> {
+        let mut from = Vec::new();
+        while let Compacted::UpTo(next) = self.compact(&from, Goal::Space)? {
+            from = next;
+        }
         Ok(())
     }
 
-    /// fjall merges when checkpoints come, and none come to a node at rest. The first time finds what of the
-    /// files beside the tree is outdated, the second one writes those anew.
-    fn reclaim(&self) -> Result<(), Fault> {
-        for _ in 0..2 {
-            self.keyspace().major_compact()?;
-            self.remove_replaced()?;
-        }
-        self.merges.check()
+    fn compact(&self, from: &[u8], goal: Goal) -> Result<Compacted, Fault> {
+        self.compactor.check()?;
+        let compacted = self.compactor.compact(from, goal).map_err(fault)?;
+        self.wake_compaction();
+        Ok(compacted)
     }
 
     fn tidy(&self) -> Result<(), Fault> {
-        // One version before the newest one always stays.
-        let is_tidy = self.keyspace().tree.version_free_list_len() <= 1;
-        if is_tidy || self.db.active_compactions() > 0 { Ok(()) } else { self.remove_replaced() }
+        self.compactor.check()?;
+        self.compactor.tree.remove_replaced().map(drop).map_err(fault)
     }
 
     fn stored_bytes(&self, value: &[u8]) -> usize {
@@ -252,18 +261,12 @@ impl Engine for FjallEngine {
     }
 
     fn disk_bytes(&self) -> Result<u64, Fault> {
-        // Without the journal, which is never used: a file of 64 MiB that takes no room.
-        Ok(self.keyspace().disk_space())
+        // Without the journal, which is never used: a sparse file of 64 MiB.
+        Ok(self.current().bytes)
     }
 }
 
-/// The keyspace as it was at one moment.
-struct Moment {
-    keyspace: Keyspace,
-    snapshot: fjall::Snapshot,
-}
-
-impl EngineSnapshot for Moment {
+impl EngineSnapshot for Arc<Version> {
     fn visit(
         &self,
         start: &[u8],
@@ -271,31 +274,17 @@ impl EngineSnapshot for Moment {
         direction: Direction,
         visitor: &mut Visitor<'_>,
     ) -> Result<(), Fault> {
-        let range = |range| self.snapshot.range::<&[u8], _>(&self.keyspace, range);
-        visit_range(start, end, direction, visitor, range)
+        if start >= end {
+            return Ok(());
+        }
+        let pairs = self.keyspace.tree.range::<&[u8], _>(start..end, self.seqno, None);
+        visit_pairs(pairs.map(|pair| pair.into_inner().map_err(fault)), direction, visitor)
     }
-}
-
-type Range<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
-
-fn visit_range<'a>(
-    start: &'a [u8],
-    end: &'a [u8],
-    direction: Direction,
-    visitor: &mut Visitor<'_>,
-    pairs_in: impl FnOnce(Range<'a>) -> fjall::Iter,
-) -> Result<(), Fault> {
-    if start >= end {
-        return Ok(());
-    }
-    let pairs = pairs_in((Bound::Included(start), Bound::Excluded(end)));
-    visit_pairs(pairs.map(|pair| Ok(pair.into_inner()?)), direction, visitor)
 }
 
 impl Drop for FjallEngine {
-    /// fjall waits for the merge that is under way.
     fn drop(&mut self) {
-        self.merges.hurry(true);
+        self.compactor.close();
     }
 }
 
@@ -304,6 +293,10 @@ impl std::fmt::Debug for FjallEngine {
         // fjall's own output would print what is stored.
         f.debug_struct("FjallEngine").finish_non_exhaustive()
     }
+}
+
+fn fault(error: LsmError) -> Fault {
+    fjall::Error::from(error).into()
 }
 
 impl From<fjall::Error> for Fault {

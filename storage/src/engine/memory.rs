@@ -12,7 +12,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use parking_lot::RwLock;
 
-use super::{Change, Direction, Engine, EngineSnapshot, Feed, Visitor, batches, visit_pairs};
+use super::{
+    Change, Compacted, Direction, Engine, EngineSnapshot, Feed, Goal, Visitor, batches, visit_pairs,
+};
 use crate::Fault;
 
 /// Ordered keys and values in memory.
@@ -205,6 +207,10 @@ impl Engine for MemoryEngine {
             state.change(Change::Delete(key));
         }
         Ok(())
+    }
+
+    fn compact(&self, _: &[u8], _: Goal) -> Result<Compacted, Fault> {
+        Ok(Compacted::Done)
     }
 
     fn disk_bytes(&self) -> Result<u64, Fault> {

@@ -19,7 +19,6 @@ use crate::Fault;
 use crate::limits::{MAX_ENGINE_BATCH_KEYS, TARGET_ENGINE_BATCH_BYTES};
 
 mod folder;
-mod writeback;
 pub mod memory;
 pub mod sled;
 pub mod fjall;
@@ -160,6 +159,34 @@ impl<'a> ChangeRef<'a> {
     }
 }
 
+/// What [`Engine::compact`] is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Goal {
+    /// Returning the disk space that costs few writes.
+    Routine,
+    /// Returning nearly all disk space.
+    Space,
+    /// Leaving no overwritten or deleted value in any file.
+    Erasure,
+}
+
+/// The result of one step of [`Engine::compact`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Compacted {
+    /// The next step starts at this key.
+    UpTo(Vec<u8>),
+    /// All keys are done.
+    Done,
+    /// A snapshot holds replaced files. The step is to be repeated later.
+    HeldByReader,
+    /// The disk has no space for the step, which is to be repeated later.
+    NeedsSpace,
+    /// This engine cannot compact on request.
+    Unsupported,
+}
+
 /// What takes changes, one after the other.
 pub type Sink<'a> = dyn FnMut(ChangeRef<'_>) -> Result<(), Fault> + 'a;
 /// What gives all its changes to a sink.
@@ -220,6 +247,11 @@ pub trait Engine: Send + Sync + std::fmt::Debug + 'static {
     /// long; everything else goes on meanwhile.
     fn reclaim(&self) -> Result<(), Fault> {
         Ok(())
+    }
+    /// Compacts a bounded range of keys, starting at `from`. A pass from the empty key to [`Compacted::Done`] covers all that
+    /// was overwritten or deleted before it began, also with writes and restarts between its steps.
+    fn compact(&self, _from: &[u8], _goal: Goal) -> Result<Compacted, Fault> {
+        self.reclaim().map(|()| Compacted::Unsupported)
     }
     /// Removes files that it has replaced and still keeps. Quick.
     fn tidy(&self) -> Result<(), Fault> {

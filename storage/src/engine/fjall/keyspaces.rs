@@ -1,15 +1,13 @@
-//! Which of fjall's keyspaces has everything: the one with the highest number. To clear is to begin
-//! the next one.
+//! Which of fjall's keyspaces has everything: the one with the highest number.
 //!
-//! A name is never used twice, so that both can be there at once, and an old one that a crash kept is
-//! known for old.
+//! Earlier releases began the next keyspace to install a snapshot, so a crash may have left several.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use super::{Database, Keyspace, options};
+use super::{Database, Keyspace, KeyspaceCreateOptions, options};
 use crate::Fault;
 use crate::Gather as _;
 use crate::fs::real::sync_folder;
@@ -37,27 +35,26 @@ fn number(name: &str) -> Option<u64> {
 }
 
 /// The one that has everything; made, if there is none. Those before it are removed: a crash kept them.
-pub(super) fn newest(db: &Database) -> Result<Keyspace, Fault> {
+pub(super) fn newest(
+    db: &Database,
+    options: fn() -> KeyspaceCreateOptions,
+) -> Result<Keyspace, Fault> {
     let names = db.list_keyspace_names();
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| number(name)).collect();
     numbers.sort_unstable();
-    let newest = keyspace(db, numbers.pop().unwrap_or(0))?;
+    let newest = keyspace(db, numbers.pop().unwrap_or(0), options)?;
     for old in numbers {
-        db.delete_keyspace(keyspace(db, old)?)?;
+        db.delete_keyspace(keyspace(db, old, options)?)?;
     }
     Ok(newest)
 }
 
-/// Begins an empty one in the place of all that there is. A crash leaves the old one, or the new one
-/// with or without the old one beside it.
-pub(super) fn next(db: &Database, old: &Keyspace) -> Result<Keyspace, Fault> {
-    let next = keyspace(db, number(old.name()).map_or(0, |number| number + 1))?;
-    db.delete_keyspace(old.clone())?;
-    Ok(next)
-}
-
 /// fjall syncs what is in a keyspace's folder, and not the folder's own name.
-fn keyspace(db: &Database, number: u64) -> Result<Keyspace, Fault> {
+fn keyspace(
+    db: &Database,
+    number: u64,
+    options: fn() -> KeyspaceCreateOptions,
+) -> Result<Keyspace, Fault> {
     let keyspace = db.keyspace(&name(number), options)?;
     let folders = keyspace.path().parent().unwrap_or(keyspace.path());
     sync_folder(folders)

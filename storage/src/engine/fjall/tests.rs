@@ -1,10 +1,15 @@
 //! What fjall alone would lose, and what it does when nobody merges.
 
+mod compaction;
+
 use std::path::PathBuf;
-use std::time::SystemTime;
+use std::thread::sleep;
+use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
 use super::*;
+
+const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// A checkpoint of two keys, one of its own and one that all have, so that they must be merged.
 fn checkpoint(engine: &FjallEngine, number: u32) -> Result<(), Fault> {
@@ -19,9 +24,10 @@ fn checkpoint(engine: &FjallEngine, number: u32) -> Result<(), Fault> {
 fn checkpoints_that_nobody_merges_are_still_there_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let count = 300;
-    let engine = FjallEngine::open_with(folder.path(), 0, ENGINE_CACHE_BYTES).unwrap();
+    let engine =
+        FjallEngine::open_idle(folder.path(), ENGINE_CACHE_BYTES, MIN_TABLE_BYTES / 16).unwrap();
     (0..count).for_each(|number| checkpoint(&engine, number).unwrap());
-    assert!(engine.keyspace().tree.l0_run_count() <= MAX_UNMERGED);
+    assert!(engine.current().depth <= MAX_DEPTH);
     drop(engine);
     let engine = FjallEngine::open(folder.path()).unwrap();
     assert_eq!(engine.scan(&[], &[0xff], usize::MAX).unwrap().len(), count as usize + 1);
@@ -51,65 +57,6 @@ fn a_snapshot_shows_its_moment_whatever_is_written_and_cleared_since() {
     assert_eq!(seen(), before);
 }
 
-/// Nothing that compression changes.
-fn noise(seed: u64) -> Vec<u8> {
-    let mut hash = seed.to_le_bytes().to_vec();
-    while hash.len() < 4_096 {
-        hash.extend(xxhash_rust::xxh3::xxh3_128(&hash).to_le_bytes());
-    }
-    hash
-}
-
-#[test]
-fn what_was_written_over_leaves_the_disk_although_its_file_has_more() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = FjallEngine::open(folder.path()).unwrap();
-    let (secret, other) = (noise(1), noise(2));
-    let stored = |text: &[u8]| {
-        let blobs = std::fs::read_dir(engine.keyspace().path().join("blobs")).unwrap();
-        // A file may go while it is looked for.
-        let mut files = blobs.filter_map(|file| std::fs::read(file.unwrap().path()).ok());
-        files.any(|file| file.windows(64).any(|part| part == &text[64..128]))
-    };
-    let both = |sink: &mut crate::engine::Sink<'_>, first: &[u8]| {
-        sink(ChangeRef::Put(b"one", first))?;
-        sink(ChangeRef::Put(b"two", &other))
-    };
-    engine.write_sorted(&mut |sink| both(sink, &secret)).unwrap();
-    assert!(stored(&secret) && stored(&other));
-    engine.write_sorted(&mut |sink| sink(ChangeRef::Put(b"one", b"gone"))).unwrap();
-    let gone = (0..1_000).any(|number| {
-        sleep(LOOK_EVERY);
-        checkpoint(&engine, number).unwrap();
-        !stored(&secret)
-    });
-    assert!(gone && stored(&other));
-}
-
-#[test]
-fn what_merges_replaced_leaves_the_disk_of_a_database_at_rest() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = FjallEngine::open(folder.path()).unwrap();
-    assert_eq!(engine.disk_bytes().unwrap(), 0, "nothing is there yet");
-    for number in 0..50 {
-        let value = noise(number);
-        engine.write_sorted(&mut |sink| sink(ChangeRef::Put(b"all", &value))).unwrap();
-    }
-    let on_disk = || -> u64 {
-        let parts = ["tables", "blobs"].map(|part| engine.keyspace().path().join(part));
-        let files = parts.iter().flat_map(|part| fs::read_dir(part).unwrap());
-        // A file may go while it is looked for.
-        files.filter_map(|file| Some(file.unwrap().metadata().ok()?.len())).sum()
-    };
-    let needed = || engine.disk_bytes().unwrap() * 2;
-    let is_tidy = (0..1_000).any(|_| {
-        sleep(Duration::from_millis(10));
-        engine.tidy().unwrap();
-        on_disk() <= needed()
-    });
-    assert!(is_tidy, "{} bytes, of which {} would do", on_disk(), engine.disk_bytes().unwrap());
-}
-
 /// The fault of the first checkpoint that is refused. Each asks for a merge, and one of the first few is made.
 fn refusal(engine: &FjallEngine) -> String {
     let fault = (1..1_000).find_map(|number| {
@@ -127,21 +74,11 @@ fn a_merge_that_failed_is_the_next_checkpoints_fault() {
     let folder = tempfile::tempdir().unwrap();
     let engine = FjallEngine::open(folder.path()).unwrap();
     checkpoint(&engine, 0).unwrap();
-    let tables = engine.keyspace().path().join("tables");
+    let tables = engine.current().keyspace.path().join("tables");
     for table in fs::read_dir(tables).unwrap() {
         fs::File::create(table.unwrap().path()).unwrap();
     }
     refusal(&engine);
-}
-
-#[test]
-fn a_merge_whose_files_may_lose_their_names_is_the_next_checkpoints_fault() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = FjallEngine::open(folder.path()).unwrap();
-    let broken = folder.path().join("keyspaces/99");
-    fs::create_dir(&broken).unwrap();
-    std::os::unix::fs::symlink("blobs", broken.join("blobs")).unwrap();
-    assert!(refusal(&engine).contains("sync"));
 }
 
 /// What a process that is killed now leaves of a folder.
@@ -185,7 +122,7 @@ fn numbers(engine: &FjallEngine) -> Vec<u32> {
 }
 
 fn open(folder: &tempfile::TempDir) -> FjallEngine {
-    FjallEngine::open_with(folder.path(), 0, ENGINE_CACHE_BYTES).unwrap()
+    FjallEngine::open_idle(folder.path(), ENGINE_CACHE_BYTES, MIN_TABLE_BYTES / 16).unwrap()
 }
 
 #[test]
@@ -264,7 +201,7 @@ fn of_several_keyspaces_the_one_with_the_highest_number_counts() {
     for _ in 0..2 {
         let engine = open(&folder);
         assert_eq!(numbers(&engine), [2]);
-        assert_eq!(engine.db.list_keyspace_names().len(), 1);
+        assert_eq!(engine._db.list_keyspace_names().len(), 1);
     }
 }
 
