@@ -138,6 +138,18 @@ tests:
               to_do: 'roost status shows why. Free or add space on that node: once it is full, all nodes refuse sends'
   - interval: 30s
     input_series:
+      - {series: 'roost_erasure_overdue{instance="a"}', values: '1x40'}
+      - {series: 'roost_erasure_overdue{instance="b"}', values: '0x40'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: RoostErasureOverdue
+        exp_alerts:
+          - exp_labels: {instance: 'a', severity: 'warning'}
+            exp_annotations:
+              summary: 'a may keep deleted text past the erasure deadline'
+              to_do: 'roost erasure status shows what the node waits for'
+  - interval: 30s
+    input_series:
       - {series: 'roost_file_parts_unavailable{instance="a"}', values: '2x40'}
       - {series: 'roost_file_parts_unavailable{instance="b"}', values: '0x40'}
     alert_rule_test:

@@ -48,6 +48,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is short of disk space, and eviction cannot help"
           to_do: "roost status shows why. Free or add space on that node: once it is full, all nodes refuse sends"
+      - alert: RoostErasureOverdue
+        expr: roost_erasure_overdue > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} may keep deleted text past the erasure deadline"
+          to_do: "roost erasure status shows what the node waits for"
       - alert: RoostFilesUnavailable
         expr: roost_file_parts_unavailable > 0
         for: 2m

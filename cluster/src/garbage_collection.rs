@@ -19,13 +19,15 @@ use tokio::time::{Instant, sleep};
 use crate::group::Group;
 use crate::health::clock_check::ClockCheck;
 use crate::legacy;
+use crate::progress::{Positions, Progress};
 use crate::submit::Submitter;
 
-/// How long after one look for expired messages the next one begins, at least.
+/// The least time between two searches for expired reports. No other search has a longer one.
 pub const EXPIRE_EVERY: Duration = Duration::from_secs(10 * 60);
-/// The same for needless messages and for queues, of which a look takes far less. Where the other is more frequent, so
-/// is this.
+/// The least time between two searches for expired or released messages, and for long queues.
 const TRIM_EVERY: Duration = Duration::from_secs(10);
+/// A search that lasts longer saves its position. A shorter one is not worth the writes.
+const RESUMABLE_AFTER: Duration = Duration::from_secs(30);
 /// The same for users that were deleted, who are few.
 const ERASE_EVERY: Duration = Duration::from_secs(1);
 /// Between two steps of one look.
@@ -48,6 +50,7 @@ pub(crate) struct Collector {
     pub(crate) group: Group,
     pub(crate) clock_check: Arc<ClockCheck>,
     pub(crate) submitter: Submitter,
+    pub(crate) progress: Arc<Progress>,
 }
 
 /// Looks through all that is stored, in steps, again and again.
@@ -75,7 +78,7 @@ fn until_empty(found: impl IntoIterator<Item = Command>, is_done: &mut bool) -> 
 pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     let node = || Arc::downgrade(collector);
     let expired = Search {
-        every: expire_every,
+        every: expire_every.min(TRIM_EVERY),
         pause: STEP_EVERY,
         found: "deleted expired messages",
         begin: || ExpirySearch::default(),
@@ -168,6 +171,14 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
         },
         has_ended: |is_done| *is_done,
     };
+    let lifetimes = Search {
+        every: expire_every.min(ERASE_EVERY),
+        pause: STEP_EVERY,
+        found: "indexed the lifetimes of messages from before the upgrade",
+        begin: || false,
+        step: |view, is_done, _| Ok(until_empty(view.expiry_migration_steps()?, is_done)),
+        has_ended: |is_done| *is_done,
+    };
     let garbage = Search {
         every: expire_every.min(ERASE_EVERY),
         pause: STEP_EVERY,
@@ -179,7 +190,8 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     host::spawn(run(node(), garbage));
     host::spawn(run(node(), reports));
     host::spawn(run(node(), names));
-    host::spawn(run_with(node(), files, FileSearch::again));
+    host::spawn(run(node(), lifetimes));
+    host::spawn(run(node(), files));
     host::spawn(run(node(), members));
     host::spawn(run(node(), streams));
     host::spawn(run(node(), unindexed));
@@ -239,28 +251,67 @@ impl Sweep {
     }
 }
 
-/// Looks again and again, until the node is gone.
-async fn run<S: Send + 'static>(node: Weak<Collector>, search: Search<S>) {
-    let begin = search.begin;
-    run_with(node, search, move |_| begin()).await;
+/// What a search carries over to the next one, and across a restart or a change of leader. By default nothing.
+trait Carried: Sized + Send + 'static {
+    /// The next search, if it begins with what this one has learned.
+    fn next(self) -> Option<Self> {
+        None
+    }
+    fn load(&mut self, _saved: &Positions) {}
+    fn save(&self, _saved: &mut Positions) {}
 }
 
-/// The same, where a look begins with what the one before it has learned.
-async fn run_with<S: Send + 'static>(
-    node: Weak<Collector>,
-    search: Search<S>,
-    again: impl Fn(S) -> S,
-) {
+// These read an index, or a position in the replicated state.
+impl Carried for bool {}
+impl Carried for ExpirySearch {}
+impl Carried for StreamSearch {}
+// These conclude from a whole pass that nothing is left.
+impl Carried for Sweep {}
+impl Carried for TraceSearch {}
+
+impl Carried for FileSearch {
+    fn next(self) -> Option<Self> {
+        Some(self.again())
+    }
+}
+
+impl Carried for ReleaseSearch {
+    fn load(&mut self, saved: &Positions) {
+        self.resume(saved.retention.clone());
+    }
+
+    fn save(&self, saved: &mut Positions) {
+        saved.retention = self.position().filter(|_| !self.has_ended()).cloned();
+    }
+}
+
+impl Carried for TrimSearch {
+    fn load(&mut self, saved: &Positions) {
+        self.resume(saved.queues.clone());
+    }
+
+    fn save(&self, saved: &mut Positions) {
+        saved.queues = self.position().filter(|_| !self.has_ended()).cloned();
+    }
+}
+
+/// Searches again and again, until the node is gone.
+async fn run<S: Carried>(node: Weak<Collector>, search: Search<S>) {
     let (mut rest, mut last) = (search.every, None);
     loop {
         sleep(rest).await;
         let began = Instant::now();
         let Some(mut collector) = node.upgrade() else { return };
-        let mut looked = last.take().map_or_else(search.begin, &again);
+        let mut looked = last.take().and_then(S::next).unwrap_or_else(search.begin);
+        looked.load(&collector.progress.positions.lock());
         let mut all = 0;
         while let Some((further, found)) = step(&collector, &search, looked).await {
             (looked, all) = (further, all + found);
-            if (search.has_ended)(&looked) {
+            let has_ended = (search.has_ended)(&looked);
+            if has_ended || began.elapsed() >= RESUMABLE_AFTER {
+                looked.save(&mut collector.progress.positions.lock());
+            }
+            if has_ended {
                 last = Some(looked);
                 break;
             }

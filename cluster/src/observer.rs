@@ -59,6 +59,11 @@ pub trait Observer: Send + Sync + 'static {
     }
     /// This node is [unfit](crate::Cluster::unfit) to serve: its clients are to go to other nodes.
     fn turn_away(&self) {}
+    /// Removes deleted text from the files that are kept beside the store, and returns whether that is done. It is called until
+    /// it is, and covers what left the store before the first of these calls. It may block.
+    fn erase(&self, _is_first: bool) -> bool {
+        true
+    }
     /// This node stopped at a fault and neither votes nor serves any more.
     fn stopped(&self, reason: &str);
 }

@@ -44,7 +44,7 @@ pub struct ClusterOptions {
     pub incarnation: u64,
     /// Log entries kept behind the newest checkpoint.
     pub log_keep_entries: u64,
-    /// How long after one look for expired messages the next one begins, at least; [`EXPIRE_EVERY`](crate::EXPIRE_EVERY)
+    /// The longest interval of the searches for data to delete; [`EXPIRE_EVERY`](crate::EXPIRE_EVERY)
     /// but in tests.
     pub expire_every: Duration,
     /// Measures how full its disk is; without it, no send is refused for that.

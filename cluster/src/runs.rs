@@ -8,27 +8,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
 use roost_raft::{NodeId, Replica, ReplicaStatus, host};
-use roost_storage::fs::{Disk, OpenMode};
+use roost_storage::fs::Disk;
 use roost_storage::log::Log;
 use roost_storage::model::ShardId;
 use roost_storage::store::Store;
-use roost_storage::{Fault, codec};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
-use crate::wire::{self, Greeting, Hello, MAX_FRAME_BYTES, Run};
+use crate::record_file::RecordFile;
+use crate::wire::{Greeting, Hello, Run};
 
 const FILE: &str = "runs";
-const DRAFT: &str = "runs.tmp";
 /// A peer that missed more starts than this cannot tell, and accepts the node.
 const MAX_RUNS: usize = 256;
-/// The operating system's code for a failed disk.
-const EIO: i32 = 5;
 
 /// Why a greeting is not accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,36 +71,14 @@ struct Record {
     peers: BTreeMap<(NodeId, u64), Vec<Run>>,
 }
 
-impl Record {
-    fn encode(&self) -> Vec<u8> {
-        let mut bytes = codec::encode(self);
-        bytes.extend(checksum(&bytes));
-        bytes
-    }
-
-    fn decode(bytes: &[u8]) -> Option<Self> {
-        let (body, sum) = bytes.split_last_chunk()?;
-        (checksum(body) == *sum).then(|| wire::decode(FILE, body).ok())?
-    }
-}
-
-/// FNV-1a.
-fn checksum(bytes: &[u8]) -> [u8; 8] {
-    let mix = |sum: u64, byte: &u8| (sum ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, mix).to_be_bytes()
-}
-
 /// This node's runs, and what it knows of its peers'.
 pub(crate) struct Runs {
-    disk: Arc<dyn Disk>,
-    folder: PathBuf,
+    file: RecordFile,
     // Connections may outlive the node, and must not keep its files open.
     log: Weak<Log>,
     store: Weak<Store>,
     replica: OnceLock<Weak<Replica>>,
     state: Mutex<State>,
-    /// Held during a write. False after the shutdown: the next run may be writing by then.
-    is_open: Mutex<bool>,
     changed: Notify,
     /// Why a peer refuses this node.
     outdated: OnceLock<String>,
@@ -130,8 +104,8 @@ impl Runs {
         disk: Arc<dyn Disk>,
         (log, store): (&Arc<Log>, &Arc<Store>),
     ) -> io::Result<Self> {
-        let folder = PathBuf::from(format!("shards/{}", shard.0));
-        let read = read(disk.as_ref(), &folder.join(FILE))?;
+        let file = RecordFile::new(disk, shard, FILE, store);
+        let read: Option<Record> = file.read()?;
         let number = match &read {
             Some(record) => record.own.last().map_or(1, |last| last.number + 1),
             None => {
@@ -145,13 +119,11 @@ impl Runs {
         record.own.push(Run { number, id: incarnation, steps: 0 });
         record.own.drain(..record.own.len().saturating_sub(MAX_RUNS));
         let runs = Self {
-            disk,
-            folder,
+            file,
             log: Arc::downgrade(log),
             store: Arc::downgrade(store),
             replica: OnceLock::new(),
             state: Mutex::new(State { record, durable, ..State::default() }),
-            is_open: Mutex::new(true),
             changed: Notify::new(),
             outdated: OnceLock::new(),
         };
@@ -161,41 +133,13 @@ impl Runs {
 
     /// Writes the record; whether that succeeded. Without disk space or file handles it is tried again later.
     pub(crate) fn save(&self) -> bool {
-        let is_open = self.is_open.lock();
-        let record = self.state.lock().record.clone();
-        if !*is_open {
-            return false;
-        }
-        match self.write(&record.encode()) {
-            Ok(()) => {
-                self.state.lock().durable = record;
-                return true;
-            }
-            Err(error) if error.raw_os_error() == Some(EIO) => {
-                if let Some(store) = self.store.upgrade() {
-                    store.fail(&Fault::io(format!("write {FILE}"), error));
-                }
-            }
-            Err(error) => tracing::debug!(%error, "cannot record this node's runs yet"),
-        }
-        false
-    }
-
-    fn write(&self, bytes: &[u8]) -> io::Result<()> {
-        let draft = self.folder.join(DRAFT);
-        if !self.disk.exists(&self.folder.join(FILE))? {
-            self.disk.create_dir_all(&self.folder)?;
-        }
-        let file = self.disk.open(&draft, OpenMode::Truncate)?;
-        file.write_at(0, bytes)?;
-        file.sync()?;
-        self.disk.rename(&draft, &self.folder.join(FILE))?;
-        self.disk.sync_dir(&self.folder)
+        self.file
+            .save(|| self.state.lock().record.clone(), |record| self.state.lock().durable = record)
     }
 
     /// Waits for a write that is under way, and allows no more.
     pub(crate) fn close(&self) {
-        *self.is_open.lock() = false;
+        self.file.close();
     }
 
     pub(crate) fn greeting(&self, hello: Hello) -> Greeting {
@@ -313,21 +257,10 @@ impl Runs {
     }
 }
 
-/// The record in a file: empty without the file, `None` if that is corrupt.
-fn read(disk: &dyn Disk, path: &Path) -> io::Result<Option<Record>> {
-    if !disk.exists(path)? {
-        return Ok(Some(Record::default()));
-    }
-    let file = disk.open(path, OpenMode::Existing)?;
-    let len = usize::try_from(file.len()?).unwrap_or(usize::MAX);
-    let mut bytes = vec![0; len.min(MAX_FRAME_BYTES)];
-    file.read_at(0, &mut bytes)?;
-    Ok(Record::decode(&bytes))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::record_file::{checksum, decode, encode};
 
     /// Runs from their ids and steps, numbered from `first`.
     fn runs(first: u64, runs: &[(u64, u64)]) -> Vec<Run> {
@@ -360,14 +293,14 @@ mod tests {
     fn the_record_keeps_its_bytes_and_any_flipped_bit_is_noticed() {
         let peers = BTreeMap::from([((2, 9), runs(4, &[(8, 0)]))]);
         let record = Record { own: runs(1, &[(7, 3)]), peers };
-        let bytes = record.encode();
+        let bytes = encode(&record);
         assert_eq!(bytes[..12], [1, 1, 1, 7, 3, 1, 2, 9, 1, 4, 8, 0]);
         assert_eq!(checksum(b"a"), 0xaf63_dc4c_8601_ec8c_u64.to_be_bytes());
-        assert_eq!(Record::decode(&bytes), Some(record));
+        assert_eq!(decode::<Record>(&bytes), Some(record));
         for bit in 0..bytes.len() * 8 {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            assert_eq!(Record::decode(&flipped), None);
+            assert_eq!(decode::<Record>(&flipped), None);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! A slow, steady reading of all that this node has stored. What changed on its disk by itself stops the node, which then
 //! takes a peer's state, before somebody needs what was damaged.
 
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use roost_raft::host;
@@ -11,9 +11,10 @@ use tokio::time::{Instant, sleep};
 
 use crate::files::fill::{self, Filler};
 use crate::group::WeakGroup;
+use crate::progress::{Progress, ScrubPosition};
 
-/// After a start, others have something to do.
-const FIRST_AFTER: Duration = Duration::from_secs(10 * 60);
+/// The pause after a start.
+const FIRST_AFTER: Duration = Duration::from_secs(60);
 /// From one reading's beginning to the next one's.
 const EVERY: Duration = Duration::from_secs(24 * 60 * 60);
 /// It reads for a tenth of the time: after each part comes a rest so many times as long.
@@ -22,28 +23,53 @@ const REST: u32 = 9;
 const LEAST_REST: Duration = Duration::from_millis(50);
 
 /// Reads all, again and again, until the node is gone or something is damaged.
-pub(crate) async fn run(node: WeakGroup, filler: Weak<Filler>) {
-    let mut rest = FIRST_AFTER;
-    loop {
-        sleep(rest).await;
-        let began = Instant::now();
-        let mut scrub = Scrub::default();
-        while !scrub.has_ended() {
-            let Some(group) = node.upgrade() else { return };
-            let store = group.store().clone();
-            drop(group);
-            let part = Instant::now();
-            let read = host::background(move || {
-                store.view(|view| view.scrub(&mut scrub))?;
-                Ok::<_, Fault>(scrub)
-            });
-            // A fault has stopped the store, which says so itself.
-            let Ok(further) = read.await else { return };
-            scrub = further;
-            sleep((REST * part.elapsed()).max(LEAST_REST)).await;
-        }
-        fill::scrub(&filler, true).await;
-        tracing::debug!(took = ?began.elapsed(), "finished a scrub of all stored data");
-        rest = EVERY.saturating_sub(began.elapsed());
+pub(crate) async fn run(node: WeakGroup, filler: Weak<Filler>, progress: Arc<Progress>) {
+    sleep(FIRST_AFTER).await;
+    let reached = |position| progress.positions.lock().scrub = position;
+    if progress.positions.lock().scrub.is_some() {
+        tracing::info!("resuming the scrub that a restart interrupted");
     }
+    loop {
+        let position = progress.positions.lock().scrub.clone();
+        match position {
+            None => {
+                let began_ms = progress.positions.lock().scrub_began_ms;
+                // A time in the future is from a wrong clock, and postpones nothing.
+                let passed_ms = began_ms.and_then(|began_ms| host::unix_ms().checked_sub(began_ms));
+                sleep(EVERY.saturating_sub(passed_ms.map_or(EVERY, Duration::from_millis))).await;
+                progress.positions.lock().scrub_began_ms = Some(host::unix_ms());
+                reached(Some(ScrubPosition::Store(Vec::new())));
+            }
+            Some(ScrubPosition::Store(key)) => {
+                let began = Instant::now();
+                let Some(next) = read_part(&node, key).await else { return };
+                reached(Some(next));
+                sleep((REST * began.elapsed()).max(LEAST_REST)).await;
+            }
+            Some(ScrubPosition::Files(after)) => {
+                fill::scrub(&filler, true, after, |id| {
+                    reached(Some(ScrubPosition::Files(Some(id))))
+                })
+                .await;
+                if node.upgrade().is_none_or(|group| group.store().fault().is_some()) {
+                    return;
+                }
+                tracing::debug!("finished a scrub of all stored data");
+                reached(None);
+            }
+        }
+    }
+}
+
+/// Reads the store's next part. `None` if the node is gone, or a fault has stopped the store.
+async fn read_part(node: &WeakGroup, key: Vec<u8>) -> Option<ScrubPosition> {
+    let (store, mut scrub) = (node.upgrade()?.store().clone(), Scrub::resume(key));
+    let read = host::background(move || {
+        store.view(|view| view.scrub(&mut scrub))?;
+        Ok::<_, Fault>(match scrub.has_ended() {
+            true => ScrubPosition::Files(None),
+            false => ScrubPosition::Store(scrub.position().to_vec()),
+        })
+    });
+    read.await.ok()
 }

@@ -1,15 +1,16 @@
 //! When the store writes itself down, and the log is purged behind it.
 //!
-//! A checkpoint is due when dirty memory passes half its bound, when many entries were applied
-//! since the last one (they would be applied again after a crash), and after a quiet time. It is
+//! A checkpoint is due when dirty memory passes half its bound, and by the store's [`Schedule`]. It is
 //! given to openraft as its newest snapshot, behind which the log is [purged](crate::purge).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use openraft::Raft;
 use openraft::async_runtime::WatchReceiver as _;
-use roost_storage::store::Store;
+use roost_storage::log::Log;
+use roost_storage::store::{AppliedState, Chore, LogTail, Schedule, Store};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -21,9 +22,7 @@ use crate::types::{NodeId, TypeConfig};
 /// Entries applied since the newest checkpoint that make the next one due, at most: a restart may have
 /// to apply that many again. Not much fewer, because small checkpoints cost each message more.
 const DUE_ENTRIES: u64 = 100_000;
-/// Time since the newest checkpoint after which any applied entry makes the next one due.
-const DUE_AFTER: Duration = Duration::from_secs(60);
-/// Time since the newest checkpoint after which a store at rest removes files that it no longer needs, again and again.
+/// How often the store is asked to remove files that it no longer needs.
 const TIDY_EVERY: Duration = Duration::from_secs(10);
 /// How often all this is looked at.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -44,15 +43,16 @@ pub(crate) fn due_entries(node_id: NodeId) -> u64 {
 
 /// Runs until the store stops, or openraft does.
 pub(crate) async fn run(
-    store: Arc<Store>,
+    (store, log): (Arc<Store>, Arc<Log>),
     raft: Raft<TypeConfig, StateMachine>,
-    due_entries: u64,
+    mut schedule: Schedule,
     mut purge: Purge,
     log_start: LogStart,
 ) {
     let mut pressure = watch_pressure(store.clone());
-    let mut newest = Instant::now();
-    let mut tidied = newest;
+    let (started, mut tidied) = (Instant::now(), Instant::now());
+    // Where the log stood at the last checkpoint that openraft was given. Others, such as a backup's, purge nothing.
+    let mut covered = LogTail { entries: entries(&store.checkpoint_state()), bytes: 0 };
     let mut reclaiming = host::spawn(async {});
     let mut tick = tokio::time::interval(LOOK_EVERY);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -71,29 +71,45 @@ pub(crate) async fn run(
             }
             log_start.purge(upto);
         }
-        if !pressed && !is_due(&store, newest, due_entries) {
-            if tidied.max(newest).elapsed() >= TIDY_EVERY && reclaiming.is_finished() {
-                tidied = Instant::now();
-                let tidying = store.clone();
-                // What fails has stopped the store, which says so.
-                drop(host::background(move || tidying.tidy()).await);
-            }
+        let is_scarce = purge.is_scarce.load(Ordering::Relaxed);
+        if tidied.elapsed() >= TIDY_EVERY {
+            tidied = Instant::now();
+            let (store, log) = (store.clone(), log.clone());
+            drop(host::apart(move || tidy(&store, &log, is_scarce)).await);
+        }
+        let now = started.elapsed();
+        if !reclaiming.is_finished() {
+            schedule.reclaiming(now);
+        }
+        let end =
+            LogTail { entries: entries(&store.applied_state()), bytes: log.stats().written_bytes };
+        let tail = LogTail {
+            entries: end.entries.saturating_sub(covered.entries),
+            bytes: end.bytes - covered.bytes,
+        };
+        let chore = schedule.next(&store, now, tail, is_scarce);
+        if chore.is_none() && !pressed {
             continue;
         }
-        if pressed {
-            // Not through openraft: it may itself be waiting for an apply that waits for room.
-            let working = store.clone();
-            if let Err(error) = host::background(move || working.checkpoint()).await {
-                tracing::error!(%error, "checkpoint failed");
-                return;
-            }
+        // Not through openraft: it may itself be waiting for an apply that waits for room.
+        let working = store.clone();
+        if let Err(error) = host::background(move || working.checkpoint()).await {
+            tracing::error!(%error, "checkpoint failed");
+            return;
         }
-        newest = Instant::now();
-        if !pressed && store.is_reclaim_due() && reclaiming.is_finished() {
+        schedule.checkpointed(started.elapsed());
+        covered = end;
+        if let Some(Chore::Reclaim(goal)) = chore {
             let store = store.clone();
-            // What fails has stopped the store, which says so.
-            let reclaim = host::background(move || store.reclaim());
-            reclaiming = host::spawn(async move { drop(reclaim.await) });
+            let reclaim = move || store.reclaim_for(goal);
+            // A failure has stopped the store, which reports it.
+            reclaiming = host::spawn(async move {
+                drop(if is_scarce {
+                    host::blocking(reclaim).await
+                } else {
+                    host::background(reclaim).await
+                });
+            });
         }
         if raft.trigger().snapshot().await.is_err() {
             return;
@@ -101,11 +117,20 @@ pub(crate) async fn run(
     }
 }
 
-fn is_due(store: &Store, newest: Instant, due_entries: u64) -> bool {
-    let applied = store.applied_state().applied.map_or(0, |position| position.index + 1);
-    let written = store.checkpoint_state().applied.map_or(0, |position| position.index + 1);
-    let behind = applied.saturating_sub(written);
-    behind >= due_entries || (behind > 0 && newest.elapsed() >= DUE_AFTER)
+fn entries(state: &AppliedState) -> u64 {
+    state.applied.map_or(0, |position| position.index + 1)
+}
+
+/// Removes replaced tables and, on a nearly full disk, the log files that are kept for reuse.
+fn tidy(store: &Store, log: &Log, is_scarce: bool) {
+    // A failure has stopped the store, which reports it.
+    drop(store.tidy());
+    if is_scarce
+        && log.stats().recycled_bytes > log.segment_bytes()
+        && let Err(fault) = log.remove_recycled()
+    {
+        store.fail(&fault);
+    }
 }
 
 /// The store's blocking wait, as a channel. The thread ends with the store or the receiver.

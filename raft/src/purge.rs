@@ -25,6 +25,7 @@ use std::time::Duration;
 
 use openraft::RaftMetrics;
 use openraft::async_runtime::Instant as _;
+use parking_lot::Mutex;
 use roost_storage::log::Log;
 use roost_storage::store::Store;
 
@@ -76,6 +77,14 @@ impl Unsaved {
     }
 }
 
+/// The entries that an erasure wants purged.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Erasing {
+    pub(crate) upto: Option<u64>,
+    /// Whether they go even if a follower or a backup needs them.
+    pub(crate) is_forced: bool,
+}
+
 /// Decides what may go, look by look.
 pub(crate) struct Purge {
     log: Arc<Log>,
@@ -89,6 +98,7 @@ pub(crate) struct Purge {
     pub(crate) is_short: Arc<AtomicBool>,
     /// While set, nothing is kept for non-voting members.
     pub(crate) is_scarce: Arc<AtomicBool>,
+    pub(crate) erasing: Arc<Mutex<Erasing>>,
 }
 
 impl Purge {
@@ -99,8 +109,8 @@ impl Purge {
         options: ReplicaOptions,
         unsaved: Unsaved,
     ) -> Self {
-        let (allowances, is_short, is_scarce) = Default::default();
-        Self { log, store, source, options, unsaved, allowances, is_short, is_scarce }
+        let (allowances, is_short, is_scarce, erasing) = Default::default();
+        Self { log, store, source, options, unsaved, allowances, is_short, is_scarce, erasing }
     }
 
     /// The newest entry that may go now, if any that is still there may.
@@ -110,8 +120,10 @@ impl Purge {
         let by_entries = newest.checked_sub(self.options.log_keep_entries);
         let is_short = self.is_short.load(Ordering::Relaxed);
         let keep_bytes = if is_short { 1 } else { self.options.log_keep_bytes };
-        let wanted = by_entries.max(self.log.surplus(keep_bytes))?;
-        let upto = wanted.min(newest).min(needed.checked_sub(1)?);
+        let erasing = *self.erasing.lock();
+        let wanted = by_entries.max(self.log.surplus(keep_bytes)).max(erasing.upto);
+        let forced = erasing.upto.filter(|_| erasing.is_forced);
+        let upto = wanted.min(needed.checked_sub(1)).max(forced)?.min(newest);
         (Some(upto) > purged(metrics)).then_some(upto)
     }
 

@@ -26,7 +26,7 @@ use roost_storage::fs::Disk;
 use roost_storage::limits::MAX_ENTRY_BYTES;
 use roost_storage::log::{KIND_BYTES, Log};
 use roost_storage::model::LogPosition;
-use roost_storage::store::Store;
+use roost_storage::store::{Schedule, Store};
 use roost_storage::timings::Timings;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -37,7 +37,7 @@ use crate::host;
 use crate::log_store::LogStore;
 use crate::network::{Network, PeerTransport};
 use crate::precedence::Precedence;
-use crate::purge::{LogStart, Purge, Unsaved};
+use crate::purge::{Erasing, LogStart, Purge, Unsaved};
 use crate::snapshot::{SnapshotReceiver, SnapshotSource};
 use crate::state_machine::{ApplyObserver, StateMachine};
 use crate::stopper::Stopper;
@@ -154,6 +154,7 @@ pub struct Replica {
     unsaved: Unsaved,
     is_short: Arc<std::sync::atomic::AtomicBool>,
     is_scarce: Arc<std::sync::atomic::AtomicBool>,
+    erasing: Arc<Mutex<Erasing>>,
     timeline: Timeline,
 }
 
@@ -196,11 +197,12 @@ impl Replica {
             let purge =
                 Purge::new(log.clone(), store.clone(), source, options.clone(), unsaved.clone());
             let (is_short, is_scarce) = (purge.is_short.clone(), purge.is_scarce.clone());
-            let due_entries = options.checkpoint_entries;
+            let erasing = purge.erasing.clone();
+            let schedule = Schedule::new(options.checkpoint_entries, options.log_keep_entries);
             host::spawn(checkpoints::run(
-                store.clone(),
+                (store.clone(), log.clone()),
                 raft.clone(),
-                due_entries,
+                schedule,
                 purge,
                 log_start,
             ));
@@ -221,6 +223,7 @@ impl Replica {
                 unsaved,
                 is_short,
                 is_scarce,
+                erasing,
                 timeline,
             })
         })

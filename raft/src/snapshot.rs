@@ -41,7 +41,7 @@ use crate::wire::{self, Reply, Request, SNAPSHOT_CHUNK_BYTES};
 
 /// How long one part may take.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long the follower may take to check and install the file.
+/// How long the follower may take to check and install the file, besides a second for each MiB.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// How long a leader waits before it asks again for the outcome of an installation.
@@ -248,7 +248,7 @@ impl SnapshotSource {
             last: state.applied,
             membership: membership_of(&state).map_err(local)?,
         };
-        let deadline = Instant::now() + INSTALL_TIMEOUT;
+        let deadline = Instant::now() + INSTALL_TIMEOUT + Duration::from_secs(len >> 20);
         loop {
             match peer.call(&request, deadline).await {
                 Ok(Reply::SnapshotInstall(response)) => {

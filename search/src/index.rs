@@ -82,6 +82,8 @@ pub(crate) struct Control {
     pub(crate) log_end: Option<u64>,
     pub(crate) rebuilds: bool,
     pub(crate) verifies: bool,
+    /// Text that left the store before this is purged at once.
+    pub(crate) purges_before: Option<Instant>,
     pub(crate) stops: bool,
     pub(crate) repairs: u64,
     pub(crate) problem: Option<String>,
@@ -156,6 +158,24 @@ impl Index {
     pub fn rebuild(&self) {
         self.control.lock().rebuilds = true;
         self.journal.hurry();
+    }
+
+    /// Has deleted text purged at once, and returns whether the files are free of what had left the store at the first call.
+    #[doc(hidden)]
+    pub fn purge(&self, is_first: bool) -> bool {
+        // In this order: the indexer publishes deletions before it reports their changes as done.
+        let (waiting, published) = (self.journal.stale_since(), self.published());
+        let mut control = self.control.lock();
+        control.purges_before.take_if(|_| is_first);
+        match published.state {
+            // A saved index that is not open yet has the log's end.
+            State::Off => return control.log_end.is_none(),
+            State::Building => return false,
+            State::Failed => return published.stale_since.is_none(),
+            State::Ready | State::Paused => {}
+        }
+        let before = *control.purges_before.get_or_insert_with(Instant::now);
+        waiting.into_iter().chain(published.stale_since).all(|since| since > before)
     }
 
     /// Has the checksums of all files verified.

@@ -366,8 +366,10 @@ impl Indexer {
     }
 
     fn start_merge(&mut self, space: Space) -> Result<(), Error> {
+        let requested = self.index.control.lock().purges_before.map(|before| before.elapsed());
+        let purge_after = self.options.purge_after.min(requested.unwrap_or(Duration::MAX));
         while self.merge.is_none() {
-            let purged = merging::to_purge(self.parts_on(true), self.options.purge_after, space);
+            let purged = merging::to_purge(self.parts_on(true), purge_after, space);
             let places =
                 purged.map(|it| vec![it]).or_else(|| merging::similar(self.parts_on(true)));
             let Some(places) = places else { break };

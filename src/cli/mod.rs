@@ -13,9 +13,9 @@ use futures_util::future::LocalBoxFuture;
 use roost_config::quote::{abridge, escape_except};
 use roost_config::variables::without_empty;
 use roost_tools::{
-    bench, dev, disk, exit, file, filter, group, health, history, import, keys, node, open, output,
-    policy, prove, push, queue, replay, report, search, send, status, tail, token, upgrade, user,
-    wait, webhook, wechat,
+    bench, dev, disk, erasure, exit, file, filter, group, health, history, import, keys, node,
+    open, output, policy, prove, push, queue, replay, report, search, send, status, tail, token,
+    upgrade, user, wait, webhook, wechat,
 };
 
 mod owner;
@@ -55,6 +55,7 @@ enum Command {
     Policy(policy::Policy),
     Queue(queue::Queue),
     Disk(disk::Disk),
+    Erasure(erasure::Erasure),
     User(user::User),
     Report(report::Report),
     File(file::File),
@@ -112,6 +113,7 @@ pub fn main() -> ExitCode {
         Command::Policy(policy) => run(policy.run()),
         Command::Queue(queue) => run(queue.run()),
         Command::Disk(disk) => run(disk.run()),
+        Command::Erasure(erasure) => run(erasure.run()),
         Command::User(user) => run(user.run()),
         Command::File(file) => run(file.run()),
         Command::Report(report) => run(report.run()),

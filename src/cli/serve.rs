@@ -40,6 +40,8 @@ const FEW_FILES: usize = 16_384;
 const READY_INTERVAL: Duration = Duration::from_millis(20);
 /// How often a node that its disk stopped looks whether there is room.
 const FULL_PAUSE: Duration = Duration::from_secs(5);
+/// The longest pause between two starts that the disk stops.
+const MAX_FULL_PAUSE: Duration = Duration::from_secs(60);
 /// Time for a look at how far the leader is.
 const CATCH_UP: Duration = Duration::from_secs(1);
 
@@ -109,7 +111,9 @@ impl Serve {
         refuse_cluster_folder(&config.data)?;
         let mut stop = std::pin::pin!(stop_requested(self.stop_on_stdin_eof)?);
         let limits = DiskLimits::from(&config);
+        let mut full_pause = Duration::ZERO;
         loop {
+            let began = Instant::now();
             let failure = match run_node(&config, self.stop_on_stdin_eof, stop.as_mut()).await {
                 Ok(None) => return Ok(()),
                 // At its next start it takes a neighbour's state.
@@ -135,9 +139,18 @@ impl Serve {
             );
             tell_systemd(&[NotifyState::Status("waiting for disk space")]);
             node::release_quarantine(&limits, u64::MAX);
+            // What failed may need more than is free, so quick failures wait longer each time.
+            full_pause = if began.elapsed() > MAX_FULL_PAUSE {
+                FULL_PAUSE
+            } else {
+                (2 * full_pause).clamp(FULL_PAUSE, MAX_FULL_PAUSE)
+            };
             let room = async {
-                sleep(FULL_PAUSE).await;
-                while limits.room().is_full() {
+                let data = config.data.clone();
+                drop(host::apart(move || node::remove_leftovers(&data)).await);
+                sleep(full_pause).await;
+                // Also past its limits: only a running node can delete anything.
+                while limits.room().is_full() && !limits.can_start() {
                     sleep(FULL_PAUSE).await;
                 }
             };

@@ -104,8 +104,13 @@ pub mod version {
     /// Files can move to a bucket.
     pub const FILE_BUCKETS: u32 = IMPORTS;
 
+    /// Messages with their own lifetime are indexed by its end.
+    pub const EXPIRY_INDEX: u32 = 16;
+    /// Nodes erase deleted text by a deadline, and a deleted conversation loses its name.
+    pub const ERASURE: u32 = EXPIRY_INDEX;
+
     /// The newest version that this build supports.
-    pub const NEWEST: u32 = IMPORTS;
+    pub const NEWEST: u32 = EXPIRY_INDEX;
 }
 
 /// The kinds of metadata records. The number is the second byte of the key, and is never changed or reused.
@@ -206,6 +211,8 @@ pub(crate) enum Kind {
     FilePlacement = 128,
     PlacementByStage = 129,
     ObjectDeletion = 130,
+    Expiry = 131,
+    ExpiryMigration = 132,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

@@ -86,7 +86,7 @@ pub const TARGET_ENGINE_BATCH_BYTES: usize = 1024 * 1024;
 /// Memory that an engine may use for its block cache, in bytes.
 pub const ENGINE_CACHE_BYTES: usize = 64 * 1024 * 1024;
 /// A store gives back room on the disk once it let go of one byte in so many there.
-pub const RECLAIM_SHARE: u64 = 8;
+pub const RECLAIM_SHARE: u64 = 16;
 /// Nor does it for less than this, in bytes.
 pub const RECLAIM_MIN_BYTES: u64 = 1024 * 1024;
 /// Bytes of keys and values at which a frame of a journal or snapshot file is closed.

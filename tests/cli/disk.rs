@@ -62,7 +62,8 @@ fn others_fill_the_disk_and_the_node_comes_back_by_itself() {
     };
     assert_eq!(full.kind(), io::ErrorKind::StorageFull);
     drop(file);
-    // The next checkpoint finds no room. It comes within a minute or so of the message.
+    // It writes a checkpoint, which finds no room.
+    node.run(&["check"]);
     let is_up = |node: &Node| node.run(&["health"]).status.success();
     let began = Instant::now();
     while is_up(&node) {
@@ -76,6 +77,26 @@ fn others_fill_the_disk_and_the_node_comes_back_by_itself() {
     for text in ["before", "after"] {
         assert!(history.iter().any(|line| line.ends_with(text)), "{history:?}");
     }
+}
+
+#[test]
+#[ignore = "needs root, for a small disk"]
+fn leftovers_fill_the_disk_and_the_node_removes_them() {
+    let folder = TempDir::new().unwrap();
+    let tables = folder.path().join("roost-data/shards/0/engine/fjall/keyspaces/1/tables");
+    let _disk = SmallDisk::mount(folder.path());
+    let node = Node::start_in(folder);
+    let send =
+        |text: &str| node.run(&["send", "--as", "alice", "--to", "bob", text]).status.success();
+    assert!(send("before"));
+    // The output of a compaction that never finished.
+    let leftover = tables.join("999");
+    io::copy(&mut io::repeat(7), &mut File::create(&leftover).unwrap()).unwrap_err();
+    node.run(&["check"]);
+    eventually("it serves again", || !leftover.exists() && send("after"));
+    assert!(
+        node.lines(&["tail", "--as", "bob", "--once"]).iter().any(|line| line.ends_with("before"))
+    );
 }
 
 #[test]

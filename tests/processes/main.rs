@@ -24,6 +24,8 @@ mod repair;
 mod replicas;
 mod lost_nodes;
 mod folders;
+#[cfg(test)]
+mod erasure;
 mod files;
 mod file_lifecycle;
 mod authority;

@@ -14,6 +14,7 @@ use crate::barrier::{Barrier, ReadIndex};
 use crate::claims::Claims;
 use crate::clock::ClusterClock;
 use crate::disk::Disks;
+use crate::erasure::Eraser;
 use crate::eviction::Evictor;
 use crate::files::bucket::mover::Mover;
 use crate::files::fill::Filler;
@@ -30,6 +31,7 @@ use crate::membership::change::Membership;
 use crate::membership::handover::Handover;
 use crate::monitor::Monitor;
 use crate::presence::Relay;
+use crate::progress::Progress;
 use crate::propose::Proposer;
 use crate::runs::Runs;
 use crate::submit::Submitter;
@@ -51,6 +53,7 @@ struct Components {
     mover: Arc<Mover>,
     collector: Arc<Collector>,
     evictor: Arc<Evictor>,
+    eraser: Arc<Eraser>,
 
     // These serve requests.
     proposer: Proposer,
@@ -65,6 +68,7 @@ struct Components {
 
     // These hold state, and call no peer.
     runs: Arc<Runs>,
+    progress: Arc<Progress>,
     files: Arc<Files>,
     disks: Arc<Disks>,
     digests: Arc<Digests>,

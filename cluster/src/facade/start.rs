@@ -24,6 +24,7 @@ use crate::claims::Claims;
 use crate::clock::{self, ClusterClock};
 use crate::disk::Disks;
 use crate::dispatch::Dispatcher;
+use crate::erasure::{self, Eraser};
 use crate::eviction::{self, Evictor};
 use crate::files::bucket::mover::Mover;
 use crate::files::fill::{self, Filler};
@@ -45,6 +46,7 @@ use crate::monitor::{self, Monitor};
 use crate::observer::Observer;
 use crate::options::{ClusterOptions, NodeOptions};
 use crate::presence::Relay;
+use crate::progress::{self, Progress};
 use crate::propose::{Proposer, process_id};
 use crate::repair::StateTransfers;
 use crate::runs::Runs;
@@ -94,6 +96,7 @@ struct Applied {
     observer: Arc<dyn Observer>,
     digests: Arc<Digests>,
     files: Arc<Files>,
+    progress: Arc<Progress>,
     store: Arc<Store>,
 }
 
@@ -108,6 +111,7 @@ impl ApplyObserver for Applied {
     fn state_replaced(&self) {
         self.digests.state_replaced();
         self.files.ledger.doubt_all();
+        self.progress.state_replaced();
         self.observer.state_replaced();
     }
 }
@@ -164,7 +168,14 @@ impl Cluster {
             let unreadable = |why| StartError::Replica(format!("cannot list its files: {why}"));
             let files = Arc::new(Files::new(parts.map_err(unreadable)?, epoch(&options)));
             let measure = options.measure_room.clone().map(|measure| files.counted_in(measure));
+            let progress = {
+                let (shard, disk, store) = (options.shard, disk.clone(), store.clone());
+                host::blocking(move || Progress::open(disk, shard, &store)).await
+            };
+            let unreadable =
+                |why| StartError::Replica(format!("cannot read the progress of its jobs: {why}"));
             let local = LocalState {
+                progress: Arc::new(progress.map_err(unreadable)?),
                 runs,
                 files,
                 disks: Arc::new(Disks::new(measure)),
@@ -174,6 +185,7 @@ impl Cluster {
                 observer: observer.clone(),
                 digests: local.digests.clone(),
                 files: local.files.clone(),
+                progress: local.progress.clone(),
                 store: store.clone(),
             };
             let replica = Replica::start(
@@ -229,6 +241,7 @@ impl Cluster {
             self.inner.handover.before_shutdown(grace).await;
             self.inner.group.replica.shutdown().await;
             self.inner.group.transport.close().await;
+            self.inner.progress.clone().close(self.inner.group.store()).await;
             let runs = self.inner.runs.clone();
             // Fails only if the runtime ends, and then nothing writes either.
             let _ = host::apart(move || runs.close()).await;
@@ -238,6 +251,7 @@ impl Cluster {
 
 /// The components that exist before the Raft instance starts.
 struct LocalState {
+    progress: Arc<Progress>,
     runs: Arc<Runs>,
     files: Arc<Files>,
     disks: Arc<Disks>,
@@ -246,7 +260,7 @@ struct LocalState {
 
 /// Builds the other components. Each gets only what was built before it.
 fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Components {
-    let LocalState { runs, files, disks, digests } = local;
+    let LocalState { progress, runs, files, disks, digests } = local;
     let clock = Arc::new(ClusterClock::default());
     let clock_check = Arc::new(ClockCheck::default());
     let reachability = Arc::new(Reachability::default());
@@ -310,6 +324,7 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
             deletes_again: options.expire_every / 4,
         }),
         collector: Arc::new(Collector {
+            progress: progress.clone(),
             group: group.clone(),
             clock_check: clock_check.clone(),
             submitter: submitter.clone(),
@@ -320,6 +335,14 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
             disks: disks.clone(),
             clock_check: clock_check.clone(),
             submitter: submitter.clone(),
+        }),
+        eraser: Arc::new(Eraser {
+            group: group.clone(),
+            barrier: barrier.clone(),
+            clock: clock.clone(),
+            reachability: reachability.clone(),
+            progress: progress.clone(),
+            latest: Mutex::default(),
         }),
         relay: Relay { group: group.clone(), reachability: reachability.clone() },
         claims: Arc::new(Claims::new(group.clone())),
@@ -333,6 +356,7 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
         membership,
         transfer,
         runs,
+        progress,
         files,
         disks,
         digests,
@@ -348,13 +372,15 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
 fn spawn_tasks(node: &Components, observer: Arc<dyn Observer>, expire_every: Duration) {
     let group = || WeakGroup::of(&node.group);
     host::spawn(fitness::watch(Arc::downgrade(&node.fitness), observer.clone()));
+    host::spawn(host::job(erasure::run(Arc::downgrade(&node.eraser), observer.clone())));
     host::spawn(watch_stop(Replica::clone(&node.group.replica), observer, node.fault.clone()));
     host::spawn(host::job(eviction::run(Arc::downgrade(&node.evictor))));
     garbage_collection::start(&node.collector, expire_every);
     host::spawn(monitor::run(Arc::downgrade(&node.monitor)));
     host::spawn(clock::follow_leaders(group(), node.clock.clone()));
     host::spawn(run_recorder::run(group(), node.runs.clone()));
-    host::spawn(scrub::run(group(), Arc::downgrade(&node.filler)));
+    host::spawn(scrub::run(group(), Arc::downgrade(&node.filler), node.progress.clone()));
+    host::spawn(progress::run(group(), node.progress.clone()));
     host::spawn(host::job(fill::run(Arc::downgrade(&node.filler))));
     host::spawn(removal::watch(group()));
     host::spawn(leader::log_changes(group()));

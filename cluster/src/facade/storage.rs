@@ -12,6 +12,7 @@ use roost_storage::model::{FileId, FileRecord, LogPosition, Part};
 use roost_storage::parts::PartName;
 
 use super::Cluster;
+use crate::erasure::ErasureStatus;
 use crate::eviction::Forecast;
 use crate::files::error::FileError;
 use crate::files::ledger::FileStatus;
@@ -25,6 +26,12 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const SHARED_HOLD: (u64, u64) = (1, 120_000);
 
 impl Cluster {
+    /// How far this node has erased deleted text from its files.
+    #[doc(hidden)]
+    pub fn erasure(&self) -> ErasureStatus {
+        self.inner.eraser.status()
+    }
+
     /// Writes what this node applied behind an entry; gives the last one, or `None` if the log does not reach back to there.
     /// Earlier releases read it only without `names_history`. Blocks on the disk.
     ///
@@ -123,7 +130,7 @@ impl Cluster {
     /// Rereads all of this node's parts at once, and waits a while for those that it has to fetch again.
     pub async fn check_parts(&self) {
         const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
-        fill::scrub(&Arc::downgrade(&self.inner.filler), false).await;
+        fill::scrub(&Arc::downgrade(&self.inner.filler), false, None, drop).await;
         members::fills(&self.inner.files, self.applied(), self.inner.group.deadline(FETCH_TIMEOUT))
             .await;
     }

@@ -281,8 +281,12 @@ impl Filler {
 }
 
 /// Rereads all parts, slowly if it `rests`. Those that are corrupt or missing are fetched again.
-pub(crate) async fn scrub(node: &Weak<Filler>, rests: bool) {
-    let mut after = None;
+pub(crate) async fn scrub(
+    node: &Weak<Filler>,
+    rests: bool,
+    mut after: Option<FileId>,
+    reached: impl Fn(FileId),
+) {
     while let Some(page) = async { node.upgrade()?.next_files(after).await }.await
         && !page.is_empty()
     {
@@ -296,6 +300,7 @@ pub(crate) async fn scrub(node: &Weak<Filler>, rests: bool) {
                 }
             }
             after = Some(id);
+            reached(id);
         }
     }
     // For parts that somebody put there.

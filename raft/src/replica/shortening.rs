@@ -1,12 +1,16 @@
-//! Purging the log early when the disk is short of space.
+//! Purging the log early: when the disk is short of space, and to erase deleted text.
 
+use std::io;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use openraft::async_runtime::WatchReceiver as _;
+use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use super::Replica;
 use crate::host;
+use crate::purge::Erasing;
 
 /// Between two looks at how far the log is purged.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -14,6 +18,51 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 const MAX_LOOKS: usize = 10;
 
 impl Replica {
+    /// [Seals](roost_storage::log::Log::seal) the log.
+    ///
+    /// # Errors
+    /// The disk has no space for another log file, or the node has stopped.
+    #[doc(hidden)]
+    pub async fn seal_log(&self) -> io::Result<()> {
+        let (store, log, (done, sealed)) =
+            (self.store.clone(), self.log.clone(), oneshot::channel());
+        let seal = move || {
+            // Otherwise the log would wait for that space, and take no entries meanwhile.
+            store.look_for_room(log.segment_bytes().saturating_sub(log.stats().recycled_bytes))?;
+            log.seal(Box::new(|result| drop(done.send(result))))
+        };
+        host::blocking(seal).await?;
+        Ok(sealed.await.map_err(io::Error::other)??)
+    }
+
+    /// Has the sealed log files purged, and returns whether they are gone; the caller repeats this until they are. Unless it is
+    /// forced, they stay while a follower or a backup needs them.
+    ///
+    /// # Errors
+    /// The node has stopped.
+    #[doc(hidden)]
+    pub async fn purge_sealed_log(&self, is_forced: bool) -> io::Result<bool> {
+        let upto = self.log.last_sealed();
+        *self.erasing.lock() = Erasing { upto, is_forced };
+        let snapshot = self.raft.metrics().borrow_watched().snapshot.as_ref().map(|it| it.index);
+        if snapshot < upto.min(self.applied()) {
+            self.raft.trigger().snapshot().await.map_err(io::Error::other)?;
+        }
+        let (log, store) = (self.log.clone(), self.store.clone());
+        Ok(!host::blocking(move || log.has_sealed_files().inspect_err(|fault| store.fail(fault)))
+            .await?)
+    }
+
+    /// Removes what an interrupted transfer left of a snapshot. For a node that has caught up without it.
+    ///
+    /// # Errors
+    /// A fault of the disk, which stops the store.
+    #[doc(hidden)]
+    pub async fn discard_partial_snapshot(&self) -> io::Result<()> {
+        let receiver = self.receiver.clone();
+        host::blocking(move || receiver.discard_any()).await
+    }
+
     /// Purges, once, all log files that the store has applied and that no follower or backup needs, and waits a few
     /// seconds at most for that. Their files are removed rather than kept for reuse.
     pub async fn shorten_log(&self) {

@@ -187,6 +187,12 @@ impl SnapshotReceiver {
         }
     }
 
+    /// Ends the transfer in progress, whichever it is.
+    pub(crate) fn discard_any(&self) -> Result<(), Fault> {
+        let incoming = self.incoming.lock().take();
+        incoming.map_or(Ok(()), |incoming| self.store.discard_snapshot(&incoming.path))
+    }
+
     /// Removes what has arrived.
     fn give_up(&self, slot: &mut Option<Incoming>) -> Result<(), ReceiveError> {
         let Some(abandoned) = slot.take() else { return Ok(()) };

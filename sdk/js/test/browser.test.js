@@ -297,7 +297,7 @@ nightly(
   },
 )
 
-for (const release of ['ffa86b3', '40f098e']) {
+for (const release of ['ffa86b3', '40f098e', 'ede8f65']) {
   test(`the history and outbox that release ${release} stored show without a network, and go on`, async (test) => {
     const [olga, pete] = [`olga-${release}`, `pete-${release}`]
     const context = await person(test)

@@ -25,6 +25,7 @@ pub mod nodes;
 pub mod authority;
 pub mod backups;
 pub mod disk;
+pub mod erasure;
 pub mod file_store;
 pub mod queues;
 pub mod policies;

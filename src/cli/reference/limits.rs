@@ -194,6 +194,7 @@ fn administration() -> String {
         ("Token", bytes(protocol::MAX_TOKEN_BYTES), "`unauthorized` over HTTP"),
         ("Claims `sub` and `device`", bytes(store::MAX_ID_BYTES), "`unauthorized`"),
         ("`ttl_s` of `POST /v1/tokens`", days(MAX_TOKEN_TTL_S), "`bad_request`"),
+        ("Erasure deadline", days(roost_storage::retention::erasure::MAX_DEADLINE_MS / 1_000), "At least 10 minutes; `bad_request`"),
         ("`url` of a webhook or the filter", bytes(store::MAX_URL_BYTES), ""),
         ("Name of a push sender or WeChat account", bytes(service::MAX_OUTLET_NAME_BYTES), "Letters, digits, `-` and `_`; `bad_request`"),
         ("`key` or `service_account` of a push sender", bytes(store::MAX_NOTE_BYTES), ""),

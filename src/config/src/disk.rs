@@ -17,6 +17,10 @@ use crate::NodeConfig;
 const BLOCK_BYTES: u64 = 512;
 /// Unless said otherwise, so much of a disk stays free; of a small one, a twentieth.
 const MIN_FREE: u64 = 512 << 20;
+/// Beside a large store, this share of it stays free: what a step of compaction may write.
+const RESERVE_SHARE: u64 = 32;
+/// With less free space, a node that a full disk stopped does not try to start.
+const START_BYTES: u64 = 8 << 20;
 
 /// What was said of a node's disk.
 #[derive(Debug, Clone)]
@@ -42,6 +46,12 @@ impl DiskLimits {
         self.measure().space()
     }
 
+    /// Whether the disk has enough free space for a node to start, whatever the limits.
+    pub fn can_start(&self) -> bool {
+        statvfs(&self.data)
+            .is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) >= START_BYTES)
+    }
+
     /// What takes the space on the disk, with the log in this subfolder. Files that the engine has replaced or is
     /// still writing are not the store's.
     pub fn usage(&self, store: &Store, log: &Path) -> DiskUsage {
@@ -59,7 +69,9 @@ impl DiskLimits {
         let (capacity, foreign) = statvfs(&self.data).map_or((u64::MAX, 0), |disk| {
             let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
             let taken = bytes(disk.f_blocks.saturating_sub(disk.f_bfree)).max(other);
-            let stays = self.min_free.unwrap_or_else(|| MIN_FREE.min(bytes(disk.f_blocks) / 20));
+            let stays = self.min_free.unwrap_or_else(|| {
+                MIN_FREE.max(other / RESERVE_SHARE).min(bytes(disk.f_blocks) / 20)
+            });
             (taken.saturating_add(bytes(disk.f_bavail)).saturating_sub(stays), taken - other)
         });
         DiskUsage { other, foreign, capacity, limit, ..DiskUsage::default() }

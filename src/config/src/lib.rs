@@ -193,8 +193,8 @@ pub struct Settings {
     /// refused unless eviction is enabled [default: the available disk space]
     #[arg(long, env = "ROOST_MAX_DISK", value_name = "SIZE")]
     pub max_disk: Option<ByteSize>,
-    /// The disk space to leave free on the data directory's disk; near it, sends are refused [default: 512MiB, or 5
-    /// % of a small disk]
+    /// The disk space to leave free on the data directory's disk; near it, sends are refused [default: the larger of
+    /// 512MiB and 3 % of the data, but at most 5 % of the disk]
     #[arg(long, env = "ROOST_MIN_FREE", value_name = "SIZE")]
     pub min_free: Option<ByteSize>,
     /// The maximum size of an uploaded file, up to 4GiB; 0 turns uploads off [default: 100MiB]

@@ -21,6 +21,7 @@
 
 mod addresses;
 mod bootstrap;
+mod leftovers;
 mod repair;
 mod quarantine;
 mod rejoin;
@@ -61,6 +62,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
 pub use bootstrap::check as check_founding;
+pub use leftovers::remove as remove_leftovers;
 pub use quarantine::release as release_quarantine;
 pub use released::is_mending_due;
 pub use repair::{MetDamage, is_due as is_repair_due};
@@ -152,6 +154,7 @@ impl Node {
         let data = config.data.as_path();
         let disk = open_disk(data)?;
         let lock = lock(data)?;
+        leftovers::remove_backup_drafts(data);
         let successor = Successor::read(data)?;
         if let Some(successor) = &successor {
             successor::move_in(disk.as_ref(), data, successor)?;
@@ -165,6 +168,7 @@ impl Node {
         auth.verifier.limit_application(config.token_rights);
         auth.verifier.limit_providers(&config.token_issuers, config.token_provider_rights);
         let hub = Hub::new();
+        hub.set_quarantine(data.join(quarantine::FOLDER));
         let options = cluster_options(config, &keys, store_id, Arc::clone(hub.search_index()))?;
         let lost = stopped::lost_nodes(data)?;
         let (log, store) = repair::open(config, &disk, &options).await?;

@@ -96,6 +96,9 @@ pub use proof::{Admin, Authenticated, Backend, Proof};
 pub use tls::Certificate;
 pub use webhooks::call::LocalReceiver;
 
+/// The folder in the data directory where a scheduled backup is written first.
+pub const BACKUP_DRAFTS: &str = "backup.tmp";
+
 /// The operations of one node, and the state that they share.
 pub struct Service {
     /// The replicated state. It is private, so that no adapter can bypass the checks.

@@ -116,6 +116,7 @@ pub struct Metrics {
     alarm: Gauge64,
     data_limit: Gauge64,
     eviction_blocked: Gauge64,
+    erasure_overdue: Gauge64,
     reached: Family<PeerLabels, Gauge64>,
     clock_ahead_ms: Family<PeerLabels, Gauge>,
     peer_lag: Family<PeerLabels, Gauge64>,
@@ -166,6 +167,7 @@ impl Metrics {
             alarm: Gauge64::default(),
             data_limit: Gauge64::default(),
             eviction_blocked: Gauge64::default(),
+            erasure_overdue: Gauge64::default(),
             reached: Family::default(),
             clock_ahead_ms: Family::default(),
             peer_lag: Family::default(),
@@ -277,6 +279,11 @@ impl Metrics {
             "eviction_blocked",
             "1 while this node is low on disk space and eviction is enabled but cannot help",
             self.eviction_blocked.clone(),
+        );
+        r.register(
+            "erasure_overdue",
+            "1 while deleted text may have stayed in this node's files past the erasure deadline",
+            self.erasure_overdue.clone(),
         );
         r.register(
             "peer_reached",
@@ -447,6 +454,7 @@ impl Metrics {
         self.alarm.set(u64::from(status.alarm.is_some()));
         self.data_limit.set(status.room.map_or(0, |room| room.most));
         self.eviction_blocked.set(u64::from(status.eviction_blocked.is_some()));
+        self.erasure_overdue.set(u64::from(cluster.erasure().is_overdue));
         let behind = |ahead: Option<u64>, at| ahead.unwrap_or(0).saturating_sub(at);
         self.apply_lag.set(behind(status.committed, status.applied.unwrap_or(0)));
         self.peer_lag.clear();

@@ -52,6 +52,7 @@ pub fn all(service: &Service) -> Vec<Warning> {
     }
     all.extend(crate::outbound::warnings(service));
     all.extend(crate::search::warning(service));
+    all.extend(crate::retention::erasure::warning(service));
     let failures = service.providers.failures();
     if !failures.is_empty() {
         let message = format!("token_jwks: {}", failures.join("; "));

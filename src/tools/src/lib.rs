@@ -12,6 +12,7 @@ mod connect;
 pub mod dev;
 mod directory;
 pub mod disk;
+pub mod erasure;
 pub mod exit;
 pub mod file;
 mod file_store;

@@ -46,7 +46,7 @@ pub(crate) use self::snapshot::{check_file, each_pair_of_file};
 pub(crate) use self::stream::Stream;
 use self::writer::Writer;
 use crate::Fault;
-use crate::engine::{ChangeRef, Direction, Engine, Pair, Sink};
+use crate::engine::{ChangeRef, Compacted, Direction, Engine, Goal, Pair, Sink};
 use crate::fs::Disk;
 use crate::limits::MAX_VALUE_BYTES;
 use crate::model::ShardId;
@@ -187,9 +187,14 @@ impl Cold {
         self.engine.merge_bytes()
     }
 
-    /// Has the engine give back the room of what it no longer needs.
-    pub(crate) fn reclaim(&self) -> Result<(), Fault> {
-        self.engine.reclaim()
+    /// See [`Engine::compact`].
+    pub(crate) fn compact(&self, from: &[u8], goal: Goal) -> Result<Compacted, Fault> {
+        self.engine.compact(from, goal)
+    }
+
+    /// Whether readers see a checkpoint's changes all at once, so that a value may move to another key.
+    pub(crate) fn is_atomic(&self) -> bool {
+        self.engine.writes_sorted_whole()
     }
 
     /// About how many bytes a value takes on disk.

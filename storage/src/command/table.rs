@@ -460,4 +460,9 @@ commands! { |tx|
         version: FILE_BUCKETS, reach: Users(command.work()), adds: false, retry: Repeats,
         apply: command.apply(tx),
     }
+    /// Migration: indexes the lifetimes of the next messages from before this version.
+    IndexExpiry => {
+        version: EXPIRY_INDEX, reach: Users(legacy::NAMES_PER_STEP), adds: false, retry: Repeats,
+        apply: legacy::expiry::index_next(tx),
+    }
 }

@@ -14,6 +14,7 @@ use crate::messages::send::{check_content, record_outsider};
 use crate::messages::{Message, MessageDetails, Progress};
 use crate::model::{ConversationId, UserId};
 use crate::reactions::{MAX_REACTION_BYTES, MAX_REACTIONS, Reacted, Reaction};
+use crate::retention::expiry;
 use crate::store::apply::check_size;
 use crate::store::tx::{Head, Refusal, Tx};
 use crate::store::{digest, metadata};
@@ -154,6 +155,7 @@ fn prepare(
         changed: None,
         more,
     };
+    expiry::index(tx, id, &message)?;
     let ending = if message.counts() { expires_at_ms } else { Some(never_counted(expires_at_ms)) };
     if let Some(ending) = ending {
         tx.load_endings(id, seq)?;

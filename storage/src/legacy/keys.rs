@@ -12,3 +12,8 @@ pub(super) fn unindexed() -> Vec<u8> {
 pub(crate) fn unindexed_names() -> Vec<u8> {
     key_for(Kind::NameMigration, "", "")
 }
+
+/// How far the lifetimes of messages from before version 16 are indexed.
+pub(super) fn unindexed_expiry() -> Vec<u8> {
+    key_for(Kind::ExpiryMigration, "", "")
+}

@@ -6,6 +6,7 @@ mod retention;
 pub(crate) mod traces;
 pub(crate) mod bots;
 pub(crate) mod names;
+pub(crate) mod expiry;
 
 pub use self::limits::{MAX_MEMBERS_WITHOUT_STREAMS, MAX_TRACES, NAMES_PER_STEP};
 pub use self::traces::TraceSearch;

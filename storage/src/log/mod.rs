@@ -29,6 +29,7 @@ mod ledger;
 mod part;
 mod queue;
 mod recovery;
+mod seal;
 mod shortage;
 mod segment;
 mod spare;
@@ -336,7 +337,7 @@ impl Log {
             change(&mut inner.index)?
         };
         // Readers are not kept waiting while the queue is full.
-        let call = Call { records, first_ticket, done };
+        let call = Call { records, first_ticket, seals: false, done };
         self.shared.queue.push(call).or_else(|_| self.shared.inner.lock().check_running())
     }
 }
@@ -382,6 +383,8 @@ struct Inner {
     segments: BTreeMap<u32, OpenSegment>,
     /// Files of purged segments, for later ones.
     retired: Vec<Blank>,
+    /// The segments below this number are [sealed](Log::seal).
+    sealed_below: u32,
     /// Why nothing more is written.
     stopped: Option<String>,
     syncs: u64,
@@ -395,7 +398,15 @@ impl Shared {
         retired: Vec<Blank>,
         queue: Queue,
     ) -> Self {
-        let inner = Inner { index, segments, retired, stopped: None, syncs: 0, written_bytes: 0 };
+        let inner = Inner {
+            index,
+            segments,
+            retired,
+            sealed_below: 0,
+            stopped: None,
+            syncs: 0,
+            written_bytes: 0,
+        };
         Self { queue, inner: Mutex::new(inner), syncs: Timings::default() }
     }
 

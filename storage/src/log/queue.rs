@@ -18,6 +18,8 @@ pub(super) struct Call {
     pub(super) records: Vec<Record>,
     /// The ticket of the first entry among the records; the others follow it.
     pub(super) first_ticket: u64,
+    /// Whether it [seals](super::Log::seal) the log.
+    pub(super) seals: bool,
     /// Whom to tell; `None` for a commit position.
     pub(super) done: Option<Done>,
 }

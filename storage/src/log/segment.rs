@@ -99,7 +99,7 @@ impl Segments {
     }
 
     /// The numbers of the files whose names end so, ascending.
-    fn numbers(&self, suffix: &str) -> Result<Vec<u32>, Fault> {
+    pub(super) fn numbers(&self, suffix: &str) -> Result<Vec<u32>, Fault> {
         let failed = |source| Fault::io(format!("list {}", self.dir.display()), source);
         let names = self.disk.list(&self.dir).map_err(failed)?;
         let number_of = |name: &String| {

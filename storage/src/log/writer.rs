@@ -43,7 +43,7 @@ pub(super) struct Writer {
     places: Vec<(u64, u64, Location)>,
     /// Whom to tell once the frame is durable.
     waiting: Vec<Done>,
-    /// Whether the frame holds a purge.
+    /// Whether the frame holds a purge or a truncation, after which old segments may have no entries.
     purging: bool,
     /// Whether there may be segments that a durable purge allows to go.
     retiring: bool,
@@ -113,14 +113,27 @@ impl Writer {
 
     /// Puts a call's records into the frame; writes the frame before, where it has no room.
     fn stage(&mut self, call: Call) -> Result<(), Fault> {
-        let Call { records, mut first_ticket, done } = call;
+        let Call { records, mut first_ticket, seals, done } = call;
         let staged = records.iter().try_for_each(|record| {
             let ticket = first_ticket;
             first_ticket += u64::from(matches!(record, Record::Entry(_)));
             self.stage_record(record, ticket)
         });
+        let staged = staged.and_then(|()| if seals { self.seal() } else { Ok(()) });
         self.waiting.extend(done);
         staged
+    }
+
+    fn seal(&mut self) -> Result<(), Fault> {
+        self.flush()?;
+        while let Some(blank) = self.shared.take_retired() {
+            self.segments.remove_blank(blank)?;
+        }
+        self.begin_segment(0)?;
+        self.shared.inner.lock().sealed_below = self.active.number;
+        // The sealed segments may be purged already.
+        self.retiring = true;
+        Ok(())
     }
 
     fn stage_record(&mut self, record: &Record, ticket: u64) -> Result<(), Fault> {
@@ -141,7 +154,7 @@ impl Writer {
             };
             self.places.push((entry.position.index, ticket, location));
         }
-        self.purging |= matches!(record, Record::Purge(_));
+        self.purging |= matches!(record, Record::Purge(_) | Record::Truncate(_));
         record.encode(&mut self.frame);
         self.ledger.apply(record, self.active.number).map_err(Fault::misuse)
     }
@@ -149,18 +162,23 @@ impl Writer {
     /// Begins a frame with a record of `record_len` bytes, in the next segment if it must.
     fn begin_frame(&mut self, record_len: usize) -> Result<(), Fault> {
         if self.active.offset + (FRAME_HEADER_BYTES + record_len) as u64 > self.active.len {
-            let header = SegmentHeader {
-                number: self.active.number.checked_add(1).expect("2³² segments are never filled"),
-                first_sequence: self.next_sequence,
-                salt: self.chain,
-                state: self.ledger.state().clone(),
-            };
-            let (file, len) = self.create_segment(&header, record_len)?;
-            self.shared.add_segment(header.number, file.clone(), len);
-            let SegmentHeader { number, salt, .. } = header;
-            self.active = Active { number, file, salt, offset: HEADER_BYTES, len };
+            self.begin_segment(record_len)?;
         }
         self.frame.resize(FRAME_HEADER_BYTES, 0);
+        Ok(())
+    }
+
+    fn begin_segment(&mut self, record_len: usize) -> Result<(), Fault> {
+        let header = SegmentHeader {
+            number: self.active.number.checked_add(1).expect("2³² segments are never filled"),
+            first_sequence: self.next_sequence,
+            salt: self.chain,
+            state: self.ledger.state().clone(),
+        };
+        let (file, len) = self.create_segment(&header, record_len)?;
+        self.shared.add_segment(header.number, file.clone(), len);
+        let SegmentHeader { number, salt, .. } = header;
+        self.active = Active { number, file, salt, offset: HEADER_BYTES, len };
         Ok(())
     }
 
@@ -232,7 +250,10 @@ impl Writer {
         let needed = self.ledger.oldest_needed().unwrap_or(self.active.number);
         let gone = self.shared.forget_segments_below(needed, RETIRED_AT_ONCE);
         self.retiring = gone.len() == RETIRED_AT_ONCE;
-        let room = self.segments.room_beside(self.shared.retired_count());
+        let sealed_below = self.shared.inner.lock().sealed_below;
+        let has_sealed = gone.first().is_some_and(|(number, _)| *number < sealed_below);
+        let room =
+            if has_sealed { 0 } else { self.segments.room_beside(self.shared.retired_count()) };
         self.shared.add_retired(self.segments.retire(gone, room)?);
         Ok(())
     }

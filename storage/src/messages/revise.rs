@@ -9,6 +9,7 @@ use crate::command::{Attempt, Fingerprint, Rejection, Reply};
 use crate::files::holders;
 use crate::members::rights::{Act, check_visible, permit, permit_revision};
 use crate::model::{ClientId, ConversationId, UserId};
+use crate::retention::expiry;
 use crate::store::apply::check_size;
 use crate::store::dedup;
 use crate::store::dedup::{DedupKeyRef, DedupOutcome};
@@ -78,6 +79,7 @@ pub(crate) fn revise(
     }
     reactions::forget(tx, &conversation, &old)?;
     holders::release_all(tx, &conversation, &old)?;
+    expiry::forget(tx, &conversation, &old)?;
     threads::forget(tx, &conversation, &old)?;
     Ok(tx.write(|to| {
         if is_recorded {

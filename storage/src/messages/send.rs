@@ -24,6 +24,7 @@ use crate::members::rights::{Act, Rights as _, moment};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::relations::judged;
 use crate::retention::Retention;
+use crate::retention::expiry;
 use crate::store::apply::check_size;
 use crate::store::dedup::{DedupKeyRef, DedupOutcome};
 use crate::store::lookup::Lookup as _;
@@ -208,6 +209,7 @@ pub(crate) fn send(
     if ends_ms.is_some() {
         tx.load_endings(&conversation, seq)?;
     }
+    expiry::index(tx, &conversation, &message)?;
     mention(tx, &conversation, &message)?;
     let stays_behind = content.keeps_unread && keep_unread(tx, sender, &conversation, seq)?;
     if let Some(noted) = threads::IndexEntries::of(&message) {

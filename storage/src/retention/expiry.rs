@@ -1,17 +1,30 @@
 //! Expiry: finding messages that nobody may see any more, and removing their content. Their slots stay.
+//!
+//! An index lists the messages with their own lifetime by its end, until their content goes.
 
-use super::limits::{EXPIRED_KEPT_MS, EXPIRY_STEP_SEGMENTS, MAX_EXPIRED_PER_COMMAND};
-use super::model::Lifetimes;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
+use super::keys;
+use super::limits::{EXPIRED_KEPT_MS, MAX_EXPIRED_PER_COMMAND, RELEASED_PER_COMMAND};
+use super::model::{Lifetimes, Retention};
+use super::retained::Retained as _;
 use crate::command::{Command, Rejection, Reply};
-use crate::conversations::ConversationRecord;
 use crate::files::holders;
+use crate::limits::STEP_COMMANDS;
 use crate::messages::Message;
 use crate::model::ConversationId;
 use crate::planted::Bug;
-use crate::store::lookup::Lookup as _;
+use crate::store::lookup::Lookup;
 use crate::store::tx::{Head, Refusal, Tx};
-use crate::store::{View, lookup, records};
-use crate::{Fault, planted, reactions, store, threads, version};
+use crate::store::{View, metadata};
+use crate::{Fault, planted, reactions, threads, version};
+
+/// Steps of the index's migration that one step of the search proposes.
+const MIGRATION_STEPS: usize = 8;
+/// Due messages share a command if they are at most this far apart.
+const MAX_GAP: u64 = 16;
 
 /// Which messages of a conversation lose their content.
 #[derive(Debug, Clone, Copy)]
@@ -21,7 +34,7 @@ pub(crate) struct Over {
     pub(crate) lifetimes: Lifetimes,
     /// Whether the active version lets conversations [release](crate::retention::release) what outlived a lifetime of theirs: that may
     /// become longer.
-    pub(super) own_alone: bool,
+    pub(crate) own_alone: bool,
 }
 
 impl Over {
@@ -37,14 +50,16 @@ impl Over {
     }
 }
 
-/// How far one search through all stored messages has come.
+/// How far one search for expired messages has come.
 #[derive(Debug, Default)]
 pub struct ExpirySearch {
-    /// The key to go on at; at the beginning none.
-    next: Option<Vec<u8>>,
-    /// The conversation that was looked at last: its first message, and what goes of them.
-    conversation: Option<(ConversationId, Option<(u64, Over)>)>,
-    ended: bool,
+    /// The last key of the index that was read.
+    after: Vec<u8>,
+    /// Before [`version::EXPIRY_INDEX`]: the next key of the scan.
+    pub(crate) next: Option<Vec<u8>>,
+    /// The conversation that the scan read last: its first message, and what goes of them.
+    pub(crate) conversation: Option<(ConversationId, Option<(u64, Over)>)>,
+    pub(crate) ended: bool,
 }
 
 impl ExpirySearch {
@@ -52,6 +67,39 @@ impl ExpirySearch {
     pub fn has_ended(&self) -> bool {
         self.ended
     }
+}
+
+/// Adds a message to the index, if it has its own lifetime.
+pub(crate) fn index(tx: &mut Tx<'_>, id: &ConversationId, message: &Message) -> Result<(), Fault> {
+    set_entry(tx, id, message, Some(Bytes::new()))
+}
+
+/// Removes a message from the index, as its content goes.
+pub(crate) fn forget(tx: &mut Tx<'_>, id: &ConversationId, message: &Message) -> Result<(), Fault> {
+    set_entry(tx, id, message, None)
+}
+
+fn set_entry(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    message: &Message,
+    value: Option<Bytes>,
+) -> Result<(), Fault> {
+    match message.expires_at_ms {
+        Some(ends_ms @ 1..) if tx.ledger.state.since(version::EXPIRY_INDEX) => {
+            metadata::put(tx, keys::expiry(ends_ms, id, message.seq), value)
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Whether expiry will never have anything to remove from a message: it has ended and is empty, or its lifetime was a
+/// former retention period.
+pub(crate) fn is_settled(lifetimes: Lifetimes, message: &Message, now_ms: u64) -> bool {
+    let own = Lifetimes { retention: Retention::Forever, ..lifetimes }.end_of(message);
+    own.is_none_or(|(ends_ms, _)| {
+        ends_ms.saturating_add(EXPIRED_KEPT_MS) <= now_ms && !message.has_content()
+    })
 }
 
 pub(crate) fn expire(
@@ -74,6 +122,11 @@ pub(crate) fn expire(
     let mut over = tx.messages(conversation, first, last)?;
     let Head { gone_to, lifetimes, .. } = head;
     let goes = Over { gone_to, lifetimes, own_alone: tx.ledger.state.since(version::RETENTION) };
+    for message in &over {
+        if goes.takes(message, now_ms) || is_settled(lifetimes, message, now_ms) {
+            forget(tx, conversation, message)?;
+        }
+    }
     over.retain(|message| goes.takes(message, now_ms));
     if !over.is_empty() {
         let slot = tx.conversation_slot(conversation)?;
@@ -100,56 +153,75 @@ pub(crate) fn expire(
 }
 
 impl View<'_> {
-    /// Looks at the next stored segments; returns what has to be proposed to be rid of what expired in them by
-    /// `now_ms`.
+    /// Takes a step of the search; returns the commands that remove what has expired by `now_ms`.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn expired(&self, search: &mut ExpirySearch, now_ms: u64) -> Result<Vec<Command>, Fault> {
-        let (first, end) = store::keys::table(store::keys::Table::Messages);
-        let start = search.next.take().unwrap_or(first);
-        let segments = self.cold().scan(&start, &end, EXPIRY_STEP_SEGMENTS)?;
-        search.ended = segments.len() < EXPIRY_STEP_SEGMENTS;
-        let mut found = Vec::new();
-        for (key, value) in segments {
-            let mut parts = store::keys::Parts::of(&key)?;
-            let id: ConversationId = parts.id()?;
-            let first = parts.last_number()?;
-            let mut messages = records::messages(first, &value)?;
-            lookup::overlay(self.cold(), &id, first, &mut messages)?;
-            // A checkpoint under way may have a new conversation's messages already, and its record not yet.
-            let known = self.known(search, &id)?;
-            let mut over = messages.iter().filter(|message| {
-                known.is_some_and(|(head, over)| message.seq >= head && over.takes(message, now_ms))
-            });
-            if let Some(first) = over.next().map(|message| message.seq) {
-                let last = over.next_back().map_or(first, |message| message.seq);
-                let last = last.min(first + MAX_EXPIRED_PER_COMMAND - 1);
-                found.push(Command::Expire { conversation: id, first, last });
-            }
-            search.next = Some(store::keys::after(key));
+        if !self.in_hot(|hot| hot.state.since(version::EXPIRY_INDEX)) {
+            return self.scan_for_expired(search, now_ms);
         }
+        let (mut due, mut count) = (BTreeMap::<ConversationId, Vec<u64>>::new(), 0);
+        // Usually nothing is due, and one entry shows that.
+        'index: for limit in [1, STEP_COMMANDS - 1] {
+            for (key, _) in self.metadata_after(keys::all_expiries(), &search.after, limit)? {
+                let (ends_ms, id, seq) = keys::expiry_parts(&key)?;
+                if ends_ms.saturating_add(EXPIRED_KEPT_MS) > now_ms {
+                    break 'index;
+                }
+                due.entry(id).or_default().push(seq);
+                (search.after, count) = (key, count + 1);
+            }
+        }
+        let mut found = Vec::new();
+        for (id, seqs) in due {
+            self.add_commands(&id, seqs, now_ms, &mut found)?;
+        }
+        search.ended = count < STEP_COMMANDS;
         Ok(found)
     }
 
-    /// A conversation's first message and what goes of them, as the newest checkpoint has it: what goes right now may
-    /// still be read by somebody who began before.
-    fn known(
+    /// The commands that index the next messages from before an upgrade; none once all are indexed.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn expiry_migration_steps(&self) -> Result<Vec<Command>, Fault> {
+        let steps = if self.has_unindexed_expiry()? { MIGRATION_STEPS } else { 0 };
+        Ok(vec![Command::IndexExpiry; steps])
+    }
+
+    /// Leaves out the messages whose conversation's retention ends first, since they are released.
+    fn add_commands(
         &self,
-        search: &mut ExpirySearch,
         id: &ConversationId,
-    ) -> Result<Option<(u64, Over)>, Fault> {
-        if let Some((_, known)) = search.conversation.as_ref().filter(|(known, _)| known == id) {
-            return Ok(*known);
+        mut seqs: Vec<u64>,
+        now_ms: u64,
+        found: &mut Vec<Command>,
+    ) -> Result<(), Fault> {
+        let Some(record) = Lookup::conversation(self, id)? else { return Ok(()) };
+        let (gone_to, lifetimes) = (record.gone_to(), record.lifetimes());
+        let over = Over { gone_to, lifetimes, own_alone: true };
+        let changes = |it: &Message| over.takes(it, now_ms) || is_settled(lifetimes, it, now_ms);
+        // A send writes its entry before its message.
+        seqs.retain(|seq| *seq <= record.tail);
+        seqs.sort_unstable();
+        for seq in seqs {
+            if !self.messages_left(id, seq, seq)?.iter().any(changes) {
+                continue;
+            }
+            match found.last_mut() {
+                Some(Command::Expire { conversation, first, last })
+                    if conversation == id
+                        && seq - *last <= MAX_GAP
+                        && seq - *first < RELEASED_PER_COMMAND =>
+                {
+                    *last = seq
+                }
+                _ => {
+                    found.push(Command::Expire { conversation: id.clone(), first: seq, last: seq })
+                }
+            }
         }
-        let record: Option<ConversationRecord> =
-            lookup::stored(self.cold(), "a conversation", &store::keys::conversation(id))?;
-        let own_alone = self.in_hot(|hot| hot.state.since(version::RETENTION));
-        let known = record.map(|record| {
-            let (gone_to, lifetimes) = (record.gone_to(), record.lifetimes());
-            (record.head(), Over { gone_to, lifetimes, own_alone })
-        });
-        search.conversation = Some((id.clone(), known));
-        Ok(known)
+        Ok(())
     }
 }

@@ -1,8 +1,10 @@
 //! The metadata keys of retention.
 
+use bytes::Buf as _;
+
 use crate::catalogue::Kind;
 use crate::model::ConversationId;
-use crate::store::keys::key_for;
+use crate::store::keys::{key_for, with_number};
 
 /// The prefix of all records about single queues.
 pub(super) fn all_queue_limits() -> Vec<u8> {
@@ -17,4 +19,25 @@ pub(super) fn release_times(id: &ConversationId) -> Vec<u8> {
 /// The key of the record that holds the [`Eviction`](crate::retention::Eviction).
 pub(super) fn eviction() -> Vec<u8> {
     key_for(Kind::Eviction, "", "")
+}
+
+/// The prefix of the expiry index.
+pub(super) fn all_expiries() -> Vec<u8> {
+    key_for(Kind::Expiry, "", "")
+}
+
+/// That a message's own lifetime ends at this time.
+pub(super) fn expiry(ends_ms: u64, id: &ConversationId, seq: u64) -> Vec<u8> {
+    let mut key = with_number(with_number(all_expiries(), ends_ms), seq);
+    key.extend_from_slice(id.as_str().as_bytes());
+    key
+}
+
+/// The parts of an [`expiry`] key.
+pub(super) fn expiry_parts(key: &[u8]) -> Result<(u64, ConversationId, u64), crate::Fault> {
+    let mut rest = key.get(all_expiries().len()..).unwrap_or_default();
+    match (rest.try_get_u64(), rest.try_get_u64()) {
+        (Ok(ends_ms), Ok(seq)) => Ok((ends_ms, crate::store::keys::id(rest)?, seq)),
+        _ => Err(crate::Fault::corrupt("a malformed key in the expiry index")),
+    }
 }

@@ -4,7 +4,7 @@ use super::due::{Backlogs, Due, Reasons};
 use super::limits::{RELEASE_STEP, RELEASED_PER_COMMAND};
 use super::model::{Released, Retention};
 use super::retained::Retained as _;
-use super::{ages, keys};
+use super::{ages, expiry, keys};
 use crate::command::{Actor, Command, Rejection, Reply};
 use crate::conversations::ConversationRecord;
 use crate::conversations::update::tell;
@@ -33,6 +33,8 @@ pub struct ReleaseSearch {
     backlogs: Backlogs,
     /// Conversations per step, if not [`RELEASE_STEP`].
     step: Option<usize>,
+    /// The conversation that had more to release than one step covers, and its first message then.
+    unfinished: Option<(ConversationId, u64)>,
 }
 
 impl ReleaseSearch {
@@ -44,6 +46,16 @@ impl ReleaseSearch {
     /// One by retention that looks at this many conversations per step.
     pub fn in_steps_of(conversations: usize) -> Self {
         Self { step: Some(conversations), ..Self::default() }
+    }
+
+    /// The last ID that it has passed.
+    pub fn position(&self) -> Option<&ConversationId> {
+        self.after.as_ref()
+    }
+
+    /// Continues after the [position](Self::position) of an earlier search.
+    pub fn resume(&mut self, position: Option<ConversationId>) {
+        self.after = position;
     }
 
     /// Whether it has seen all conversations.
@@ -163,6 +175,7 @@ pub(crate) fn release(
     let newest = if to == head.tail { gone.pop() } else { None };
     for message in gone.iter().chain(&newest) {
         reactions::forget(tx, conversation, message)?;
+        expiry::forget(tx, conversation, message)?;
         holders::release_oldest(tx, (conversation, &head), message)?;
     }
     for seq in [head.first, to] {
@@ -208,6 +221,14 @@ impl View<'_> {
                         false => Command::Release { conversation, to },
                     };
                     found.extend((0..steps).map(|_| release.clone()).take(MAX_TRIMS));
+                    // The next step goes on with it, as long as the commands take effect.
+                    let position = (id.clone(), record.head());
+                    if steps >= MAX_TRIMS as u64
+                        && search.unfinished.replace(position.clone()) != Some(position)
+                    {
+                        search.ended = false;
+                        break;
+                    }
                 }
             }
             search.after = Some(id);
@@ -220,7 +241,7 @@ impl View<'_> {
     }
 
     /// Whether something is left of the messages up to `to`, which are gone: a place, or the newest one's content and files.
-    fn has_remains(
+    pub(super) fn has_remains(
         &self,
         id: &ConversationId,
         record: &ConversationRecord,

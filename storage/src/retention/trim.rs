@@ -32,6 +32,16 @@ impl TrimSearch {
         Self { reasons: Reasons::Eviction, ..Self::default() }
     }
 
+    /// The last ID that it has passed.
+    pub fn position(&self) -> Option<&UserId> {
+        self.after.as_ref()
+    }
+
+    /// Continues after the [position](Self::position) of an earlier search.
+    pub fn resume(&mut self, position: Option<UserId>) {
+        self.after = position;
+    }
+
     /// Whether it has seen all queues.
     pub fn has_ended(&self) -> bool {
         self.ended

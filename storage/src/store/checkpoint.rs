@@ -2,8 +2,7 @@
 //!
 //! The newest stored segment of a queue or conversation takes in what follows it while it is small,
 //! so that a queue that grows by one reference between checkpoints does not become one key for each.
-//! The engine says how small: where it takes many small values well, everything is written once,
-//! and nothing is read for it. The cold tier writes changes in the order of their keys, which
+//! The engine says how small. The cold tier writes changes in the order of their keys, which
 //! readers rely on (see [`keys`]). Packing reads the cold tier, which stands still meanwhile, and
 //! nothing else.
 
@@ -28,16 +27,21 @@ use crate::{Fault, codec, planted};
 const SEGMENTS_REMOVED: usize = 32_768;
 
 /// Gives the changes that bring the cold tier from the last checkpoint to the end of `generation`, in
-/// the order of their keys; returns how many bytes of content nothing needs any more.
+/// the order of their keys; returns how many bytes of content nothing needs any more. A burst extends no segment
+/// on an engine with cheap keys: finding each would cost more than the rest of the checkpoint.
 pub(super) fn pack(
     cold: &Cold,
     generation: &Generation,
     state: &State,
+    is_burst: bool,
     sink: &mut Sink<'_>,
 ) -> Result<u64, Fault> {
     let conversations = ordered(&generation.conversations, |id| by_length_first(id.as_str()));
     let users = ordered(&generation.users, |id| by_length_first(id.as_str()));
-    let mut pack = Pack { cold, sink, value: Vec::new(), let_go: generation.let_go as u64 };
+    let has_cheap_keys = cold.merge_bytes() < QUEUE_SEGMENT_MERGE_BYTES;
+    let merge_bytes = if is_burst && has_cheap_keys { 0 } else { cold.merge_bytes() };
+    let mut pack =
+        Pack { cold, merge_bytes, sink, value: Vec::new(), let_go: generation.let_go as u64 };
     for (id, entry) in &conversations {
         let revised: Vec<_> = revised(generation, id, entry).map(|(_, message)| message).collect();
         pack.messages(id, entry, &revised)?;
@@ -132,6 +136,8 @@ fn ordered<'a, K, V>(
 
 struct Pack<'a, 'b> {
     cold: &'a Cold,
+    /// Segments below this size are extended.
+    merge_bytes: usize,
     sink: &'a mut Sink<'b>,
     /// The value that was encoded last.
     value: Vec<u8>,
@@ -154,28 +160,33 @@ impl Pack<'_, '_> {
     }
 
     /// Stores a conversation's new messages, empties the older ones that changed, and removes the segments of those
-    /// that it let go of. Of an edited one the new version has a key of its own: segments shrink only, so that no stored
-    /// message ever moves to another key while it is looked for.
+    /// that it let go of. Of an edited one the new version has a key of its own: segments only shrink. Unless the
+    /// engine is atomic, no stored message moves to another key, since a reader could miss it.
     fn messages(
         &mut self,
         id: &ConversationId,
         entry: &ConversationEntry,
         mut revised: &[&Message],
     ) -> Result<(), Fault> {
-        let merge_bytes = self.cold.merge_bytes().min(MESSAGE_SEGMENT_BYTES / 2);
+        let merge_bytes = self.merge_bytes.min(MESSAGE_SEGMENT_BYTES / 2);
         let head = entry.record.head();
         let has_let_go = head > entry.head;
-        if has_let_go {
-            self.remove_messages(id, entry)?;
+        if has_let_go && let Some(mut oldest) = self.remove_messages(id, entry)? {
+            let here = revised.partition_point(|message| message.seq < head + oldest.len() as u64);
+            self.let_go += empty(&mut oldest, &revised[..here]);
+            revised = &revised[here..];
+            self.put(&keys::messages(id, head), &oldest)?;
         }
-        let mut run = Cow::Borrowed(&entry.messages[..]);
+        let new = &entry.messages[entry.messages.partition_point(|message| message.seq < head)..];
+        let mut run = Cow::Borrowed(new);
         // The segment that would take them in may just have gone.
-        if let Some(next) = entry.messages.first().filter(|_| !has_let_go)
+        if let Some(next) =
+            new.first().filter(|next| !has_let_go && next.body.len() < self.merge_bytes)
             && let Some((first, bytes)) =
                 self.newest(&keys::messages(id, 0), next.seq, merge_bytes)?
         {
             let mut merged = records::messages(first, &bytes)?;
-            merged.extend_from_slice(&entry.messages);
+            merged.extend_from_slice(new);
             run = Cow::Owned(merged);
         }
         let run_first = run.first().map_or(u64::MAX, |message| message.seq);
@@ -190,26 +201,33 @@ impl Pack<'_, '_> {
         if !revised.is_empty() {
             self.let_go += empty(run.to_mut(), revised);
         }
-        let is_needed = |segment: &&[Message]| segment[segment.len() - 1].seq >= head;
-        for segment in message_segments(&run, run.len() - entry.messages.len()).filter(is_needed) {
+        for segment in message_segments(&run, run.len() - new.len()) {
             self.put(&keys::messages(id, segment[0].seq), segment)?;
         }
         Ok(())
     }
 
-    /// Removes the stored segments that end before a conversation's first message.
+    /// Removes the stored segments that end before a conversation's first message. Once a quarter of the next one is released,
+    /// it removes that too, and returns the rest of it.
     fn remove_messages(
         &mut self,
         id: &ConversationId,
         entry: &ConversationEntry,
-    ) -> Result<(), Fault> {
+    ) -> Result<Option<Vec<Message>>, Fault> {
         let head = entry.record.head();
         let (zero, at_head) = (keys::messages(id, 0), keys::messages(id, head));
         let next = self.cold.keys(&at_head, &keys::messages(id, u64::MAX), 1)?.pop();
         let next = next.map(|key| lookup::number(&key)).transpose()?;
         // The last segment before the head has it, unless another one begins there.
         let has_head = next.unwrap_or(entry.first) > head;
-        self.remove(&zero, &at_head, usize::from(has_head))
+        let mut rest = None;
+        if has_head && self.cold.is_atomic() {
+            let (first, mut stored) = lookup::stored_run(self.cold, id, head)?;
+            let released = (head - first) as usize;
+            rest = (4 * released >= stored.len()).then(|| stored.split_off(released));
+        }
+        self.remove(&zero, &at_head, usize::from(has_head && rest.is_none()))?;
+        Ok(rest)
     }
 
     fn queue(
@@ -225,7 +243,7 @@ impl Pack<'_, '_> {
         if entry.has_no_spans() {
             return Ok(());
         }
-        let merge_bytes = self.cold.merge_bytes().min(QUEUE_SEGMENT_MERGE_BYTES);
+        let merge_bytes = self.merge_bytes.min(QUEUE_SEGMENT_MERGE_BYTES);
         let stored = self.newest(&keys::queue(id, 0), entry.first, merge_bytes)?;
         let run: Vec<SpanRef<'_>>;
         let merged: Vec<Span>;

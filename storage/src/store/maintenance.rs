@@ -22,11 +22,13 @@ use super::{AppliedState, Counts, Digest, SnapshotFile, Store, checkpoint, inspe
 use crate::background::Pace;
 use crate::cold::Stream;
 use crate::fs::Disk;
-use crate::limits::{RECLAIM_MIN_BYTES, RECLAIM_SHARE};
 use crate::model::{LogPosition, ShardId};
 use crate::planted::Bug;
 use crate::streams::model::Streams;
 use crate::{Fault, cold, planted};
+
+/// Writes that fill the hot tier within this time are a burst, in milliseconds.
+const BURST_MS: u64 = 60_000;
 
 /// The newest checkpoint on its way to another node, as the bytes of a snapshot file. What it needs of the
 /// engine stays there as long as this does.
@@ -81,9 +83,12 @@ impl Store {
         if let Some(applied) = meta.applied.as_mut().filter(|_| planted::is(Bug::AppliedAhead)) {
             applied.index += 1;
         }
+        let previous_ms = self.checkpointed.read().now_ms;
+        let is_burst =
+            self.hot.read().in_step && state.now_ms < previous_ms.saturating_add(BURST_MS);
         let (mut pace, mut let_go) = (Pace::here(), 0);
         self.cold.checkpoint(&meta.encode(), |sink| {
-            let_go = checkpoint::pack(&self.cold, &frozen, &state, &mut |change| {
+            let_go = checkpoint::pack(&self.cold, &frozen, &state, is_burst, &mut |change| {
                 pace.step(|| self.is_pressed());
                 sink(change)
             })?;
@@ -113,44 +118,6 @@ impl Store {
         }
         self.learn(to_learn, state.dedup_head)?;
         Ok(state)
-    }
-
-    /// Whether much of what lies on the disk was let go of: [`Store::reclaim`] would make room.
-    pub fn is_reclaim_due(&self) -> bool {
-        let let_go = self.let_go.load(Ordering::Relaxed);
-        let stored = self.cold.disk_bytes().unwrap_or(u64::MAX);
-        let_go >= RECLAIM_MIN_BYTES && let_go >= stored / RECLAIM_SHARE
-    }
-
-    /// Gives back the room of what was let go of. Blocks, perhaps for long; all else goes on.
-    ///
-    /// # Errors
-    /// A [`Fault`] of the cold tier, which also stops the store.
-    pub fn reclaim(&self) -> Result<(), Fault> {
-        let going = self.let_go.swap(0, Ordering::Relaxed);
-        self.reclaiming.store(going, Ordering::Relaxed);
-        let done = self.guard(|| self.cold.reclaim());
-        self.reclaiming.store(0, Ordering::Relaxed);
-        done
-    }
-
-    /// Removes files that the engine has replaced since the newest checkpoint: the next one would, and none comes to a
-    /// store at rest.
-    ///
-    /// # Errors
-    /// A [`Fault`] of the cold tier, which also stops the store.
-    pub fn tidy(&self) -> Result<(), Fault> {
-        self.guard(|| self.cold.tidy())
-    }
-
-    /// About how many bytes of content were let go of that still lie on the disk.
-    pub fn letting_go_bytes(&self) -> u64 {
-        let hot = self.hot.read();
-        let generations = std::iter::once(&hot.active).chain(hot.frozen.as_deref());
-        let to_write: usize = generations.map(|generation| generation.let_go).sum();
-        to_write as u64
-            + self.let_go.load(Ordering::Relaxed)
-            + self.reclaiming.load(Ordering::Relaxed)
     }
 
     /// Whether a checkpoint must not take its time: soon there is no room, or the node is to stop.
@@ -326,7 +293,7 @@ impl Store {
     }
 
     /// [`Store::guard`] for what moves state between the tiers: a panic in its middle stops the store too.
-    fn change<T>(&self, work: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
+    pub(super) fn change<T>(&self, work: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
         let half_done = HalfDone::unless_told(|| {
             self.health.panicked("while state moved between the tiers");
             self.wake_waiters();

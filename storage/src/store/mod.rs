@@ -12,7 +12,8 @@
 //! This is the machinery that all features share. In reading order: `types` (what goes in and out), `keys` and `records` (what is
 //! stored), `dedup`, `window` and `seen` (retries), `digest`, `time` and `epochs` (the state besides its records), `hot` and `recent`
 //! (what is in memory), `lookup`, `tx`, `writer` and `metadata` (how handlers read and write), `apply`, `checkpoint`, `query`,
-//! `summaries` (what queries cache), `garbage`, `recount` and `scrub` (verification), `maintenance` (checkpoints and snapshots), `status`.
+//! `summaries` (what queries cache), `garbage`, `recount` and `scrub` (verification), `maintenance` (checkpoints and snapshots),
+//! `reclaim` (removing deleted data from the disk), `schedule` (when those are due), `status`.
 //!
 //! Promised: equal logs give equal states, whatever the times of checkpoints, restarts and snapshot
 //! installs; [`Store::digest`] is the witness. A refused command changes nothing. A [`Fault`] stops
@@ -48,6 +49,8 @@ pub(crate) mod recount;
 mod inspect;
 mod scrub;
 mod maintenance;
+mod reclaim;
+mod schedule;
 mod lineage;
 mod health;
 pub(crate) mod metadata;
@@ -70,6 +73,7 @@ pub use self::metadata::MetadataKey;
 pub use self::query::View;
 use self::recent::Recent;
 use self::records::State;
+pub use self::schedule::{Chore, LogTail, Schedule};
 pub use self::scrub::Scrub;
 use self::seen::Learning;
 use self::summaries::Summaries;

@@ -20,6 +20,16 @@ pub struct Scrub {
 }
 
 impl Scrub {
+    /// Continues one that had reached this [position](Self::position).
+    pub fn resume(position: Vec<u8>) -> Self {
+        Self { next: position, ended: false }
+    }
+
+    /// How far it has read.
+    pub fn position(&self) -> &[u8] {
+        &self.next
+    }
+
     /// Whether it has read everything.
     pub fn has_ended(&self) -> bool {
         self.ended

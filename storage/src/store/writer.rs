@@ -95,14 +95,14 @@ impl<'a> Writer<'a> {
 
     /// Ends a conversation. The feed hears of it after its last member.
     pub(crate) fn delete_conversation(&mut self, conversation: usize) {
-        self.change_conversation(conversation, |record| record.existence = Existence::Deleted);
+        let erases_name = self.ledger.state.since(crate::version::ERASURE);
+        self.change_conversation(conversation, |record| {
+            record.existence = Existence::Deleted;
+            record.name.take_if(|_| erases_name);
+        });
         self.ledger.state.counts.conversations -= 1;
-        self.note_messages(
-            conversation,
-            1,
-            self.active.conversations[conversation].record.tail,
-            true,
-        );
+        let tail = self.active.conversations[conversation].record.tail;
+        self.note_messages(conversation, 1, tail, true);
     }
 
     /// Begins a deleted conversation anew, still without members: what was before stays gone.

@@ -6,6 +6,7 @@ use crate::files::holders;
 use crate::messages::Message;
 use crate::model::{ConversationId, UserId};
 use crate::reactions::ReactionLookup as _;
+use crate::retention::expiry;
 use crate::store::lookup::Lookup as _;
 use crate::store::metadata;
 use crate::store::tx::{Head, Tx};
@@ -39,6 +40,7 @@ pub(super) fn next_messages(
         let is_gone = new.is_recalled() && !old.is_recalled();
         if is_gone {
             reactions::forget(tx, conversation, &old)?;
+            expiry::forget(tx, conversation, &old)?;
             holders::release_all(tx, conversation, &old)?;
             tx.load_endings(conversation, old.seq)?;
         }

@@ -264,6 +264,7 @@ fn commands(vectors: &mut Vectors) {
             PostKeepingUnread: application::post_keeping_unread(),
             Import: Command::Import(imports::cancel()),
             Bucket: Command::Bucket(roost_storage::files::bucket::BucketCommand::Index),
+            IndexExpiry: Command::IndexExpiry,
         }
     );
     variants!(

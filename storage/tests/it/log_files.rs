@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::log_support::gate::GatedDisk;
-use crate::log_support::{DIR, Model, Op, append, at, entries, open, run};
+use crate::log_support::{DIR, Model, Op, append, at, done, entries, entry, open, run, wait};
 use roost_storage::fs::real::RealDisk;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 use roost_storage::fs::{Disk, OpenMode};
@@ -211,4 +211,43 @@ fn a_file_that_was_filled_ahead_and_got_only_its_name_is_no_segment() {
     drop(log);
     let log = open(disk.crash(CrashPolicy::LoseUnsynced), SEGMENT_BYTES, 0).unwrap();
     assert_eq!(log.read(0, 1_000, usize::MAX).unwrap(), entries(0..500, 500));
+}
+
+#[test]
+fn sealed_entries_are_in_no_file_once_they_are_purged() {
+    let disk = SimDisk::new();
+    let is_stored = |text: &[u8]| {
+        names(&disk, "").iter().any(|name| {
+            let Ok(file) = disk.open(&Path::new(DIR).join(name), OpenMode::Existing) else {
+                return false;
+            };
+            let mut bytes = vec![0; file.len().unwrap() as usize];
+            file.read_at(0, &mut bytes).unwrap();
+            bytes.windows(text.len()).any(|part| part == text)
+        })
+    };
+    let log = open(disk.clone(), SEGMENT_BYTES, 0).unwrap();
+    let secrets = (0..1000).map(|index| entry(1, index, "a secret".repeat(40)));
+    run(&log, &Op::Append(secrets.collect())).unwrap();
+    run(&log, &Op::Vote("vote".into())).unwrap();
+    run(&log, &Op::Purge(at(1, 899))).unwrap();
+    // The second one seals an empty segment.
+    for _ in 0..2 {
+        let (done, sealed) = done();
+        log.seal(done).unwrap();
+        wait(&sealed).unwrap();
+    }
+    append(&log, 1000..1002, 300);
+    assert!(
+        log.last_sealed() == Some(999) && log.has_sealed_files().unwrap() && is_stored(b"a secret")
+    );
+    let reopened = |disk: &SimDisk| {
+        Model::of(&open(disk.crash(CrashPolicy::LoseUnsynced), SEGMENT_BYTES, 0).unwrap())
+    };
+    run(&log, &Op::Purge(at(1, 999))).unwrap();
+    wait_until_purged(&disk);
+    assert!(!log.has_sealed_files().unwrap() && !is_stored(b"a secret"));
+    let model = Model::of(&log);
+    drop(log);
+    assert_eq!((model.entries.len(), reopened(&disk)), (2, model));
 }

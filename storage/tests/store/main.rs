@@ -43,6 +43,10 @@ mod rights;
 #[cfg(test)]
 mod year;
 #[cfg(test)]
+mod ageing;
+#[cfg(test)]
+mod erasure;
+#[cfg(test)]
 mod inspecting;
 #[cfg(test)]
 mod notes;

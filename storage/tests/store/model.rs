@@ -326,7 +326,7 @@ impl Model {
             Command::Forwarded(_) => self.batches.done().and(Err(bad())),
             Command::Restored(skip) => self.restored(skip),
             Command::CollectGarbage => self.batches.done(),
-            Command::IndexNames => Ok(Reply::Done),
+            Command::IndexNames | Command::IndexExpiry => Ok(Reply::Done),
             Command::AddMembers { actor, conversation, members } => {
                 self.add(&actor, &conversation, members)
             }
@@ -359,8 +359,7 @@ impl Model {
                 self.due.is_known |= version >= version::EVICTION;
                 self.large.is_known |= version >= version::STREAMS;
                 self.uploads.is_known |= version >= version::FILES;
-                self.threads.is_known |= version >= version::THREADS;
-                self.threads.knows_stops |= version >= version::STOPS;
+                self.threads.raise(version);
                 self.links.is_known |= version >= version::LINKS;
                 self.links.knows_media |= version >= version::LATE_MEDIA;
                 self.batches.is_known |= version >= version::FORWARDED_BATCHES;

@@ -3,8 +3,7 @@
 use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::Arc;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use roost_storage::codec;
 use roost_storage::command::{Batch, Command};
@@ -13,8 +12,11 @@ use roost_storage::eviction::EvictStep;
 use roost_storage::fs::real::RealDisk;
 use roost_storage::model::{ItemContent, LogPosition};
 use roost_storage::note::Oldest;
-use roost_storage::store::{HistoryRange, NEWEST_RULES, Payload, Store, StoreOptions, TrimSearch};
+use roost_storage::store::{
+    Chore, HistoryRange, LogTail, NEWEST_RULES, Payload, Schedule, Store, StoreOptions, TrimSearch,
+};
 
+use crate::ageing::DiskWatch;
 use crate::evicting::{begin, covered, plan, set, step};
 use crate::support::*;
 
@@ -68,10 +70,12 @@ impl Site {
 
 fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
     let folder = tempfile::tempdir().unwrap();
-    let engine = Arc::new(FjallEngine::open(&folder.path().join("engine")).unwrap());
+    let engine = Arc::new(
+        FjallEngine::with_small_tables(&folder.path().join("engine")).unwrap().without_thread(),
+    );
     let real = Arc::new(RealDisk::open(folder.path().to_owned()).unwrap());
     let options = StoreOptions { dirty_bytes: 64 << 20, ..StoreOptions::default() };
-    let store = Store::open(real, Path::new("state"), engine, options).unwrap();
+    let store = Store::open(real, Path::new("state"), engine.clone(), options).unwrap();
     let mut site = Site { store, index: 0 };
     let name = |n: u64| format!("u{n}");
     site.apply(HOUR, vec![Command::Rules { version: NEWEST_RULES }]);
@@ -84,6 +88,8 @@ fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
     }
     let (mut sent, mut peak, mut noise) = (0_u64, 0, 1_u64);
     let mut written: VecDeque<(u64, u64)> = VecDeque::new();
+    let (mut schedule, watch) =
+        (Schedule::new(u64::MAX, u64::MAX), DiskWatch::start(folder.path()));
     for hour in 2..2 + days * 24 {
         let at_ms = hour * HOUR;
         // Without the leader's word on its clock nothing would be let go of for its age.
@@ -105,20 +111,15 @@ fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
             left -= some;
         }
         written.push_back((at_ms, sent));
-        if site.store.is_checkpoint_due() || hour % 6 == 0 {
-            site.store.checkpoint().unwrap();
+        let (now, log) = (Duration::from_millis(at_ms), LogTail { entries: 1, bytes: 0 });
+        let chore = schedule.next(&site.store, now, log, false).expect("one is due each hour");
+        site.store.checkpoint().unwrap();
+        schedule.checkpointed(now);
+        if let Chore::Reclaim(goal) = chore {
+            site.store.reclaim_for(goal).unwrap();
         }
-        if site.store.is_reclaim_due() {
-            site.store.reclaim().unwrap();
-        }
-        let mut used = on_disk(folder.path());
-        // What an engine does aside has an hour for it, and here a moment.
-        let began = Instant::now();
-        while used > disk_bytes && began.elapsed() < Duration::from_secs(10) {
-            sleep(Duration::from_millis(50));
-            site.store.tidy().unwrap();
-            used = on_disk(folder.path());
-        }
+        engine.await_compaction().unwrap();
+        let used = watch.peak_bytes();
         peak = peak.max(used);
         assert!(used <= disk_bytes, "{used} bytes in hour {hour}, after {sent} messages");
         let stored = site.store.tier_stats().cold_bytes;

@@ -25,6 +25,7 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
     ("POST /v1/dev/kill", DEV),
     ("GET /v1/backup", EVERYTHING),
     ("GET /v1/check", EVERYTHING),
+    ("POST /v1/erasure", EVERYTHING),
     ("GET /v1/file-store/check", "it needs a bucket, and reads a page of its objects' records"),
     ("POST /v1/search/rebuild", "it reads every message by definition, in the background"),
     ("GET /v1/backup/parts/{name}", "it reads a part from the disk, and its own records"),
@@ -328,6 +329,7 @@ fn settings() -> Vec<Case> {
         "/v1/policies",
         "/v1/queues",
         "/v1/disk",
+        "/v1/erasure",
         "/v1/backups",
         "/v1/cluster",
         "/v1/cluster/ca",
@@ -346,6 +348,7 @@ fn settings() -> Vec<Case> {
         http_with("POST /v1/queues/dry-run", json!({ "items": 1_000_000 })).grows_with(&[Users]),
         http_with("PUT /v1/disk", json!({ "when_full": "refuse" })).constant(),
         http_with("POST /v1/disk/dry-run", json!({ "when_full": "evict" })).constant(),
+        http_with("PUT /v1/erasure", json!({ "deadline_ms": 86_400_000 })).constant(),
         http_with("PUT /v1/backups", json!({ "to": null })).constant(),
     ];
     cases.extend(read.map(|path| http(&format!("GET {path}")).constant()));

@@ -122,6 +122,7 @@ impl Generator {
             Kind::Forwarded => self.forwarded(),
             Kind::Restored => Command::Restored(self.number(1 << 40)),
             Kind::CollectGarbage => Command::CollectGarbage,
+            Kind::IndexExpiry => Command::IndexExpiry,
             Kind::IndexNames => Command::IndexNames,
             Kind::AddMembers => {
                 let conversation = self.group();

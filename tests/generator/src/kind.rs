@@ -126,6 +126,7 @@ kinds! {
     PostKeepingUnread: User, 20;
     Import: BackEnd, 40;
     Bucket: Node, 16;
+    IndexExpiry: Node, 3;
 }
 
 impl Kind {

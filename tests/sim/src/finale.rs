@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use roost_checker::history::{Answer, Op};
 use roost_protocol::limits::STREAMING_SILENCE_MS;
+use roost_storage::retention::erasure::Obstacle;
 use roost_storage::store::NEWEST_RULES;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
@@ -37,6 +38,8 @@ const TRIM_EACH_MS: u64 = 1_000;
 const WEBHOOK_MS: u64 = 120_000;
 /// By when all nodes must have exactly the parts of files that the state names, in milliseconds.
 const FILES_MS: u64 = 60_000;
+/// How long the requested erasure passes may take.
+const ERASURE_MS: u64 = 90_000;
 /// By when the leader must have interrupted the messages that nobody streams any more, in milliseconds.
 const INTERRUPT_MS: u64 = 3 * STREAMING_SILENCE_MS;
 /// By when all nodes must have the same state, in milliseconds.
@@ -98,6 +101,16 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
                     .is_ok_and(|kept| kept.is_empty())
         });
         settle_files(world);
+    }
+    if world.trace.violation().is_none() {
+        wait(world, ERASURE_MS, "an erasure did not finish", |world| {
+            let mut nodes = world.able_nodes().into_iter().filter_map(|id| world.running(id));
+            nodes.all(|node| {
+                let status = node.cluster.erasure();
+                // Expiry takes a minute, and up to a day while no majority confirms the leader's clock.
+                !status.is_running || status.obstacle == Some(Obstacle::Deletions)
+            })
+        });
     }
     if world.trace.violation().is_none() {
         wait(world, AGREE_MS, "nodes did not agree", World::nodes_agree);

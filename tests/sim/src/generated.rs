@@ -7,6 +7,8 @@ use std::time::Duration;
 use roost_cluster::SubmitError;
 use roost_generator::{Burst, Generator, Kind, Options};
 use roost_storage::command::{Command, Reply};
+use roost_storage::retention::erasure::Setting;
+use roost_storage::version;
 use tokio::time::sleep;
 
 use crate::backend::Backend;
@@ -99,6 +101,18 @@ impl Generated {
                     _ => LARGEST_BURST,
                 };
                 generator.begin(burst, burst.past_step().min(most));
+                // The nodes then erase beside the burst and the faults.
+                if backend.store.rules() >= version::ERASURE {
+                    let request = format!(r#"{{"requested_ms":{}}}"#, backend.store.now_ms());
+                    drop(
+                        backend
+                            .submit(Command::Note {
+                                about: Setting::key(),
+                                value: Some(request.into()),
+                            })
+                            .await,
+                    );
+                }
             }
             generator.observe(&backend.store).expect("the reference store meets no fault");
             let (now_ms, in_burst) = (backend.store.now_ms(), generator.in_burst());

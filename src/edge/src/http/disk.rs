@@ -1,6 +1,7 @@
-//! The settings of eviction.
+//! The settings of eviction and erasure.
 
 use roost_api::disk::{DISK_DRY_RUN_PATH, DISK_PATH};
+use roost_api::erasure::ERASURE_PATH;
 
 use super::bind::bind;
 use super::route::{Route, get, group, post, put};
@@ -19,6 +20,16 @@ pub(super) fn routes() -> Vec<Route> {
             .details("For the node that answers, as full as its disk is now. The node that is shortest of space decides for all. \
                  Nothing is changed.")
             .ok(200, "The count"),
+        get(ERASURE_PATH, "showErasure", bind!(erasure_status(&by)))
+            .summary("Read how far this node has erased deleted text from its files")
+            .ok(200, "This node's status"),
+        put(ERASURE_PATH, "setErasure", bind!(set_erasure(&by, body)))
+            .summary("Set how long deleted text may stay in the nodes' files")
+            .ok(200, "This node's status"),
+        post(ERASURE_PATH, "requestErasure", bind!(request_erasure(&by)))
+            .summary("Have all nodes erase deleted text now")
+            .details("A node is done once its `erased_before_ms` is at least the `requested_ms` of this response.")
+            .ok(200, "This node's status"),
     ];
     group("cluster", routes)
 }

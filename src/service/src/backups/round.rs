@@ -28,9 +28,6 @@ use super::{Service, destination, holds, refused};
 use crate::settings::change::change;
 use crate::settings::read;
 
-/// The folder for temporary files, in the data folder.
-const SCRATCH: &str = "backup.tmp";
-
 /// A file that has reached the destination.
 pub(super) struct Saved {
     pub(super) name: String,
@@ -177,7 +174,7 @@ impl<'a> Round<'a> {
         check: fn(&Source) -> anyhow::Result<Lineage>,
     ) -> anyhow::Result<Option<Draft>> {
         let data = self.service.options.data.as_ref().context("this node has no data folder")?;
-        let (folder, key) = (data.join(SCRATCH), self.key.clone());
+        let (folder, key) = (data.join(crate::BACKUP_DRAFTS), self.key.clone());
         let draft = move || {
             // A killed node of an earlier release left these.
             let _ = ["plain", "sealed"].map(|name| std::fs::remove_file(folder.join(name)));
@@ -260,7 +257,13 @@ impl<'a> Round<'a> {
         }
         let data = self.service.options.data.as_ref().context("this node has no data folder")?;
         let names: Vec<&str> = names.into_iter().map(String::as_str).collect();
-        prune_files(&self.place, (&self.cluster, new.time_ms), &names, &data.join(SCRATCH)).await
+        prune_files(
+            &self.place,
+            (&self.cluster, new.time_ms),
+            &names,
+            &data.join(crate::BACKUP_DRAFTS),
+        )
+        .await
     }
 }
 

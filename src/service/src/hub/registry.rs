@@ -5,10 +5,12 @@
 //! note on each of its sessions. A few sessions are woken there, many in [`Waves`]. A session that was marked
 //! twice before it looked reads its queue once.
 
+mod undated;
+
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use roost_cluster::host::is_simulated;
@@ -22,8 +24,8 @@ use roost_storage::model::{ConversationId, DeviceId, DeviceKind, Members, UserId
 use roost_storage::planted::{self, Bug};
 use roost_storage::store::{MetadataKey, View};
 use tokio::sync::watch;
-use tokio::time::sleep;
 
+pub(crate) use self::undated::Undated;
 use super::follow::Followed;
 use super::notifier::{GREW, LOOK, Notifier, REMOVED, REPLACED, STATE, STOPPED};
 use super::waves::{MIN_SIMULATED_WAVE, MIN_WAVE, Waves};
@@ -84,6 +86,7 @@ pub struct Hub {
     waves: Waves,
     settings: watch::Sender<()>,
     search: Arc<Index>,
+    quarantine: OnceLock<PathBuf>,
     pub(crate) presence: Presence,
     pub(crate) subscribers: Subscribers,
     pub(crate) sightings: Sightings,
@@ -105,6 +108,7 @@ impl Hub {
             waves,
             settings,
             search: Arc::default(),
+            quarantine: OnceLock::new(),
             presence,
             subscribers,
             sightings: Sightings::default(),
@@ -112,6 +116,12 @@ impl Hub {
             profiles: ProfileWatches::default(),
             bridged: Watches::default(),
         })
+    }
+
+    /// Names the folder with the corrupt files that repairs replaced, which each erasure deletes.
+    #[doc(hidden)]
+    pub fn set_quarantine(&self, folder: PathBuf) {
+        self.quarantine.get_or_init(|| folder);
     }
 
     /// This node's search index, which is told what is applied.
@@ -292,6 +302,16 @@ impl Hub {
 }
 
 impl Observer for Hub {
+    fn erase(&self, is_first: bool) -> bool {
+        self.search.purge(is_first)
+            && self.quarantine.get().is_none_or(|folder| {
+                let removed = roost_config::disk::remove_folder(folder);
+                removed
+                    .inspect_err(|why| tracing::warn!(%why, "cannot delete {}", folder.display()))
+                    .is_ok()
+            })
+    }
+
     fn applied(&self, index: u64, effects: &[Effect]) {
         self.search.applied(index, effects);
         self.followed.applied(effects);
@@ -444,44 +464,6 @@ impl Registration {
             user: self.user.clone(),
             notifier: Arc::clone(&self.notifier),
         }
-    }
-}
-
-/// Pauses between looks whether a client gave a sign of life: the first, and the longest.
-const SIGN_PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));
-
-/// A seat that was taken before a leader could say when.
-pub(crate) struct Undated {
-    hub: Arc<Hub>,
-    user: UserId,
-    notifier: Arc<Notifier>,
-}
-
-impl Undated {
-    /// Whether somebody still sits there.
-    pub(crate) fn is_taken(&self) -> bool {
-        let users = self.hub.users.lock();
-        let mut seats = users.get(&self.user).into_iter().flatten();
-        seats.any(|seat| Arc::ptr_eq(&seat.notifier, &self.notifier))
-    }
-
-    /// Waits for a sign of life from who sits there; `false` if the seat is left before one comes.
-    pub(crate) async fn lives(&self) -> bool {
-        let (mut pause, longest) = SIGN_PAUSES;
-        self.notifier.want_sign();
-        while self.notifier.wants_sign() {
-            if !self.is_taken() {
-                return false;
-            }
-            sleep(pause).await;
-            pause = longest.min(pause * 2);
-        }
-        true
-    }
-
-    /// Says when it was taken; `false` if nobody sits there any more.
-    pub(crate) fn date(&self, time: ClaimTime) -> bool {
-        self.hub.date(&self.user, &self.notifier, time)
     }
 }
 

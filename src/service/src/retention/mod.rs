@@ -1,5 +1,6 @@
 //! How long messages are kept: by their conversation, by the limits of queues, and when disk space runs out.
 
+pub(crate) mod erasure;
 pub(crate) mod eviction;
 pub(crate) mod queue_limits;
 

@@ -105,6 +105,7 @@ pub(crate) fn activate(tx: &mut Tx<'_>, version: u32) -> Result<Reply, Refusal> 
     legacy::bots::migrate(tx, version)?;
     crate::files::bucket::apply::begin_migration(tx, version)?;
     legacy::names::begin_migration(tx, version)?;
+    legacy::expiry::begin_migration(tx, version)?;
     crate::files::due::begin_migration(tx, version)?;
     Ok(tx.ledger.state.raise_version(version, tx.ledger.stamped.before_ms))
 }

@@ -88,6 +88,10 @@ impl View<'_> {
                     None => 0,
                 }
             }
+            Command::Expire { first, last, .. } => {
+                // Also for one message, it reads a whole segment.
+                (last.saturating_sub(*first) + 16) * (ENTRY_WORK / RELEASED_PER_COMMAND)
+            }
             _ => ENTRY_WORK,
         })
     }

@@ -93,7 +93,12 @@ impl Jobs {
         let step = store.view(|view| {
             Ok(match search {
                 Search::Messages(search) => (view.needless(search, now_ms)?, search.has_ended()),
-                Search::Expired(search) => (view.expired(search, now_ms)?, search.has_ended()),
+                Search::Expired(search) => match view.expiry_migration_steps()? {
+                    steps if steps.is_empty() => {
+                        (view.expired(search, now_ms)?, search.has_ended())
+                    }
+                    steps => (steps, false),
+                },
                 Search::Queues(search) => (view.overfull(search, now_ms)?, search.has_ended()),
                 Search::Files(search) => (view.unheld_files(search, now_ms)?, search.has_ended()),
                 Search::Traces(search) => (view.unindexed(search)?, search.has_ended()),

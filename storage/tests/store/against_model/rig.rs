@@ -14,6 +14,7 @@ use roost_storage::engine::sled::SledEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::fs::{Disk as _, OpenMode};
 use roost_storage::model::{ConversationId, UserId};
+use roost_storage::retention::erasure::Stage;
 use roost_storage::store::{StoreOptions, Thresholds, check_snapshot_file};
 use roost_storage::version;
 use tempfile::TempDir;
@@ -169,6 +170,11 @@ impl Rig {
                 self.checkpoint();
                 self.apply(0, &[]);
                 self.checkpoint();
+                // An erasure changes no answer.
+                let mut stage = Stage::Segments(None);
+                while !stage.has_ended() {
+                    stage.advance(&self.node().store, 0).unwrap();
+                }
             }
             Step::Reopen => self.reopen(),
             Step::Snapshot { is_empty } => self.snapshot(is_empty),

@@ -11,6 +11,7 @@ use roost_storage::messages::{MAX_OWN_UNREAD, REPLY_LOOKBACK, StreamingEnd};
 use roost_storage::model::{
     ConversationId, DeviceId, Extras, Message, Progress, Replies, Retention, Tone, UserId,
 };
+use roost_storage::version;
 
 use super::describe::check_data;
 use super::feed::Event;
@@ -24,6 +25,8 @@ pub(super) struct Threads {
     pub(super) is_known: bool,
     /// Whether version 14 is active.
     pub(super) knows_stops: bool,
+    /// Whether version 16 is.
+    knows_expiry_index: bool,
     pub(super) stopped: BTreeSet<(ConversationId, u64)>,
     /// What members sent without moving their read positions.
     pub(super) own_unread: BTreeMap<(UserId, ConversationId), Vec<u64>>,
@@ -34,6 +37,12 @@ pub(super) struct Threads {
 }
 
 impl Threads {
+    pub(super) fn raise(&mut self, to: u32) {
+        self.is_known |= to >= version::THREADS;
+        self.knows_stops |= to >= version::STOPS;
+        self.knows_expiry_index |= to >= version::EXPIRY_INDEX;
+    }
+
     /// Refuses the commands and values of the tenth rules under older ones.
     pub(super) fn check_known(&self, command: &Command) -> Result<(), Rejection> {
         let is_new = |target: &Target, extras: &Extras| {
@@ -60,6 +69,7 @@ impl Threads {
             {
                 return Err(not_yet());
             }
+            Command::IndexExpiry if !self.knows_expiry_index => return Err(not_yet()),
             Command::Create(_)
             | Command::Amend(_)
             | Command::Join { .. }

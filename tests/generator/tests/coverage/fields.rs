@@ -238,7 +238,8 @@ impl Seen {
             Command::LinkWithMedia { linking, source } => self.late_media(linking, source),
             Command::AttachMedia { conversation: _, seq, file } => self.media(*seq, file.is_some()),
             Command::ExpirePushToken { user, device, at_ms } => self.expiry(user, device, *at_ms),
-            Command::ExpireReports | Command::IndexNames | Command::CollectGarbage => {}
+            Command::ExpireReports | Command::CollectGarbage => {}
+            Command::IndexNames | Command::IndexExpiry => {}
             Command::Forwarded(run) => {
                 const LIMIT: u32 = MAX_BATCH_COMMANDS as u32;
                 self.number("origin", run.origin);

@@ -1,8 +1,11 @@
 //! The hub's seats and marks.
 
+use std::time::Duration;
+
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
+use tokio::time::sleep;
 
 use roost_protocol::CloseCode;
 use tokio::time::Instant;

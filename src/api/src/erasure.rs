@@ -1,0 +1,42 @@
+//! Erasure: by when deleted text leaves the nodes' files, and how far a node has come.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+pub const ERASURE_PATH: &str = "/v1/erasure";
+
+/// The erasure setting of the whole cluster.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ErasureSettings {
+    /// How long recalled, expired and deleted text may stay in a node's files: from 10 minutes to 365 days.
+    pub deadline_ms: u64,
+}
+
+/// One node's erasure. Times are in milliseconds since the Unix epoch.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ErasureStatus {
+    /// The node that answers.
+    pub node: u64,
+    /// How long deleted text may stay in its files.
+    pub deadline_ms: u64,
+    /// When an operator last asked for an erasure.
+    #[schema(required)]
+    pub requested_ms: Option<u64>,
+    /// Text that was recalled, expired or deleted before this has left the node's files. `null` before its first pass.
+    #[schema(required)]
+    pub erased_before_ms: Option<u64>,
+    /// Whether that leaves out the store's own files, which the sled engine cannot erase.
+    pub tables_skipped: bool,
+    /// Whether a pass is running, or about to.
+    pub running: bool,
+    /// What it waits for, in words.
+    #[schema(required)]
+    pub waiting_for: Option<String>,
+    /// When the next scheduled pass is due.
+    pub next_pass_ms: u64,
+    /// Whether text may have outlasted the deadline.
+    pub overdue: bool,
+}

@@ -1,0 +1,97 @@
+//! Operating erasure: its deadline, requests for a pass, and this node's status.
+
+use roost_api::Warning;
+use roost_api::erasure::{ErasureSettings, ErasureStatus};
+use roost_protocol::ErrorBody;
+use roost_storage::limits::CLOCK_SKEW_MS;
+use roost_storage::retention::erasure::{MAX_DEADLINE_MS, MIN_DEADLINE_MS, Obstacle, Setting};
+use roost_storage::version;
+
+use crate::errors::bad_request;
+use crate::settings::change::change;
+use crate::{Admin, Service};
+
+impl Service {
+    /// How far this node has erased. It needs no leader.
+    pub async fn erasure_status(&self, _: &Admin) -> Result<ErasureStatus, ErrorBody> {
+        let (own, mut status) = (self.cluster.erasure(), ErasureStatus::default());
+        status.node = self.node_id();
+        (status.deadline_ms, status.requested_ms) =
+            (own.setting.deadline_ms, own.setting.requested_ms);
+        (status.erased_before_ms, status.tables_skipped) = (own.erased_before_ms, own.skips_tables);
+        (status.running, status.overdue) = (own.is_running, own.is_overdue);
+        status.waiting_for = own.obstacle.map(|it| describe(it).to_owned());
+        status.next_pass_ms = own.next_pass_ms;
+        Ok(status)
+    }
+
+    /// Sets the deadline for all nodes.
+    pub async fn set_erasure(
+        &self,
+        by: &Admin,
+        wanted: ErasureSettings,
+    ) -> Result<ErasureStatus, ErrorBody> {
+        let deadline_ms = wanted.deadline_ms;
+        if !(MIN_DEADLINE_MS..=MAX_DEADLINE_MS).contains(&deadline_ms) {
+            return Err(bad_request("deadline_ms: must be between 10 minutes and 365 days"));
+        }
+        self.change_erasure(&|setting| setting.deadline_ms = deadline_ms).await?;
+        tracing::info!(by = by.user.as_str(), deadline_ms, "changed the erasure deadline");
+        self.erasure_status(by).await
+    }
+
+    /// Has every node begin a pass, also one that is down now.
+    pub async fn request_erasure(&self, by: &Admin) -> Result<ErasureStatus, ErrorBody> {
+        let now_ms = self.cluster.unix_ms();
+        // It must differ from the previous one, but not follow a clock that was far ahead.
+        let after = |previous_ms: u64| {
+            if (now_ms..now_ms + CLOCK_SKEW_MS / 4).contains(&previous_ms) {
+                previous_ms + 1
+            } else {
+                now_ms
+            }
+        };
+        self.change_erasure(&|it| it.requested_ms = Some(it.requested_ms.map_or(now_ms, after)))
+            .await?;
+        tracing::info!(by = by.user.as_str(), "erasing deleted text on request");
+        self.erasure_status(by).await
+    }
+
+    async fn change_erasure(
+        &self,
+        update: &(dyn Fn(&mut Setting) + Sync),
+    ) -> Result<(), ErrorBody> {
+        change(self, Setting::key(), |setting: &mut Option<Setting>| {
+            self.require_version(version::ERASURE)?;
+            update(setting.get_or_insert_default());
+            Ok(())
+        })
+        .await
+    }
+}
+
+/// The warning of a node that has missed the deadline.
+pub(crate) fn warning(service: &Service) -> Option<Warning> {
+    let status = Some(service.cluster.erasure()).filter(|status| status.is_overdue)?;
+    let cause = status.obstacle.map(|it| format!("; it waits for {}", describe(it)));
+    let message =
+        format!("the erasure of deleted text is past its deadline{}", cause.unwrap_or_default());
+    Some(Warning::new(
+        "erasure_overdue",
+        message,
+        "`roost erasure status` shows each node's progress",
+        false,
+    ))
+}
+
+fn describe(obstacle: Obstacle) -> &'static str {
+    match obstacle {
+        Obstacle::Upgrade => "the upgrade of all nodes and of their older messages",
+        Obstacle::Leader => "contact with the leader",
+        Obstacle::Deletions => "the leader to finish earlier deletions and expiry",
+        Obstacle::Reader => "a running backup, snapshot or check",
+        Obstacle::DiskSpace => "disk space",
+        Obstacle::Log => "the log's purge, which a peer or a scheduled backup may delay",
+        Obstacle::Search => "the search index's purge",
+    }
+}

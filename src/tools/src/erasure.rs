@@ -1,0 +1,172 @@
+//! `roost erasure`: by when deleted text leaves the nodes' files, and having that done now.
+
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use reqwest::Method;
+use roost_api::erasure::{ERASURE_PATH, ErasureSettings, ErasureStatus};
+use roost_config::duration;
+use tokio::time::sleep;
+
+use super::api::Api;
+use super::exit::{Cause, Failure};
+use super::output::{aligned, json_line, note, say, text, time};
+use super::target::Target;
+
+/// The poll interval of `--wait`.
+const POLL: Duration = Duration::from_millis(500);
+/// After so many polls, and each time again, `--wait` says what it waits for.
+const POLLS_PER_NOTE: u32 = 60;
+const DAY_MS: u64 = 86_400_000;
+
+/// Erase deleted text from the nodes' files, or show how far that is
+///
+/// Recalled, expired and deleted text is hidden at once. It leaves each node's tables, log and search index within the
+/// deadline, which is 30 days by default. Backups and open reports keep it. The exit status is 7 if a node does not answer,
+/// is past the deadline, or cannot erase its tables.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost erasure status
+  roost erasure now --wait
+  roost erasure deadline 7d")]
+pub struct Erasure {
+    #[command(subcommand)]
+    command: ErasureCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum ErasureCommand {
+    /// Show up to which time each node has erased
+    Status(Nodes),
+    /// Have all nodes erase now; one that is down does so when it returns
+    Now(Nodes),
+    /// Set how long deleted text may stay in the files
+    Deadline {
+        /// From 10min to 365d
+        #[arg(value_name = "DURATION", value_parser = duration::millis)]
+        deadline_ms: u64,
+        #[command(flatten)]
+        target: Target,
+    },
+}
+
+#[derive(Debug, Args)]
+struct Nodes {
+    /// Wait until all nodes that answer have finished
+    #[arg(long)]
+    wait: bool,
+    /// Print each node's status as one line of JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Erasure {
+    /// Runs the command.
+    pub async fn run(self) -> anyhow::Result<()> {
+        match self.command {
+            ErasureCommand::Status(nodes) => nodes.show(None).await,
+            ErasureCommand::Now(nodes) => {
+                let status: ErasureStatus =
+                    nodes.target.api()?.fetch(Method::POST, ERASURE_PATH).await?;
+                nodes.show(status.requested_ms).await
+            }
+            ErasureCommand::Deadline { deadline_ms, target } => {
+                let mut wanted = ErasureSettings::default();
+                wanted.deadline_ms = deadline_ms;
+                print_deadline(&target.api()?.submit(Method::PUT, ERASURE_PATH, &wanted).await?);
+                Ok(())
+            }
+        }
+    }
+}
+
+impl Nodes {
+    /// Each node's status, and why the others gave none. It fails only if no node answers.
+    async fn ask_each(
+        &self,
+        requested_ms: Option<u64>,
+    ) -> anyhow::Result<(Vec<ErasureStatus>, Vec<String>)> {
+        let access = self.target.access()?;
+        let (mut all, mut failures) = (Vec::<ErasureStatus>::new(), Vec::new());
+        for node in self.target.survey().await? {
+            let api = Api::new(std::slice::from_ref(&node.address), &access)?;
+            match api.fetch(Method::GET, ERASURE_PATH).await {
+                Ok(status) => all.push(status),
+                Err(why) => failures.push(anyhow::Error::from(why).context(node.address)),
+            }
+        }
+        if all.is_empty() && !failures.is_empty() {
+            return Err(failures.swap_remove(0));
+        }
+        // A follower may not have applied the request yet.
+        let newest_ms = all.iter().filter_map(|it| it.requested_ms).chain(requested_ms).max();
+        all.iter_mut().for_each(|status| status.running |= status.requested_ms < newest_ms);
+        Ok((all, failures.iter().map(|why| format!("no status from {why:#}")).collect()))
+    }
+
+    async fn show(&self, requested_ms: Option<u64>) -> anyhow::Result<()> {
+        let is_awaited = |it: &&ErasureStatus| {
+            self.wait
+                && it.running
+                && (requested_ms.is_none() || it.erased_before_ms < requested_ms)
+        };
+        let mut polls = 0;
+        let (all, mut problems) = loop {
+            let (all, failures) = self.ask_each(requested_ms).await?;
+            let Some(awaited) = all.iter().find(is_awaited) else { break (all, failures) };
+            polls += 1;
+            if polls % POLLS_PER_NOTE == 0 {
+                note!("node {}: {}", awaited.node, state(awaited));
+            }
+            sleep(POLL).await;
+        };
+        if self.json {
+            all.iter().try_for_each(json_line)?;
+        } else {
+            print_table(&all);
+        }
+        problems.extend(all.iter().filter_map(problem));
+        match problems.is_empty() {
+            true => Ok(()),
+            false => Err(Failure::new(Cause::Unhealthy, problems.join("; ")).into()),
+        }
+    }
+}
+
+fn print_deadline(status: &ErasureStatus) {
+    // `humantime` would print months.
+    match status.deadline_ms {
+        ms if ms % DAY_MS == 0 => say!("deadline: {}d", ms / DAY_MS),
+        ms => say!("deadline: {}", humantime::format_duration(Duration::from_millis(ms))),
+    }
+}
+
+fn print_table(all: &[ErasureStatus]) {
+    all.first().into_iter().for_each(print_deadline);
+    let row = |it: &ErasureStatus| {
+        [it.node.to_string(), it.erased_before_ms.map_or("-".to_owned(), time), state(it)]
+    };
+    let heading = ["node", "erased up to", "state"].map(str::to_owned);
+    let rows: Vec<_> = [heading].into_iter().chain(all.iter().map(row)).collect();
+    aligned(&rows).iter().for_each(|line| say!("{line}"));
+}
+
+fn state(status: &ErasureStatus) -> String {
+    match &status.waiting_for {
+        Some(what) => format!("waiting for {}", text(what)),
+        None if status.running => "erasing".to_owned(),
+        None => format!("idle until {}", time(status.next_pass_ms)),
+    }
+}
+
+fn problem(status: &ErasureStatus) -> Option<String> {
+    let node = status.node;
+    match (status.overdue, status.tables_skipped) {
+        (true, _) => Some(format!("node {node} is past the deadline")),
+        (_, true) => Some(format!("node {node} runs on sled, whose files may keep deleted text")),
+        _ => None,
+    }
+}

@@ -1,0 +1,138 @@
+//! Expiry before [`version::EXPIRY_INDEX`], which scans all messages, and the migration that indexes them.
+
+use std::ops::Bound;
+
+use super::keys;
+use crate::command::{Command, Reply};
+use crate::conversations::ConversationRecord;
+use crate::model::ConversationId;
+use crate::retention::expiry::{self, Over};
+use crate::retention::{EXPIRY_STEP_SEGMENTS, ExpirySearch, MAX_EXPIRED_PER_COMMAND};
+use crate::store::lookup::Lookup as _;
+use crate::store::metadata::Metadata as _;
+use crate::store::tx::{Refusal, Tx};
+use crate::store::{View, lookup, metadata, records};
+use crate::{Fault, store, version};
+
+/// What reading a conversation's record counts as, in messages.
+const CONVERSATION_WORK: u64 = 4;
+
+/// The next message to be indexed.
+type Position = (ConversationId, u64);
+
+/// Records that there are older messages to be indexed, if this version is the first that does.
+pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
+    if version >= version::EXPIRY_INDEX && !tx.ledger.state.since(version::EXPIRY_INDEX) {
+        let first = next_conversation(tx, None)?;
+        metadata::put_value(tx, keys::unindexed_expiry(), first.as_ref())?;
+    }
+    Ok(())
+}
+
+/// Indexes the next older messages, and removes the names of deleted conversations on the way.
+pub(crate) fn index_next(tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
+    let mut next: Option<Position> =
+        tx.decoded("how far expiry is indexed", &keys::unindexed_expiry())?;
+    let mut budget = tx.thresholds().names_per_step as u64;
+    while let Some((id, seq)) = next.take_if(|_| budget > 0) {
+        let missing = || Fault::invariant(format!("conversation {id} has no record"));
+        let record = tx.conversation(&id)?.ok_or_else(missing)?;
+        if record.is_deleted() && record.name.is_some() {
+            let slot = tx.conversation_slot(&id)?;
+            tx.write(|to| to.change_conversation(slot, |record| record.name = None));
+        }
+        let first = seq.max(record.gone_to() + 1);
+        let last = record.tail.min(first + budget - 1);
+        if first <= last {
+            let now_ms = tx.ledger.state.settled_ms();
+            for message in tx.messages(&id, first, last)? {
+                if !expiry::is_settled(record.lifetimes(), &message, now_ms) {
+                    expiry::index(tx, &id, &message)?;
+                }
+                budget -= 1;
+            }
+        }
+        budget = budget.saturating_sub(CONVERSATION_WORK);
+        next = if last < record.tail {
+            Some((id, last + 1))
+        } else {
+            next_conversation(tx, Some(&id))?
+        };
+    }
+    metadata::put_value(tx, keys::unindexed_expiry(), next.as_ref())?;
+    Ok(Reply::Done)
+}
+
+fn next_conversation(
+    tx: &Tx<'_>,
+    after: Option<&ConversationId>,
+) -> Result<Option<Position>, Fault> {
+    let (start, end) = store::keys::table(store::keys::Table::Conversation);
+    let start = after.map_or(start, |id| store::keys::after(store::keys::conversation(id)));
+    let range = (Bound::Included(&*start), Bound::Excluded(&*end));
+    let created =
+        tx.hot.generations().filter_map(|tier| tier.created.range::<[u8], _>(range).next());
+    let stored = tx.cold().keys(&start, &end, 1)?;
+    created.chain(&stored).min().map(|key| Ok((store::keys::id(&key[1..])?, 1))).transpose()
+}
+
+impl View<'_> {
+    /// Whether [`Command::IndexExpiry`] has something to do.
+    pub(crate) fn has_unindexed_expiry(&self) -> Result<bool, Fault> {
+        Ok(self.metadata_at(&keys::unindexed_expiry())?.is_some())
+    }
+
+    /// Looks at the next stored segments; returns what has to be proposed to be rid of what expired in them by
+    /// `now_ms`.
+    pub(crate) fn scan_for_expired(
+        &self,
+        search: &mut ExpirySearch,
+        now_ms: u64,
+    ) -> Result<Vec<Command>, Fault> {
+        let (first, end) = store::keys::table(store::keys::Table::Messages);
+        let start = search.next.take().unwrap_or(first);
+        let segments = self.cold().scan(&start, &end, EXPIRY_STEP_SEGMENTS)?;
+        search.ended = segments.len() < EXPIRY_STEP_SEGMENTS;
+        let mut found = Vec::new();
+        for (key, value) in segments {
+            let mut parts = store::keys::Parts::of(&key)?;
+            let id: ConversationId = parts.id()?;
+            let first = parts.last_number()?;
+            let mut messages = records::messages(first, &value)?;
+            lookup::overlay(self.cold(), &id, first, &mut messages)?;
+            // A checkpoint under way may have a new conversation's messages already, and its record not yet.
+            let known = self.known(search, &id)?;
+            let mut over = messages.iter().filter(|message| {
+                known.is_some_and(|(head, over)| message.seq >= head && over.takes(message, now_ms))
+            });
+            if let Some(first) = over.next().map(|message| message.seq) {
+                let last = over.next_back().map_or(first, |message| message.seq);
+                let last = last.min(first + MAX_EXPIRED_PER_COMMAND - 1);
+                found.push(Command::Expire { conversation: id, first, last });
+            }
+            search.next = Some(store::keys::after(key));
+        }
+        Ok(found)
+    }
+
+    /// A conversation's first message and what goes of them, as the newest checkpoint has it: what goes right now may
+    /// still be read by somebody who began before.
+    fn known(
+        &self,
+        search: &mut ExpirySearch,
+        id: &ConversationId,
+    ) -> Result<Option<(u64, Over)>, Fault> {
+        if let Some((_, known)) = search.conversation.as_ref().filter(|(known, _)| known == id) {
+            return Ok(*known);
+        }
+        let record: Option<ConversationRecord> =
+            lookup::stored(self.cold(), "a conversation", &store::keys::conversation(id))?;
+        let own_alone = self.in_hot(|hot| hot.state.since(version::RETENTION));
+        let known = record.map(|record| {
+            let (gone_to, lifetimes) = (record.gone_to(), record.lifetimes());
+            (record.head(), Over { gone_to, lifetimes, own_alone })
+        });
+        search.conversation = Some((id.clone(), known));
+        Ok(known)
+    }
+}

@@ -1,0 +1,127 @@
+//! Removing deleted data from the engine's files: to return disk space, or to [erase](crate::retention::erasure) it.
+
+use std::sync::atomic::Ordering;
+
+use super::{Store, keys, lookup, records};
+use crate::conversations::ConversationRecord;
+use crate::engine::{Change, Compacted, Goal};
+use crate::limits::{RECLAIM_MIN_BYTES, RECLAIM_SHARE};
+use crate::model::ConversationId;
+use crate::retention::RELEASE_STEP;
+use crate::{Fault, codec};
+
+/// Bytes of segments that one step of [`Store::trim_segments`] rewrites, about.
+const TRIM_STEP_BYTES: usize = 2 * 1024 * 1024;
+
+impl Store {
+    /// Whether checkpoints have deleted enough for [`Store::reclaim`] to be worth its writes.
+    pub fn is_reclaim_due(&self) -> bool {
+        self.is_worth_reclaiming(self.let_go.load(Ordering::Relaxed), RECLAIM_SHARE)
+    }
+
+    pub(super) fn is_worth_reclaiming(&self, bytes: u64, share: u64) -> bool {
+        bytes >= RECLAIM_MIN_BYTES && bytes >= self.cold.disk_bytes().unwrap_or(u64::MAX) / share
+    }
+
+    /// Returns the disk space of what checkpoints have deleted. Blocks, perhaps for long; all else goes on.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier, which also stops the store.
+    pub fn reclaim(&self) -> Result<(), Fault> {
+        self.reclaim_for(Goal::Space)
+    }
+
+    /// [`Store::reclaim`] for any goal. If a snapshot, a full disk or a shutdown interrupts it, the bytes stay due.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier, which also stops the store.
+    pub fn reclaim_for(&self, goal: Goal) -> Result<(), Fault> {
+        let bytes = self.let_go.swap(0, Ordering::Relaxed);
+        self.reclaiming.fetch_add(bytes, Ordering::Relaxed);
+        let mut step = self.compact(&[], goal);
+        while let Ok(Compacted::UpTo(next)) = &step
+            && self.health.check_serving().is_ok()
+        {
+            step = self.compact(next, goal);
+        }
+        if !matches!(step, Ok(Compacted::Done | Compacted::Unsupported)) {
+            self.add_unreclaimed(bytes);
+        }
+        self.reclaiming.fetch_sub(bytes, Ordering::Relaxed);
+        step.map(drop)
+    }
+
+    /// One step of [`Engine::compact`](crate::engine::Engine::compact).
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier, which also stops the store.
+    pub fn compact(&self, from: &[u8], goal: Goal) -> Result<Compacted, Fault> {
+        self.guard(|| self.cold.compact(from, goal))
+    }
+
+    /// Removes replaced files that no reader holds any more, and learns of a failed compaction.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier, which also stops the store.
+    pub fn tidy(&self) -> Result<(), Fault> {
+        self.guard(|| self.cold.tidy())
+    }
+
+    /// About how many bytes of deleted content are still on the disk.
+    pub fn letting_go_bytes(&self) -> u64 {
+        let hot = self.hot.read();
+        let generations = std::iter::once(&hot.active).chain(hot.frozen.as_deref());
+        let to_write: usize = generations.map(|generation| generation.let_go).sum();
+        to_write as u64
+            + self.let_go.load(Ordering::Relaxed)
+            + self.reclaiming.load(Ordering::Relaxed)
+    }
+
+    /// Adds to [`Store::letting_go_bytes`] what an earlier process left.
+    pub fn add_unreclaimed(&self, bytes: u64) {
+        self.let_go.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Removes released messages from the oldest segments of the conversations after `after`, which changes neither a query's
+    /// answer nor the digest. Returns where the next step goes on; `None` at the end.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier, which also stops the store.
+    pub fn trim_segments(
+        &self,
+        after: Option<&ConversationId>,
+    ) -> Result<Option<ConversationId>, Fault> {
+        let _no_checkpoint = self.maintenance.lock();
+        let Some(meta) = self.cold.meta().filter(|_| self.cold.is_atomic()) else {
+            return Ok(None);
+        };
+        self.change(|| {
+            let (start, end) = keys::table(keys::Table::Conversation);
+            let start = after.map_or(start, |id| keys::after(keys::conversation(id)));
+            let (mut changes, mut bytes, mut last) = (Vec::new(), 0, None);
+            for (key, value) in self.cold.scan(&start, &end, RELEASE_STEP)? {
+                let id = &*last.insert(keys::Parts::of(&key)?.last_id::<ConversationId>()?);
+                let head = records::record::<ConversationRecord>("a conversation", &value)?.head();
+                if head > 1
+                    && let (first, stored) = lookup::stored_run(&self.cold, id, head)?
+                    && first < head
+                {
+                    let rest = codec::encode(&&stored[(head - first) as usize..]);
+                    bytes += rest.len();
+                    changes.push(Change::Delete(keys::messages(id, first)));
+                    changes.push(Change::Put(keys::messages(id, head), rest));
+                }
+                if bytes >= TRIM_STEP_BYTES {
+                    break;
+                }
+            }
+            if !changes.is_empty() {
+                changes.sort_unstable_by(|a, b| a.key().cmp(b.key()));
+                self.cold.checkpoint(&meta, |sink| {
+                    changes.iter().try_for_each(|it| sink(it.as_ref()))
+                })?;
+            }
+            Ok(last)
+        })
+    }
+}

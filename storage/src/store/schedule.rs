@@ -1,0 +1,107 @@
+//! When a checkpoint or reclaiming is due, other than under memory pressure. The caller provides the time.
+//!
+//! The log is already durable, so a checkpoint only shortens it and the next start. Each one rewrites the records of every
+//! user and conversation that changed, so a quiet node writes few.
+
+use std::time::Duration;
+
+use super::Store;
+use crate::engine::Goal;
+use crate::limits::RECLAIM_SHARE;
+
+/// After this long, any applied entry makes a checkpoint due.
+const MAX_INTERVAL: Duration = Duration::from_secs(60 * 60);
+/// A long log or a large deletion makes one due after this long.
+const MIN_INTERVAL: Duration = Duration::from_secs(60);
+/// The least time between two rounds of reclaiming while disk space is scarce.
+const SCARCE_INTERVAL: Duration = Duration::from_secs(10);
+/// Bytes of log that count as long.
+const LONG_LOG_BYTES: u64 = 32 * 1024 * 1024;
+/// While disk space is scarce, so many make a checkpoint due at once, so that it fits into the reserve.
+const SCARCE_LOG_BYTES: u64 = 8 * 1024 * 1024;
+
+/// The log since the last scheduled checkpoint.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, Default)]
+pub struct LogTail {
+    /// Its applied entries.
+    pub entries: u64,
+    /// Its bytes.
+    pub bytes: u64,
+}
+
+/// What is due.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Chore {
+    /// [`Store::checkpoint`].
+    Checkpoint,
+    /// That, and then [`Store::reclaim_for`].
+    Reclaim(Goal),
+}
+
+/// One node's schedule. Times count from its start.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Schedule {
+    max_entries: u64,
+    keep_entries: u64,
+    checkpointed: Duration,
+    reclaimed: Duration,
+    /// When disk space was last scarce.
+    scarce: Option<Duration>,
+    /// Whether the garbage that routine reclaiming tolerates is still to be removed for this shortage.
+    owes_space: bool,
+}
+
+impl Schedule {
+    /// `max_entries` make a checkpoint due at once. `keep_entries` is what the log keeps behind one.
+    pub fn new(max_entries: u64, keep_entries: u64) -> Self {
+        Self { max_entries, keep_entries, ..Self::default() }
+    }
+
+    /// Notes a checkpoint.
+    pub fn checkpointed(&mut self, now: Duration) {
+        self.checkpointed = now;
+    }
+
+    /// Notes that reclaiming is still running.
+    pub fn reclaiming(&mut self, now: Duration) {
+        self.reclaimed = now;
+    }
+
+    /// What the caller must start now.
+    pub fn next(
+        &mut self,
+        store: &Store,
+        now: Duration,
+        log: LogTail,
+        is_scarce: bool,
+    ) -> Option<Chore> {
+        let since = |then| now.saturating_sub(then);
+        if is_scarce {
+            self.owes_space |=
+                self.scarce.replace(now).is_none_or(|then| since(then) >= MAX_INTERVAL);
+        }
+        let (goal, interval, share) = match is_scarce {
+            true => (Goal::Space, SCARCE_INTERVAL, 4 * RECLAIM_SHARE),
+            false => (Goal::Routine, MIN_INTERVAL, RECLAIM_SHARE),
+        };
+        if since(self.reclaimed) >= interval
+            && (is_scarce && std::mem::take(&mut self.owes_space)
+                || store.is_worth_reclaiming(store.letting_go_bytes(), share))
+        {
+            self.reclaimed = now;
+            return Some(Chore::Reclaim(goal));
+        }
+        let interval =
+            if log.entries >= self.max_entries || is_scarce && log.bytes >= SCARCE_LOG_BYTES {
+                Duration::ZERO
+            } else if log.entries >= self.keep_entries || log.bytes >= LONG_LOG_BYTES {
+                MIN_INTERVAL
+            } else {
+                MAX_INTERVAL
+            };
+        (log.entries > 0 && since(self.checkpointed) >= interval).then_some(Chore::Checkpoint)
+    }
+}

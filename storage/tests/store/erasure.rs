@@ -1,0 +1,213 @@
+//! The expiry index, and the store's part of an erasure pass, judged by the decompressed contents of its files.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+
+use roost_storage::command::{Actor, Command};
+use roost_storage::engine::fjall::FjallEngine;
+use roost_storage::engine::fjall::testing::visit_contents;
+use roost_storage::model::Retention;
+use roost_storage::retention::EXPIRED_KEPT_MS;
+use roost_storage::retention::erasure::{Obstacle, Stage};
+use roost_storage::store::{ExpirySearch, HistoryRange, ReleaseSearch, Store, TrimSearch};
+use roost_storage::version;
+
+use crate::support::*;
+
+/// A text that [`marks_in`] finds.
+pub(crate) fn mark(number: u64) -> String {
+    format!("<<{number}:{:x}>>", number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 48)
+}
+
+/// The numbers of the marks in any table or blob file of a database.
+pub(crate) fn marks_in(database: &Path) -> BTreeSet<u64> {
+    let mut found = BTreeSet::new();
+    visit_contents(&database.join("keyspaces"), &mut |_, content| {
+        for rest in content.split(|byte| *byte == b'<') {
+            let digits = rest.iter().take(12).take_while(|byte| byte.is_ascii_digit());
+            let number = digits.fold(0, |number, digit| 10 * number + u64::from(digit - b'0'));
+            found.extend(
+                (number > 0 && rest.starts_with(&mark(number).as_bytes()[2..])).then_some(number),
+            );
+        }
+    });
+    found
+}
+
+/// What one pass of each of the leader's searches would delete.
+pub(crate) fn due_commands(store: &Store, now_ms: u64) -> Vec<Command> {
+    let (mut expiry, mut release, mut trim) =
+        (ExpirySearch::default(), ReleaseSearch::default(), TrimSearch::default());
+    let found = store.view(|view| {
+        let mut found = [view.erasures()?, view.expiry_migration_steps()?].concat();
+        found.extend(view.garbage_step()?);
+        while !expiry.has_ended() {
+            found.extend(view.expired(&mut expiry, now_ms)?);
+        }
+        while !release.has_ended() {
+            found.extend(view.needless(&mut release, now_ms)?);
+        }
+        while !trim.has_ended() {
+            found.extend(view.overfull(&mut trim, now_ms)?);
+        }
+        Ok(found)
+    });
+    found.unwrap()
+}
+
+pub(crate) fn with_lifetime(mut send: Command, lifetime_ms: u64) -> Command {
+    if let Command::Send { ttl_ms, .. } = &mut send {
+        *ttl_ms = Some(lifetime_ms);
+    }
+    send
+}
+
+pub(crate) fn retain_for(id: &str, ttl_ms: u64) -> Command {
+    Command::Retain {
+        actor: Actor::Admin,
+        conversation: conversation(id),
+        retention: Retention::Ttl { ttl_ms },
+    }
+}
+
+fn run_jobs(node: &mut Node, now_ms: u64) {
+    node.run_at(now_ms, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
+    for _ in 0..100 {
+        match due_commands(&node.store, now_ms) {
+            found if found.is_empty() => return,
+            found => drop(node.apply_at(now_ms, found)),
+        }
+    }
+    panic!("the jobs keep finding {:?}", due_commands(&node.store, now_ms));
+}
+
+fn marked(sender: &str, id: &str, number: u64) -> Command {
+    send(sender, id, &number.to_string(), &mark(number))
+}
+
+fn index_entries(node: &Node) -> usize {
+    node.store.checkpoint().unwrap();
+    node.engine.scan(&[0, 0, 13, 131], &[0, 0, 13, 133], usize::MAX).unwrap().len()
+}
+
+/// Runs a pass until it has ended or must wait.
+fn advance(stage: &mut Stage, node: &Node, cutoff_ms: u64) -> Option<Obstacle> {
+    while !stage.has_ended() {
+        if let Some(obstacle) = stage.advance(&node.store, cutoff_ms).unwrap() {
+            return Some(obstacle);
+        }
+    }
+    None
+}
+
+#[test]
+fn expiry_reads_only_what_is_due_and_needs_no_checkpoint() {
+    let reads = [10, 1_000].map(|groups| {
+        let mut node = Node::new();
+        node.run(Command::Rules { version: version::NEWEST }).unwrap();
+        for number in 1..=groups {
+            let id = node.group("ann", &[]);
+            node.run(marked("ann", &id, number)).unwrap();
+        }
+        node.store.checkpoint().unwrap();
+        node.run(with_lifetime(marked("ann", "g-0-9", 9_999), 5_000)).unwrap();
+        let before = node.store.records_read();
+        for (now_ms, due) in [(4_999, 0), (5_000, 1)] {
+            let mut search = ExpirySearch::default();
+            let found = node.store.view(|view| view.expired(&mut search, now_ms + EXPIRED_KEPT_MS));
+            assert_eq!((found.unwrap().len(), search.has_ended()), (due, true));
+        }
+        node.store.records_read() - before
+    });
+    assert_eq!(reads[0], reads[1]);
+}
+
+#[test]
+fn the_index_gets_older_messages_across_restarts_and_loses_each_entry_with_its_content() {
+    on_each_engine(|engine| {
+        let mut node = Node::with(engine(), options());
+        node.run(Command::Rules { version: version::EXPIRY_INDEX - 1 }).unwrap();
+        let ids: Vec<_> = (0..4).map(|_| node.group("ann", &["bob"])).collect();
+        for number in 1..=1_200 {
+            let sender = if number % 8 == 0 { "bob" } else { "ann" };
+            node.run(with_lifetime(marked(sender, &ids[number as usize % 4], number), 900_000))
+                .unwrap();
+        }
+        node.run(Command::Rules { version: version::EXPIRY_INDEX }).unwrap();
+        assert_eq!(advance(&mut Stage::default(), &node, 0), Some(Obstacle::Upgrade));
+        node.run(with_lifetime(send("ann", &ids[0], "empty", ""), 900_000)).unwrap();
+        node.run(Command::IndexExpiry).unwrap();
+        node.store.checkpoint().unwrap();
+        node.reopen();
+        let mut node = node.clone_by_snapshot(engine());
+        (0..2).for_each(|_| drop(node.run(Command::IndexExpiry).unwrap()));
+        assert_eq!(index_entries(&node), 1_201);
+
+        node.run(recall("ann", &ids[1], 1, "recall")).unwrap();
+        node.run(delete(&ids[2])).unwrap();
+        node.run(retain_for(&ids[3], 1_000)).unwrap();
+        node.run(Command::DeleteUser { user: user("bob"), keeps_messages: false }).unwrap();
+        run_jobs(&mut node, 100_000);
+        assert_eq!(index_entries(&node), 1_201 - 1 - 300 - 300 - 150);
+        run_jobs(&mut node, 900_000 + EXPIRED_KEPT_MS);
+        assert_eq!(index_entries(&node), 0);
+        assert!(!node.stores(&mark(4)) && !node.stores(&mark(1_197)));
+        assert_whole(&node);
+    });
+}
+
+#[test]
+fn a_deleted_conversation_loses_its_name_also_if_that_was_before_the_upgrade() {
+    let mut node = Node::new();
+    for (version, is_kept) in [(version::ERASURE - 1, true), (version::ERASURE, false)] {
+        node.run(Command::Rules { version }).unwrap();
+        run_jobs(&mut node, 0);
+        let id = node.group("ann", &[]);
+        node.run(delete(&id)).unwrap();
+        assert_whole(&node);
+        assert_eq!(node.stores("a name"), is_kept);
+    }
+}
+
+#[test]
+fn a_pass_waits_for_pending_deletions_and_then_leaves_only_what_is_kept() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut node = Node::with(Arc::new(FjallEngine::open(folder.path()).unwrap()), options());
+    node.run(Command::Rules { version: version::NEWEST }).unwrap();
+    let [kept, deleted, retained] = [(); 3].map(|()| node.group("ann", &["bob"]));
+    let sends = vec![
+        marked("ann", &kept, 1),
+        marked("ann", &kept, 2),
+        marked("bob", &kept, 3),
+        with_lifetime(marked("ann", &kept, 4), 1_000),
+        marked("ann", &deleted, 5),
+        marked("ann", &deleted, 6),
+        marked("ann", &retained, 7),
+    ];
+    node.apply_at(1, sends);
+    // Too many for a checkpoint to rewrite their segment when the one before them goes.
+    node.apply_at(500_000, (100..120).map(|number| marked("ann", &retained, number)).collect());
+    node.store.checkpoint().unwrap();
+    assert_eq!(marks_in(folder.path()).len(), 27);
+
+    let changes = vec![
+        recall("ann", &kept, 1, "recall"),
+        edit("ann", &kept, 2, "edit", &mark(120)),
+        Command::DeleteUser { user: user("bob"), keeps_messages: false },
+    ];
+    for commands in [changes, vec![delete(&deleted)], vec![retain_for(&retained, 400_000)]] {
+        assert!(node.apply_at(500_000, commands).outcomes.iter().all(Result::is_ok));
+        let mut stage = Stage::default();
+        assert_eq!(advance(&mut stage, &node, 500_000), Some(Obstacle::Deletions));
+        run_jobs(&mut node, 500_000);
+        while advance(&mut stage, &node, 500_000).is_some() {
+            assert!(!stage.awaits_leader());
+        }
+    }
+    assert_eq!(marks_in(folder.path()), (100..=120).collect());
+    node.reopen();
+    assert_whole(&node);
+    let page = node.store.history(&conversation(&retained), HistoryRange::Newest, 99, 500_000);
+    assert_eq!(page.unwrap().messages.len(), 20);
+}

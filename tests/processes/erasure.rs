@@ -1,0 +1,148 @@
+//! `roost erasure` on real nodes, judged by the decompressed contents of their data directories.
+
+use std::collections::BTreeSet;
+
+use roost_storage::engine::fjall::testing::visit_contents;
+use serde_json::{Value, json};
+
+use crate::harness::{Cluster, eventually, said};
+
+// The search index shares the beginnings and endings of words, so these have none in common.
+const KEPT: &str = "kqzvwxjkeptm";
+const ERASED: [&str; 4] = ["rxqjzrecalledq", "uzqxjauthorz", "xjqzvgroupx", "nvqzxtitlej"];
+
+/// Which of a node's parts have a word.
+fn parts_with(cluster: &Cluster, node: usize, word: &str) -> BTreeSet<String> {
+    let (data, mut found) = (cluster.data(node), BTreeSet::new());
+    // The index stores a word's middle backwards.
+    let backwards: String = word[2..word.len() - 2].chars().rev().collect();
+    visit_contents(&data, &mut |path, content| {
+        let text = String::from_utf8_lossy(content);
+        if text.contains(word) || text.contains(&backwards) {
+            let part =
+                path.strip_prefix(data.join("shards/0")).or_else(|_| path.strip_prefix(&data));
+            found.insert(part.unwrap().iter().next().unwrap().to_string_lossy().into_owned());
+        }
+    });
+    found
+}
+
+fn erasure(cluster: &Cluster, node: usize, arguments: &[&str]) -> (Option<i32>, String) {
+    let mut command = crate::harness::roost();
+    command.arg("erasure").args(arguments).arg("--data").arg(cluster.data(node));
+    let output = command.output().unwrap();
+    (output.status.code(), said(&output))
+}
+
+#[test]
+fn deleted_text_leaves_every_file_on_request_also_at_a_node_that_was_down() {
+    let mut cluster = Cluster::start(3, &[]);
+    cluster.administer(0, "PUT", "/v1/search/settings", &json!({ "enabled": true }));
+    let [kept, deleted] = ["team", ERASED[3]].map(|name| {
+        let group = json!({ "kind": "group", "owner": "ann", "members": ["bob"], "name": name, "client_id": name.len().to_string() });
+        let created = cluster.administer(0, "POST", "/v1/conversations", &group);
+        format!("/v1/conversations/{}", created["conversation"].as_str().unwrap())
+    });
+    let sends = [
+        (&kept, "ann", ERASED[0]),
+        (&kept, "bob", ERASED[1]),
+        (&kept, "ann", KEPT),
+        (&deleted, "ann", ERASED[2]),
+        (&deleted, "ann", "bye"),
+    ];
+    for (number, (to, sender, body)) in sends.into_iter().enumerate() {
+        let message = json!({ "sender": sender, "body": body, "client_id": format!("m{number}") });
+        cluster.administer(0, "POST", &format!("{to}/messages"), &message);
+    }
+    cluster.await_equal_states();
+    for node in 0..3 {
+        // It writes a checkpoint.
+        cluster.administer(node, "GET", "/v1/check", &Value::Null);
+        eventually("the text is in the tables and the log", || {
+            let parts = parts_with(&cluster, node, ERASED[0]);
+            ["engine", "log"].iter().all(|part| parts.contains(*part)).then_some(())
+        });
+        eventually("the index is saved", || {
+            (search(&cluster, node)["bytes"].as_u64() > Some(0)).then_some(())
+        });
+    }
+    let (leader, away) = (cluster.leader(), (cluster.leader() + 1) % 3);
+    let quarantine = cluster.data(leader).join("quarantine/copy");
+    std::fs::create_dir_all(&quarantine).unwrap();
+    std::fs::write(quarantine.join("table"), ERASED[0]).unwrap();
+    cluster.kill(away);
+    cluster.administer(leader, "DELETE", &format!("{kept}/messages/1"), &Value::Null);
+    cluster.administer(leader, "DELETE", "/v1/users/bob?messages=remove", &Value::Null);
+    cluster.administer(leader, "DELETE", &deleted, &Value::Null);
+    let (code, output) = erasure(&cluster, leader, &["now", "--wait"]);
+    assert!(code == Some(7) && output.contains("no status from"), "{output}");
+
+    cluster.restart(away);
+    cluster.await_ready(away);
+    let (code, output) = erasure(&cluster, leader, &["status", "--wait"]);
+    assert_eq!(code, Some(0), "{output}");
+    for node in 0..3 {
+        for word in ERASED {
+            assert_eq!(parts_with(&cluster, node, word), BTreeSet::new(), "{word} at node {node}");
+        }
+        assert!(parts_with(&cluster, node, KEPT).contains("engine"));
+        assert_eq!(search(&cluster, node)["purge_age_ms"], 0);
+    }
+    let before = cluster.administer(leader, "GET", "/v1/erasure", &Value::Null);
+    assert!(before["erased_before_ms"].as_u64() >= before["requested_ms"].as_u64(), "{before}");
+    cluster.kill(leader);
+    cluster.restart(leader);
+    cluster.await_ready(leader);
+    cluster.await_equal_states();
+    assert_eq!(cluster.administer(leader, "GET", "/v1/erasure", &Value::Null), before);
+}
+
+#[test]
+#[ignore = "needs Debian's libfaketime: just clocks"]
+fn once_the_clocks_pass_half_the_deadline_expired_text_is_erased_unasked() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let mut cluster = Cluster::start(1, &[]);
+    let group = json!({ "kind": "group", "key": "codes", "members": ["ann"] });
+    let group = cluster.administer(0, "POST", "/v1/conversations", &group);
+    let messages =
+        format!("/v1/conversations/{}/messages", group["conversation"].as_str().unwrap());
+    cluster.administer(0, "PUT", "/v1/erasure", &json!({ "deadline_ms": 600_000 }));
+    let message = json!({ "sender": "ann", "client_id": "1", "body": ERASED[0], "ttl_ms": 1_000 });
+    cluster.administer(0, "POST", &messages, &message);
+    cluster.stop(0);
+    assert_eq!(parts_with(&cluster, 0, ERASED[0]).len(), 2);
+
+    let script = cluster.folder().join("fast");
+    let text = format!(
+        "#!/bin/sh\nexport LD_PRELOAD=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)\n\
+         FAKETIME='+0 x20' exec '{}' \"$@\"\n",
+        env!("CARGO_BIN_EXE_roost")
+    );
+    std::fs::write(&script, text).unwrap();
+    std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
+    cluster.restart_program(0, Some(&script));
+    eventually("a pass has finished", || {
+        cluster.printed(0).contains("erased deleted text").then_some(())
+    });
+    assert_eq!(parts_with(&cluster, 0, ERASED[0]), BTreeSet::new());
+}
+
+fn search(cluster: &Cluster, node: usize) -> Value {
+    cluster.administer(node, "GET", "/v1/search/status", &Value::Null)
+}
+
+#[test]
+fn the_deadline_has_limits_and_sled_says_what_it_cannot_erase() {
+    let cluster = Cluster::start(1, &["--engine", "sled"]);
+    assert!(erasure(&cluster, 0, &["status"]).1.contains("deadline: 30d"));
+    for (deadline, is_valid) in [("599s", false), ("10min", true), ("365d", true), ("366d", false)]
+    {
+        let (code, output) = erasure(&cluster, 0, &["deadline", deadline]);
+        assert_eq!(code == Some(0), is_valid, "{output}");
+    }
+    let (code, output) = erasure(&cluster, 0, &["now", "--wait"]);
+    assert!(
+        code == Some(7) && output.contains("deadline: 365d") && output.contains("sled"),
+        "{output}"
+    );
+}
