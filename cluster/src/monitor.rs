@@ -146,7 +146,10 @@ impl Monitor {
         let mut disks: BTreeMap<NodeId, DiskSpace> = theirs.gather();
         let own = self.disks.measure(self.group.store()).await;
         disks.extend(own.map(|gauge| (self.group.node_id, gauge.usage.space())));
-        let is_scarce = own.is_some_and(|gauge| gauge.usage.space().is_scarce());
+        // The next checkpoint must still fit beside the log.
+        let unwritten = self.group.store().tier_stats().dirty_bytes as u64;
+        let is_scarce =
+            own.is_some_and(|gauge| gauge.with_more_stored(unwritten).usage.space().is_scarce());
         self.group.replica.note_scarce_disk(is_scarce);
         let (replicas, disks) =
             disks.into_iter().partition(|(id, _)| self.group.replica.is_replica(*id));

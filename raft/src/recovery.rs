@@ -88,6 +88,34 @@ pub fn restored(
     Ok(())
 }
 
+/// Moves a stopped node's committed entries into its store a few at a time, and purges them. That needs little disk space,
+/// where one checkpoint of them all would not fit beside the log.
+///
+/// # Errors
+/// Log and store contradict each other, or cannot be read or written. Earlier steps stay done.
+#[doc(hidden)]
+pub fn drain_log(log: &Log, store: &Store) -> io::Result<()> {
+    const STEP_BYTES: usize = 4 * 1024 * 1024;
+    crate::history::check_start(log, store).map_err(io::Error::other)?;
+    let end = log.state().committed.map_or(0, |committed| committed.index + 1);
+    loop {
+        let stored = store.checkpoint()?.applied;
+        if let Some(stored) = stored {
+            durable(|done| log.purge(stored, done))?;
+        }
+        let entries = log.read(stored.map_or(0, |it| it.index + 1), end, STEP_BYTES)?;
+        if entries.is_empty() {
+            return Ok(());
+        }
+        for entry in entries {
+            apply(store, &decode_entry(&entry)?)?;
+            if store.is_checkpoint_due() {
+                break;
+            }
+        }
+    }
+}
+
 /// Looks at the log and the state of a stopped node.
 ///
 /// # Errors

@@ -146,8 +146,8 @@ impl Serve {
                 (2 * full_pause).clamp(FULL_PAUSE, MAX_FULL_PAUSE)
             };
             let room = async {
-                let data = config.data.clone();
-                drop(host::apart(move || node::remove_leftovers(&data)).await);
+                let config = config.clone();
+                drop(host::apart(move || node::remove_leftovers(&config)).await);
                 sleep(full_pause).await;
                 // Also past its limits: only a running node can delete anything.
                 while limits.room().is_full() && !limits.can_start() {

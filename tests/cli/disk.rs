@@ -100,6 +100,44 @@ fn leftovers_fill_the_disk_and_the_node_removes_them() {
 }
 
 #[test]
+#[ignore = "needs root, for a small disk"]
+fn log_and_checkpoint_would_fill_the_disk_and_the_node_drains_its_log() {
+    let folder = TempDir::new().unwrap();
+    let others = folder.path().join("others");
+    let _disk = SmallDisk::mount(folder.path());
+    let node = Node::start_with(folder, &["--memory", "4GiB"]);
+    node.lines(&[
+        "bench",
+        "--phase",
+        "send",
+        "--body",
+        "60000",
+        "--users",
+        "4",
+        "-c",
+        "4",
+        "--rate",
+        "100",
+        "--seconds",
+        "10",
+        "--warmup",
+        "0",
+    ]);
+    let send =
+        |text: &str| node.run(&["send", "--as", "alice", "--to", "bob", text]).status.success();
+    assert!(send("before"));
+    // 60 MB wait for a checkpoint, and 24 MiB stay free.
+    let mut file = File::create(others).unwrap();
+    io::copy(&mut io::repeat(7), &mut file).unwrap_err();
+    file.set_len(file.metadata().unwrap().len() - (24 << 20)).unwrap();
+    node.failure(&["check"]);
+    eventually("it writes a checkpoint", || node.run(&["check"]).status.success());
+    assert!(
+        node.lines(&["tail", "--as", "bob", "--once"]).iter().any(|line| line.ends_with("before"))
+    );
+}
+
+#[test]
 fn where_the_space_goes_is_told_of_a_node_that_runs_and_of_one_that_does_not() {
     let node = Node::start();
     node.lines(&["send", "--as", "alice", "--to", "bob", "hi"]);

@@ -3,16 +3,20 @@
 use std::fs;
 use std::path::Path;
 
-use roost_config::disk::remove_folder;
+use roost_cluster::recovery;
+use roost_config::NodeConfig;
+use roost_config::disk::{DiskLimits, remove_folder};
 use roost_storage::engine::{self, EngineKind};
+use roost_storage::log::{Log, LogOptions};
 use roost_storage::store::INCOMING_PREFIX;
 
-use super::{lock, shard_folder};
+use super::{lock, open_disk, open_store, repair, shard_folder};
 
-/// Removes all such files, unless a node runs on the directory. It needs no disk space, and blocks. What cannot be
+/// Removes all such files, and the log if a checkpoint would not fit beside it, unless a node runs on the directory. It blocks. What cannot be
 /// removed stays: the next start reports why.
 #[doc(hidden)]
-pub fn remove(data: &Path) {
+pub fn remove(config: &NodeConfig) {
+    let data = config.data.as_path();
     let Ok(_lock) = lock(data) else { return };
     remove_backup_drafts(data);
     let shard = data.join(shard_folder());
@@ -20,11 +24,28 @@ pub fn remove(data: &Path) {
     remove_files(&shard.join("state"), |name| {
         name.starts_with(INCOMING_PREFIX) || name == "checkpoint.tmp"
     });
-    let folder = shard.join("engine");
-    if let Ok(Some(kind @ EngineKind::Fjall)) = engine::owner(&folder) {
-        // Only the engine knows which of its files an unfinished compaction wrote. It removes them as it opens.
-        drop(engine::open(kind, &folder));
+    if let Ok(Some(kind)) = engine::owner(&shard.join("engine"))
+        && !repair::is_due(data)
+        && let Err(why) = shrink_storage(config, kind)
+    {
+        tracing::warn!("cannot free more disk space: {why:#}");
     }
+}
+
+fn shrink_storage(config: &NodeConfig, kind: EngineKind) -> anyhow::Result<()> {
+    let disk = open_disk(&config.data)?;
+    // Only the engine knows which of its files an unfinished compaction wrote. It removes them as it opens.
+    let store = open_store(config, &disk, kind)?;
+    let options =
+        LogOptions { zeros_ahead: false, recycled_segments: 0, ..config.memory.log_options() };
+    let log = Log::open(disk, &shard_folder().join("log"), options)?;
+    // The next checkpoint may take as much space as the log.
+    let (mut space, stats) = (DiskLimits::from(config).room(), log.stats());
+    space.used += stats.disk_bytes;
+    if space.is_full() && stats.segments > 1 {
+        recovery::drain_log(&log, &store)?;
+    }
+    Ok(())
 }
 
 /// The caller holds the directory's lock.

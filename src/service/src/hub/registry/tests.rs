@@ -1,14 +1,12 @@
 //! The hub's seats and marks.
 
-use std::time::Duration;
-
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
-use tokio::time::sleep;
+use std::time::Duration;
 
 use roost_protocol::CloseCode;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::*;
 use crate::hub::notifier::Marks;
