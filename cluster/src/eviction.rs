@@ -55,7 +55,7 @@ struct Progress {
     blocked: Option<(u64, EvictionBlocked, Instant)>,
     /// The round that ran at the last look, and the bytes that this node got back while it did.
     running: Option<(u64, u64)>,
-    /// When space is reclaimed for a full replica again, at the earliest.
+    /// When space is reclaimed for a full replica, or the log purged without eviction, again at the earliest.
     relieves_at: Option<Instant>,
     /// When files are counted again, while those that nothing holds cause the shortage.
     counts_files_at: Option<Instant>,
@@ -107,6 +107,17 @@ impl Progress {
             return Ok(None);
         }
         self.relieve_replicas(evictor, gauge).await?;
+        if !enabled
+            && may_begin(&evictor.group)
+            && gauge.is_short()
+            && gauge.spare_log() > 0
+            && self.relieves_at.is_none_or(|at| at <= Instant::now())
+        {
+            // Sends must not be refused for the sake of a log that nobody needs.
+            evictor.group.replica.shorten_log().await;
+            self.relieves_at = Some(Instant::now() + RETRY_AFTER);
+            return Ok(None);
+        }
         let is_owed = reclaimed != eviction.rounds;
         let need = if enabled { gauge.need() } else { Need::Nothing };
         if !is_owed && !is_awaited {

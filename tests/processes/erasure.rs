@@ -98,6 +98,30 @@ fn deleted_text_leaves_every_file_on_request_also_at_a_node_that_was_down() {
 }
 
 #[test]
+fn a_pass_has_the_log_backed_up_early_and_erases_the_names_of_files() {
+    let cluster = Cluster::start(1, &[]);
+    let (file, backups) = (cluster.folder().join(ERASED[0]), cluster.folder().join("backups"));
+    std::fs::write(&file, "content").unwrap();
+    std::fs::create_dir(&backups).unwrap();
+    let mut send = crate::harness::roost();
+    send.args(["send", "--as", "ann", "--to", "bob", "--json", "--file"]).arg(file);
+    let sent = send.arg("--data").arg(cluster.data(0)).output().unwrap();
+    let sent: Value = serde_json::from_slice(&sent.stdout).unwrap();
+    let schedule = json!({ "to": backups, "every_ms": 86_400_000, "log_ms": 3_600_000 });
+    cluster.administer(0, "PUT", "/v1/backups", &schedule);
+    eventually("a backup", || cluster.printed(0).contains("created the backup").then_some(()));
+    assert!(parts_with(&cluster, 0, ERASED[0]).contains("engine"));
+
+    let conversation = format!("/v1/conversations/{}", sent["conversation"].as_str().unwrap());
+    cluster.administer(0, "DELETE", &conversation, &Value::Null);
+    cluster.administer(0, "POST", "/v1/erasure", &Value::Null);
+    eventually("the pass ends", || {
+        cluster.administer(0, "GET", "/v1/erasure", &Value::Null)["erased_before_ms"].as_u64()
+    });
+    assert_eq!(parts_with(&cluster, 0, ERASED[0]), BTreeSet::new());
+}
+
+#[test]
 #[ignore = "needs Debian's libfaketime: just clocks"]
 fn once_the_clocks_pass_half_the_deadline_expired_text_is_erased_unasked() {
     use std::os::unix::fs::PermissionsExt as _;

@@ -9,7 +9,7 @@ use super::retained::Retained as _;
 use crate::engine::{Compacted, Goal};
 use crate::model::{ConversationId, SettingId};
 use crate::store::lookup::Lookup;
-use crate::store::{MetadataKey, Store, View};
+use crate::store::{FileSearch, MetadataKey, Store, View};
 use crate::{Fault, version};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -113,7 +113,16 @@ impl Stage {
                 if !store.view(|view| view.pass_released(after, cutoff_ms))? {
                     return Ok(Some(Obstacle::Deletions));
                 }
-                if *after == before { Self::Checkpoint } else { return Ok(None) }
+                if *after != before {
+                    return Ok(None);
+                }
+                // The records of those messages' files have their names, and go a moment later.
+                let files =
+                    store.view(|view| view.unheld_files(&mut FileSearch::default(), cutoff_ms))?;
+                if !files.is_empty() {
+                    return Ok(Some(Obstacle::Deletions));
+                }
+                Self::Checkpoint
             }
             Self::Checkpoint => store.checkpoint().map(|_| Self::Segments(None))?,
             Self::Segments(after) => match store.trim_segments(after.as_ref())? {

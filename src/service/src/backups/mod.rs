@@ -16,6 +16,7 @@ use anyhow::anyhow;
 use roost_backups::{Outcome, Place, Schedule, about_schedule};
 use roost_config::quote::remote_error;
 use roost_protocol::ErrorBody;
+use roost_storage::retention::erasure::Obstacle;
 use tokio::time::Instant;
 
 use self::round::Round;
@@ -82,6 +83,8 @@ struct Scheduler {
     retry_at: Instant,
     /// No round is brought forward before this.
     early_at: Instant,
+    /// The erasure for which a round was last brought forward: the previous pass's time, and the request's.
+    early_for: Option<(Option<u64>, Option<u64>)>,
     /// Whether the last round saved nothing.
     is_failing: bool,
 }
@@ -96,6 +99,7 @@ impl Scheduler {
             next_round: now,
             retry_at: now,
             early_at: now,
+            early_for: None,
             is_failing: false,
         })
     }
@@ -106,7 +110,7 @@ impl Scheduler {
         let may_retry = now >= self.retry_at;
         let is_early = self.schedule.log_ms.is_some()
             && now >= self.early_at
-            && holds::keeps_too_much(service).await;
+            && (self.delays_erasure(service) || holds::keeps_too_much(service).await);
         if is_early || now >= self.next_round || may_retry && self.is_due(service).await {
             let every = self.schedule.log_ms.map_or(AGAIN_AFTER, Duration::from_millis);
             self.next_round = now + every.min(Duration::from_millis(self.schedule.every_ms));
@@ -116,6 +120,13 @@ impl Scheduler {
             self.early_at = Instant::now() + EARLY_PAUSE;
         }
         LOOK_EVERY.min(self.next_round.saturating_duration_since(Instant::now()))
+    }
+
+    /// Whether an erasure has begun to wait for the log, which stays until it is saved.
+    fn delays_erasure(&mut self, service: &Service) -> bool {
+        let status = service.cluster.erasure();
+        let pass = (status.erased_before_ms, status.setting.requested_ms);
+        status.obstacle == Some(Obstacle::Log) && self.early_for.replace(pass) != Some(pass)
     }
 
     /// Whether the cluster knows of no recent full backup to this destination.
