@@ -107,7 +107,7 @@ fn a_pass_has_the_log_backed_up_early_and_erases_the_names_of_files() {
     send.args(["send", "--as", "ann", "--to", "bob", "--json", "--file"]).arg(file);
     let sent = send.arg("--data").arg(cluster.data(0)).output().unwrap();
     let sent: Value = serde_json::from_slice(&sent.stdout).unwrap();
-    let schedule = json!({ "to": backups, "every_ms": 86_400_000, "log_ms": 3_600_000 });
+    let schedule = json!({ "to": backups, "every_ms": 86_400_000, "keep": 1, "log_ms": 3_600_000 });
     cluster.administer(0, "PUT", "/v1/backups", &schedule);
     eventually("a backup", || cluster.printed(0).contains("created the backup").then_some(()));
     assert!(parts_with(&cluster, 0, ERASED[0]).contains("engine"));
