@@ -48,7 +48,7 @@ pub(crate) async fn run(node: WeakGroup, filler: Weak<Filler>, progress: Arc<Pro
             }
             Some(ScrubPosition::Files(after)) => {
                 fill::scrub(&filler, true, after, |id| {
-                    reached(Some(ScrubPosition::Files(Some(id))))
+                    reached(Some(ScrubPosition::Files(Some(id))));
                 })
                 .await;
                 if node.upgrade().is_none_or(|group| group.store().fault().is_some()) {

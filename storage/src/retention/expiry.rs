@@ -215,10 +215,10 @@ impl View<'_> {
                         && seq - *last <= MAX_GAP
                         && seq - *first < RELEASED_PER_COMMAND =>
                 {
-                    *last = seq
+                    *last = seq;
                 }
                 _ => {
-                    found.push(Command::Expire { conversation: id.clone(), first: seq, last: seq })
+                    found.push(Command::Expire { conversation: id.clone(), first: seq, last: seq });
                 }
             }
         }
