@@ -30,9 +30,7 @@ export class Excerpt extends MessageList {
   /** It has all messages from `#from` to `#to`; none until the first page is read. */
   #from = Infinity
   #to = Infinity
-  /** How often it began anew: what was read for an earlier beginning is of no use. */
-  #beginning = 0
-  /** The pages that are being read, with the items that came meanwhile. @type {Map<string, { done: Promise<void>, items: Item[] }>} */
+  /** The pages that are being read, with the items that came meanwhile; replaced with each restart. @type {Map<string, { done: Promise<void>, items: Item[] }>} */
   #loading = new Map()
   /** Messages whose replies are to be counted by a node. @type {Set<number>} */
   #uncounted = new Set()
@@ -111,8 +109,7 @@ export class Excerpt extends MessageList {
   #restart() {
     this.#stored = []
     this.#from = this.#to = Infinity
-    this.#beginning += 1
-    this.#loading.clear()
+    this.#loading = new Map()
     this.#uncounted.clear()
   }
 
@@ -120,23 +117,23 @@ export class Excerpt extends MessageList {
   #load(direction, ranges) {
     const underWay = this.#loading.get(direction)
     if (underWay) return underWay.done
-    const [beginning, { thread }, items] = [this.#beginning, this.#part, /** @type {Item[]} */ ([])]
+    const [loading, { thread }, items] = [this.#loading, this.#part, /** @type {Item[]} */ ([])]
     const read = Promise.all(ranges.map((range) => readPage(this.device, this.#id, { ...range, thread })))
-    const done = read
-      .finally(() => beginning === this.#beginning && this.#loading.delete(direction))
-      .then((pages) => {
-        if (beginning !== this.#beginning) return
-        for (const [at, { messages, more }] of pages.entries()) {
-          const goesOn = more && messages.length > 0
-          if (ranges[at].after === undefined) this.#from = goesOn ? messages[0].seq : 0
-          else this.#to = goesOn ? messages[messages.length - 1].seq : Infinity
-          this.#stored = merged(this.#stored, messages)
-        }
-        this.#apply(items)
-        this.#show()
-      })
+    const done = read.then((pages) => {
+      // Not earlier: an item may come in between.
+      loading.delete(direction)
+      if (loading !== this.#loading) return
+      for (const [at, { messages, more }] of pages.entries()) {
+        const goesOn = more && messages.length > 0
+        if (ranges[at].after === undefined) this.#from = goesOn ? messages[0].seq : 0
+        else this.#to = goesOn ? messages[messages.length - 1].seq : Infinity
+        this.#stored = merged(this.#stored, messages)
+      }
+      this.#apply(items)
+      this.#show()
+    })
     // Who scrolls does not wait for it.
-    done.catch(() => {})
+    done.catch(() => loading.delete(direction))
     this.#loading.set(direction, { done, items })
     return done
   }
@@ -179,10 +176,10 @@ export class Excerpt extends MessageList {
     this.#isCounting = true
     for (const seq of this.#uncounted) {
       this.#uncounted.delete(seq)
-      const beginning = this.#beginning
+      const loading = this.#loading
       const told = await readOne(this.device, this.#id, seq).catch(() => undefined)
       const root = this.#at(seq)
-      if (!told || !root || beginning !== this.#beginning) continue
+      if (!told || !root || loading !== this.#loading) continue
       const { reply_count, last_reply } = told
       if (reply_count === root.reply_count && last_reply === root.last_reply) continue
       this.#stored = merged(this.#stored, [{ ...root, reply_count, last_reply }])
@@ -208,6 +205,9 @@ export class Excerpt extends MessageList {
  */
 async function readPage(device, conversation, range) {
   const { before = Infinity, after, thread, limit } = range
+  // The node may not have the message yet.
+  if (range.before && before > (device.state.conversations.get(conversation)?.tail ?? 0) + 1)
+    await device.request('pull', { after: 0, limit: 1, linearizable: true })
   /** @type {{ messages: Message[], more: boolean }} */
   const page = await device.request('history', { conversation, ...range })
   const told = page.messages.map((message) => placed({ ...message, conversation }))

@@ -1,15 +1,13 @@
 // A conversation's messages on screen: the newest first, older ones as somebody scrolls up.
 
 import { MessageList, merged } from './list.js'
+import { READS_TOLD } from './sync.js'
 
 /**
  * @typedef {import('./types.js').Changes} Changes
  * @typedef {import('./types.js').Message} Message
  * @typedef {{ conversation?: string, to?: string }} Target
  */
-
-/** Groups of more members tell nobody how far each has read. */
-const READS_TOLD = 20
 
 /** The newest messages of a conversation, from the store. */
 export class History extends MessageList {

@@ -30,7 +30,7 @@ const ACK_ITEMS = 128
 /** Or so many milliseconds after the first of them. */
 const ACK_MS = 1_000
 /** Groups of more members tell nobody how far each has read. */
-const READS_TOLD = 20
+export const READS_TOLD = 20
 /** A fresh token needs a new connection; the node is as good as before. */
 const RENEWED = lost('the token is renewed')
 /** In the background there is no connection: connected devices get no push notifications. */

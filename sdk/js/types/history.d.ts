@@ -5,6 +5,11 @@ export type Target = {
     conversation?: string;
     to?: string;
 };
+/**
+ * @typedef {import('./types.js').Changes} Changes
+ * @typedef {import('./types.js').Message} Message
+ * @typedef {{ conversation?: string, to?: string }} Target
+ */
 /** The newest messages of a conversation, from the store. */
 export declare class History extends MessageList {
     #private;

@@ -6,6 +6,8 @@ export type Conversation = import('./types.js').Conversation;
 export type Item = import('./types.js').Item;
 export type Member = import('./types.js').Member;
 export type Status = import('./types.js').Status;
+/** Groups of more members tell nobody how far each has read. */
+export declare const READS_TOLD = 20;
 export declare class Sync {
     #private;
     parts: {
