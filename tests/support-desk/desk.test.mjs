@@ -9,18 +9,19 @@ import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { launch } from '../../sdk/js/test/browser.js'
-import { Cluster, PORT, until } from '../../sdk/js/test/cluster.js'
+import { Cluster, DEADLINE_MS, freePort, kill, until } from '../../sdk/js/test/cluster.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const DESK = `http://127.0.0.1:${PORT + 9}`
+const DESK_PORT = freePort()
+const DESK = `http://127.0.0.1:${DESK_PORT}`
 const PACKED = 'Assistant: Order 17 is being packed. You will get a message here when it ships.'
 
-test('a customer, the bot and an agent talk about an order', { timeout: 180_000 }, async (test) => {
-  const cluster = await Cluster.start(0, 1, ['--allowed-origins', DESK])
+test('a customer, the bot and an agent talk about an order', { timeout: 10 * DEADLINE_MS }, async (test) => {
+  const cluster = await Cluster.start(1, ['--allowed-origins', DESK])
   /** @type {import('node:child_process').ChildProcess[]} */
   const programs = []
   test.after(async () => {
-    for (const program of programs) program.kill('SIGKILL')
+    for (const program of programs) await kill(program)
     await cluster.stop()
   })
   const cwd = join(cluster.folder, 'desk')
@@ -37,7 +38,7 @@ test('a customer, the bot and an agent talk about an order', { timeout: 180_000 
     ...process.env,
     ROOST_NODES: cluster.addresses.join(),
     ROOST_BACKEND_TOKEN: cluster.token('desk', '1h', '--backend'),
-    PORT: String(PORT + 9),
+    PORT: String(DESK_PORT),
   }
   /** @param {string} command @param {string} file */
   function start(command, file) {
@@ -55,6 +56,7 @@ test('a customer, the bot and an agent talk about an order', { timeout: 180_000 
   /** Signs in, in a browser that has nothing stored. @param {string} name @param {string} [order] none for an agent */
   async function visit(name, order) {
     const page = await browser.newPage()
+    page.setDefaultTimeout(DEADLINE_MS)
     page.on('pageerror', (error) => errors.push(error))
     await page.goto(DESK)
     await page.getByLabel('Your name').fill(name)
@@ -107,8 +109,7 @@ test('a customer, the bot and an agent talk about an order', { timeout: 180_000 
   await ann.getByRole('alert').getByText('do not send card numbers').waitFor()
 
   // A restart loses nothing, since the server keeps nothing.
-  server.kill('SIGKILL')
-  await once(server, 'exit')
+  await kill(server)
   start(process.execPath, 'server.js')
   await serves()
   const post = async (/** @type {string} */ call) =>

@@ -49,7 +49,7 @@ nightly('the details of a node have its round trips and its sync time', async ()
   await page.close()
 })
 
-test('an operator renames a group, gives roles, mutes and bans, and lifts both', async () => {
+nightly('an operator renames a group, gives roles, mutes and bans, and lifts both', async () => {
   const id = await nodes.run('group', 'create', '--as', 'alice', '--name', 'Lunch', 'bob', 'carol')
   await nodes.run('send', '--as', 'alice', '--conversation', id, 'Noon, at the usual place')
   const token = await nodes.run('token', 'shop', '--backend')
@@ -118,7 +118,7 @@ test('an operator says what users may do', async () => {
   await page.close()
 })
 
-test('an operator revokes a lost phone, signs a user out, and suspends them for a while', async () => {
+nightly('an operator revokes a lost phone, signs a user out, and suspends them for a while', async () => {
   const connects = async (/** @type {string} */ token, /** @type {string} */ device) => {
     const roost = new Roost({ nodes: nodes.addresses, token, device })
     await until('an answer', () => roost.status.value.state !== 'connecting')
@@ -157,7 +157,7 @@ test('an operator revokes a lost phone, signs a user out, and suspends them for 
   await page.close()
 })
 
-test("an operator sees that a bot's reply was left out", async (test) => {
+nightly("an operator sees that a bot's reply was left out", async (test) => {
   const receiver = createServer((request, response) => {
     request.resume()
     response.setHeader('Content-Type', 'application/json')
@@ -178,7 +178,7 @@ test("an operator sees that a bot's reply was left out", async (test) => {
   await nodes.run('webhook', 'remove', 'helper')
 })
 
-test('an operator sees why a webhook gets nothing, and has it called again', async (test) => {
+nightly('an operator sees why a webhook gets nothing, and has it called again', async (test) => {
   let [status, calls] = [500, 0]
   const receiver = createServer((request, response) => {
     request.resume()

@@ -5,7 +5,7 @@ import { createServer } from 'node:http'
 import { buffer } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { Backend, verifyWebhook } from '../../sdk/js/src/backend.js'
-import { begin, complaints, overhang, until, visit } from './support.js'
+import { begin, complaints, nightly, overhang, until, visit } from './support.js'
 
 const { nodes, browser } = await begin(1)
 const backend = new Backend({ nodes: nodes.addresses, token: await nodes.run('token', 'ops', '--admin') })
@@ -197,7 +197,7 @@ test('an operator creates a webhook, and sees its secret once', async () => {
   assert.deepEqual(faults(), [])
 })
 
-test('an operator sets, changes and removes the filter', async () => {
+nightly('an operator sets, changes and removes the filter', async () => {
   const send = () => nodes.run('send', '--as', 'ann', '--to', 'owner', 'hello')
   const timeout = page.getByRole('spinbutton', { name: /^Timeout/ })
   await open('Filter')
@@ -230,7 +230,7 @@ test('an operator sets, changes and removes the filter', async () => {
   assert.deepEqual(faults(), [])
 })
 
-test('a moderator sets a quota, and removes files of a user and of a conversation', async () => {
+nightly('a moderator sets a quota, and removes files of a user and of a conversation', async () => {
   const upload = (/** @type {string} */ name) => backend.upload(new Uint8Array(9), { user: 'max', name })
   const files = await Promise.all([MARKUP, 'b.txt', 'c.txt'].map(upload))
   const { conversation } = await backend.send('', { sender: 'max', to: 'mia', files })

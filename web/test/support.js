@@ -5,27 +5,24 @@
 //   await until('the list is there', async () => (await page.getByRole('option').count()) > 3)
 //   assert.deepEqual(complaints(page), [])
 //
-// ROOST_BINARY names the server's program, by default this repository's release build. ROOST_TEST_PORT is the
-// first of the ports to look for free ones in. `chromium` is found on PATH.
+// ROOST_BINARY names the server's program, by default this repository's release build.
+// `chromium` is found on PATH.
 
 import { accessSync, constants } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { after } from 'node:test'
 import { chromium } from 'playwright-core'
-import { ALL, DevCluster, nightly, until } from '../../sdk/js/test/cluster.js'
+import { ALL, DEADLINE_MS, DevCluster, nightly, until } from '../../sdk/js/test/cluster.js'
 
 export { ALL, nightly, until }
 
 /** @typedef {import('playwright-core').Page} Page */
 
-/** Below those that systems give to outgoing connections: a killed node needs its own again. */
-const FIRST_PORT = Number(process.env.ROOST_TEST_PORT ?? 31_100)
-
 /** Starts nodes and a browser for the tests of a file, and ends them after the last one. @param {number} [count] of nodes */
 export async function begin(count = 3) {
   const browser = await launch()
   after(() => browser.close())
-  const nodes = await new Nodes().start(FIRST_PORT, count)
+  const nodes = await new Nodes().start(count)
   after(() => nodes.stop())
   return { nodes, browser }
 }
@@ -33,7 +30,7 @@ export async function begin(count = 3) {
 /** The launcher's cluster, with the calls that these tests need. */
 class Nodes extends DevCluster {
   /**
-   * Asks the first node over its HTTP API.
+   * Asks the first node over its HTTP API. All nodes show the effect when it returns.
    * @param {string} method @param {string} path @param {object} [body] @param {string} [token]
    * @returns {Promise<any>}
    */
@@ -45,6 +42,7 @@ class Nodes extends DevCluster {
         body: body && JSON.stringify(body),
       })
       const said = await response.json()
+      if (response.ok && method !== 'GET' && this.addresses.length > 1) await this.catchUp()
       if (response.ok) return said
       // Nodes that have just started can't do all yet.
       if (!said.error?.retry) throw new Error(`${method} ${path}: ${JSON.stringify(said)}`)
@@ -95,7 +93,7 @@ export async function visit(browser, url, options) {
     viewport: { width: 1440, height: 900 },
     ...options,
   })
-  context.setDefaultTimeout(20_000)
+  context.setDefaultTimeout(DEADLINE_MS)
   const page = await context.newPage()
   page.once('close', () => context.close().catch(() => {}))
   /** @type {string[]} */

@@ -12,7 +12,7 @@ import { Source } from './source.js'
 /** @type {Cluster} */
 let cluster
 before(async () => {
-  cluster = await Cluster.start(70)
+  cluster = await Cluster.start()
   await cluster.upgraded()
 })
 after(() => cluster?.stop())
@@ -174,8 +174,6 @@ test('a thread has its replies, and its count follows replies, recalls and expir
   const { seq: thread } = await ann.roost.send({ conversation, body: 'root' })
   const first = await ann.roost.send({ conversation, body: 'one', thread })
   await ann.roost.send({ conversation, body: 'beside' })
-  // Bob's node may not have the thread yet.
-  await shows(bob.roost.history(conversation), ['root', 'one', 'beside'])
   const [replies, history] = [bob.roost.history(conversation, { thread }), bob.roost.history(conversation)]
   const counts = (/** @type {number} */ count) =>
     until(`${count}`, () => history.value[0]?.reply_count === count)

@@ -11,10 +11,11 @@ import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import { Backend, verifyWebhook } from '../src/backend.js'
 import { Roost } from '../src/node.js'
-import { Cluster, PORT, until } from './cluster.js'
+import { Cluster, freePort, until } from './cluster.js'
 
 /** Nothing listens here. */
-const DEAD = `127.0.0.1:${PORT + 79}`
+const DEAD = `127.0.0.1:${freePort()}`
+const [SILENT_PORT, WEBHOOK_PORT] = [freePort(), freePort()]
 
 /** @type {Cluster} */
 let cluster
@@ -24,16 +25,16 @@ let backend
 let admin
 let token = ''
 /** Accepts requests and never answers, like a frozen node. */
-const silent = createServer(() => {}).listen(PORT + 71, '127.0.0.1')
+const silent = createServer(() => {}).listen(SILENT_PORT, '127.0.0.1')
 /** A call that meets it first. It waits while other tests run. @type {ReturnType<Backend['createToken']>} */
 let delayed
 before(async () => {
-  cluster = await Cluster.start(70)
+  cluster = await Cluster.start()
   await cluster.upgraded()
   token = cluster.token('shop', '1h', '--backend')
   backend = new Backend({ nodes: cluster.addresses, token })
   admin = new Backend({ nodes: cluster.addresses, token: cluster.token('ops', '1h', '--admin') })
-  delayed = new Backend({ nodes: [`127.0.0.1:${PORT + 71}`, ...cluster.addresses], token }).createToken('a')
+  delayed = new Backend({ nodes: [`127.0.0.1:${SILENT_PORT}`, ...cluster.addresses], token }).createToken('a')
 })
 after(() => silent.close())
 after(() => cluster.stop())
@@ -215,9 +216,9 @@ test("a node's webhook requests are verified, and changed or old ones are not", 
   const receiver = createServer(async (request, response) => {
     requests.push({ body: await buffer(request), headers: request.headers })
     response.writeHead(204).end()
-  }).listen(PORT + 78, '127.0.0.1')
+  }).listen(WEBHOOK_PORT, '127.0.0.1')
   test.after(() => receiver.close())
-  const url = `http://127.0.0.1:${PORT + 78}/`
+  const url = `http://127.0.0.1:${WEBHOOK_PORT}/`
   await assert.rejects(backend.setWebhook('shop', url), { code: 'forbidden' })
   const old = (await admin.setWebhook('shop', url, { kinds: ['message'] })) ?? ''
   const secret = await admin.renewWebhookSecret('shop')

@@ -11,9 +11,9 @@ import { Roost } from '../src/node.js'
 import { NodeWebSocket } from '../src/node-websocket.js'
 import { web } from '../src/platform.js'
 import { launch, Network, PLAIN, serve } from './browser.js'
-import { ALL, Cluster, nightly, PORT, until, variants } from './cluster.js'
+import { ALL, Cluster, DEADLINE_MS, freePort, nightly, until, variants } from './cluster.js'
 
-const PAGES = PORT + 40
+const PAGES = freePort()
 const LOCAL = `http://127.0.0.1:${PAGES}`
 /** A worker that sends one message as soon as it is told who it is. */
 const WORKER = `
@@ -30,9 +30,9 @@ let server
 /** @type {Network} */
 let network
 before(async () => {
-  cluster = await Cluster.start(30, 3, ['--allowed-origins', `${LOCAL},http://${PLAIN}:${PAGES}`])
+  cluster = await Cluster.start(3, ['--allowed-origins', `${LOCAL},http://${PLAIN}:${PAGES}`])
   server = await serve(PAGES, { '/worker.js': WORKER })
-  network = new Network(PAGES + 1, cluster.addresses[0])
+  network = new Network(freePort(), cluster.addresses[0])
   browser = await launch()
 })
 after(async () => {
@@ -63,6 +63,7 @@ async function open(context, user, { nodes = [network.address], origin = LOCAL }
 /** A browser of its own, which is closed after the test. @param {import('node:test').TestContext} test */
 async function person(test) {
   const context = await browser.newContext()
+  context.setDefaultTimeout(DEADLINE_MS)
   test.after(() => context.close())
   return context
 }
@@ -91,7 +92,7 @@ const origins = [
   ['a secure page', LOCAL],
   ['plain HTTP', `http://${PLAIN}:${PAGES}`],
 ]
-for (const [kind, origin] of variants(origins)) {
+for (const [kind, origin] of variants('origins', origins)) {
   test(`on ${kind}, what is written without a network goes out when it is back, once and in order`, async (test) => {
     const [ours, theirs] = [await person(test), await person(test)]
     const user = kind.replace(/ /g, '-')
@@ -142,7 +143,7 @@ for (const [kind, origin] of origins) {
   })
 }
 
-for (const [kind, origin] of variants(origins)) {
+for (const [kind, origin] of origins) {
   nightly(
     `on ${kind}, a tab that sleeps while it leads gives way to another, and does no harm when it wakes`,
     async (test) => {
@@ -297,7 +298,7 @@ nightly(
   },
 )
 
-for (const release of ['ffa86b3', '40f098e', 'ede8f65']) {
+for (const release of variants('releases', ['ede8f65', '40f098e', 'ffa86b3'])) {
   test(`the history and outbox that release ${release} stored show without a network, and go on`, async (test) => {
     const [olga, pete] = [`olga-${release}`, `pete-${release}`]
     const context = await person(test)
@@ -361,7 +362,6 @@ test(`${MANY} messages arrive in order, and are all there without a network`, as
   await until(
     'all of them',
     async () => (await page.evaluate('roost.conversations.value[0]?.tail')) === all.length,
-    60_000,
   )
   test.diagnostic(`taken over ${Date.now() - began} ms after the last was sent`)
 

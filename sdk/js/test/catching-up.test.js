@@ -2,15 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { Cluster, until } from './cluster.js'
+import { Cluster, eventually, until } from './cluster.js'
 import { Phone } from './phone.js'
-import { eventually } from './scenario.js'
 import { assertSame, onDevice, onServer } from './views.js'
 
 /** @type {Cluster} */
 let cluster
 before(async () => {
-  cluster = await Cluster.start(84, 1)
+  cluster = await Cluster.start(1)
   await cluster.upgraded()
 })
 after(() => cluster.stop())
@@ -127,7 +126,7 @@ test("a user's first device keeps what its acknowledgement releases", async (tes
   await phone(bob)
   await say({ body: 'one' }, { body: 'two' }, { body: 'three' })
   const first = await phone()
-  await until('all are released', async () => !(await byAnn('history')).messages.length, 60_000)
+  await until('all are released', async () => !(await byAnn('history')).messages.length)
   await byAnn('read', { seq: 1 })
   await first.reload()
   await eventually(async () => {

@@ -1,33 +1,45 @@
 // Starts real nodes on loopback for all JavaScript tests. They end with this program at the latest.
 //
-// ROOST_BINARY names the program, by default this repository's release build; ROOST_TEST_PORT the
-// first port.
+// ROOST_BINARY names the program, by default this repository's release build. ROOST_TEST_LAG_MS keeps the
+// followers of a `Cluster` that far behind, so that a test fails if it reads there without waiting.
 
 import { execFile, execFileSync, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
+import { closeSync, existsSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { request } from 'node:http'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { DEV_PORTS, freePort } from './ports.js'
 
-/** The first of 90 ports, below those that systems give to outgoing connections. */
-export const PORT = Number(process.env.ROOST_TEST_PORT ?? 30_000)
+export { freePort }
+
+/** How long a condition may take. A slow machine must pass. */
+export const DEADLINE_MS = 1_000 * Number(process.env.ROOST_TEST_PATIENCE ?? 60)
+
+const LAG_MS = Number(process.env.ROOST_TEST_LAG_MS ?? 0)
+/** With the default, a busy machine causes elections. */
+const PEER_LATENCY = `${200 + LAG_MS}ms`
 
 /** Whether tests have their full size and all variants, as in `tests/sdk/check --all`. */
 export const ALL = Boolean(process.env.ROOST_TEST_ALL)
 
-/** All variants of a test, or only the first. @template T @param {T[]} all */
-export const variants = (all) => (ALL ? all : all.slice(0, 1))
+const NIGHTLY = { skip: !ALL && 'left to the nightly run' }
+
+/** All variants of a test, or only the first. @template T @param {string} what they are @param {T[]} all */
+export function variants(what, all) {
+  if (ALL) return all
+  test(`other ${what} (${all.length - 1})`, NIGHTLY)
+  return all.slice(0, 1)
+}
 
 /** Declares a slow test of a kind that a default test covers. @param {string} name @param {(test: import('node:test').TestContext) => Promise<void>} run */
 export function nightly(name, run) {
-  if (ALL) test(name, run)
+  test(name, NIGHTLY, run)
 }
 
 const BINARY = resolve(
@@ -37,6 +49,29 @@ if (!existsSync(BINARY))
   throw new Error(`there is no ${BINARY}: build it with \`cargo build --release\`, or set ROOST_BINARY`)
 
 const execute = promisify(execFile)
+
+/** Ends a process, and waits until it has exited. @param {import('node:child_process').ChildProcess | undefined} child @param {NodeJS.Signals} [signal] */
+export async function kill(child, signal = 'SIGKILL') {
+  if (child?.kill(signal)) await once(child, 'exit')
+}
+
+/** Whether all threads of a process have stopped: they go on for a while after the signal. @param {number | undefined} pid */
+function isStopped(pid) {
+  try {
+    const threads = readdirSync(`/proc/${pid}/task`)
+    return threads.every((id) => readFileSync(`/proc/${pid}/task/${id}/stat`, 'utf8').includes(') T '))
+  } catch {
+    // A thread ended meanwhile.
+    return false
+  }
+}
+
+/** A node says so once it has applied all that any node has acknowledged. @param {string} address */
+const isReady = (address) =>
+  fetch(`http://${address}/readyz`).then(
+    ({ ok }) => ok,
+    () => false,
+  )
 
 /** Processes of the server, with their data and logs in a temporary folder. */
 class Processes {
@@ -52,11 +87,12 @@ class Processes {
   /** @protected @param {number} id @param {string[]} command */
   spawn(id, command) {
     const log = openSync(this.#log(id), 'a')
-    const child = spawn(BINARY, command, { cwd: this.folder, stdio: ['pipe', log, log] })
+    const env = { ...process.env, ROOST_PEER_LATENCY: PEER_LATENCY }
+    const child = spawn(BINARY, command, { cwd: this.folder, env, stdio: ['pipe', log, log] })
     closeSync(log)
-    const kill = () => child.kill('SIGKILL')
-    process.once('exit', kill)
-    child.once('exit', () => process.off('exit', kill))
+    const end = () => child.kill('SIGKILL')
+    process.once('exit', end)
+    child.once('exit', () => process.off('exit', end))
     this.running.set(id, child)
   }
 
@@ -71,7 +107,7 @@ class Processes {
   async kill(id, signal = 'SIGKILL') {
     const child = this.running.get(id)
     this.running.delete(id)
-    if (child?.kill(signal)) await once(child, 'exit')
+    await kill(child, signal)
   }
 
   async stop() {
@@ -80,15 +116,15 @@ class Processes {
   }
 }
 
-/** One `roost dev`, which restarts a killed node and serves the demo. */
+/** One `roost dev`, which restarts a killed node and serves the demo. A program runs one at a time. */
 export class DevCluster extends Processes {
   /** @type {string[]} */
   addresses = []
   #data = ['--data', join(this.folder, 'data')]
 
-  /** Starts it, and waits until it serves. @param {number} from the first port to try @param {number} size */
-  async start(from, size) {
-    const ports = await freePorts(from, size)
+  /** Starts it, and waits until it serves. @param {number} size */
+  async start(size) {
+    const ports = DEV_PORTS.slice(0, size)
     this.addresses = ports.map((port) => `127.0.0.1:${port}`)
     this.spawn(0, ['dev', '--nodes', String(size), '--port', String(ports[0]), ...this.#data])
     try {
@@ -98,6 +134,11 @@ export class DevCluster extends Processes {
       throw error
     }
     return this
+  }
+
+  /** Waits until the nodes that serve have all acknowledged writes. */
+  async catchUp() {
+    await Promise.all(this.addresses.map(isReady))
   }
 
   /** Runs a command against these nodes, and returns its output. @param {string[]} command */
@@ -115,19 +156,33 @@ export class DevCluster extends Processes {
 
 /** `roost serve` processes, numbered from 1, which are started, killed and frozen one by one. */
 export class Cluster extends Processes {
-  /** @param {number} port the first of its ports @param {number} size */
-  constructor(port, size) {
+  #peerPorts
+  #relays
+  /** @type {Set<number>} */
+  #frozen = new Set()
+
+  /** @param {number} size */
+  constructor(size) {
     super()
-    this.port = port
     this.ids = Array.from({ length: size }, (_, index) => index + 1)
-    this.addresses = this.ids.map((id) => `127.0.0.1:${port + 2 * id}`)
-    this.peers = this.ids.map((id) => `${id}=127.0.0.1:${port + 2 * id + 1}`).join()
+    this.addresses = this.ids.map(() => `127.0.0.1:${freePort()}`)
+    this.#peerPorts = this.ids.map(freePort)
+    let dialled = this.#peerPorts
+    if (LAG_MS && size > 1) {
+      dialled = this.ids.map(freePort)
+      const script = fileURLToPath(new URL('../../../tests/lag.py', import.meta.url))
+      const routes = dialled.map((port, index) => `${port}:${this.#peerPorts[index]}`)
+      this.#relays = spawn('python3', [script, String(LAG_MS), ...routes], {
+        stdio: ['pipe', 'ignore', 'inherit'],
+      })
+    }
+    this.peers = dialled.map((port, index) => `${index + 1}=127.0.0.1:${port}`).join()
     this.keys = join(this.folder, 'keys')
   }
 
-  /** Starts a cluster, and waits until it serves. @param {number} [offset] of its ports @param {number} [size] @param {string[]} [flags] */
-  static async start(offset = 0, size = 3, flags = []) {
-    const cluster = new Cluster(PORT + offset, size)
+  /** Starts a cluster, and waits until it serves. @param {number} [size] @param {string[]} [flags] */
+  static async start(size = 3, flags = []) {
+    const cluster = new Cluster(size)
     cluster.flags = flags
     execFileSync(BINARY, ['keys', 'init', '--out', cluster.keys, '--nodes', cluster.peers])
     for (const id of cluster.ids) cluster.run(id)
@@ -151,9 +206,11 @@ export class Cluster extends Processes {
       data: this.#data(id),
       keys: this.keys,
       'node-id': id,
-      listen: `127.0.0.1:${this.port + 2 * id}`,
-      'peer-listen': `127.0.0.1:${this.port + 2 * id + 1}`,
+      listen: this.addresses[id - 1],
+      'peer-listen': `127.0.0.1:${this.#peerPorts[id - 1]}`,
       peers: this.peers,
+      // Most tests read at the first node.
+      ...(this.#relays && { 'avoid-leading': id === 1 }),
     }
     return Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)])
   }
@@ -167,24 +224,34 @@ export class Cluster extends Processes {
   async freeze(id) {
     const node = this.running.get(id)
     node?.kill('SIGSTOP')
-    await until('it stands still', () => readFileSync(`/proc/${node?.pid}/stat`, 'utf8').includes(') T '))
+    this.#frozen.add(id)
+    await until(`node ${id} has stopped`, () => isStopped(node?.pid))
   }
 
   /** @param {number} id */
   thaw(id) {
     this.running.get(id)?.kill('SIGCONT')
+    this.#frozen.delete(id)
   }
 
   /** Waits until all nodes that run serve. */
   async ready() {
     for (const id of this.running.keys()) {
-      const serves = () =>
-        fetch(`http://${this.addresses[id - 1]}/readyz`).then(
-          ({ ok }) => ok,
-          () => false,
-        )
+      const serves = () => isReady(this.addresses[id - 1])
       await this.started(id, until(`node ${id} serves`, serves))
     }
+  }
+
+  /** Waits until the nodes that serve have all acknowledged writes. */
+  async catchUp() {
+    const ids = [...this.running.keys()].filter((id) => !this.#frozen.has(id))
+    await Promise.all(ids.map((id) => isReady(this.addresses[id - 1])))
+  }
+
+  /** @override */
+  async stop() {
+    await super.stop()
+    await kill(this.#relays)
   }
 
   /** The number of the node that leads; 0 for none. */
@@ -211,6 +278,7 @@ export class Cluster extends Processes {
 
   /**
    * Calls the first node's HTTP API as an administrator. A refusal is thrown with its `code`.
+   * The call sees all earlier writes, and all nodes show its effect when it returns.
    * @param {string} method @param {string} path @param {object} [body]
    * @returns {Promise<any>}
    */
@@ -218,6 +286,7 @@ export class Cluster extends Processes {
     this.#adminToken ||= execFileSync(BINARY, ['token', 'ops', '--admin', '--keys', this.keys]).toString()
     const authorization = `Bearer ${this.#adminToken.trim().split('\n').pop()}`
     const headers = { authorization, 'content-type': 'application/json' }
+    if (this.ids.length > 1) await this.catchUp()
     const response = await new Promise((resolve, reject) =>
       request(`http://${this.addresses[0]}${path}`, { method, headers }, resolve)
         .on('error', reject)
@@ -225,6 +294,7 @@ export class Cluster extends Processes {
     )
     const answer = JSON.parse((await text(response)) || '{}')
     if (answer.error) throw Object.assign(new Error(), answer.error)
+    if (this.ids.length > 1 && method !== 'GET') await this.catchUp()
     return answer
   }
 
@@ -255,24 +325,6 @@ export class Cluster extends Processes {
   }
 }
 
-/** Free client ports for `roost dev`: ten apart, each followed by a peer port. @param {number} from @param {number} size */
-async function freePorts(from, size) {
-  for (let block = 0; block < 20; block++) {
-    const ports = Array.from({ length: size }, (_, index) => from + 10 * (block * size + index))
-    const free = await Promise.all(ports.flatMap((port) => [isFree(port), isFree(port + 1)]))
-    if (free.every(Boolean)) return ports
-  }
-  throw new Error(`no free ports from ${from} on`)
-}
-
-/** @param {number} port @returns {Promise<boolean>} */
-const isFree = (port) =>
-  new Promise((resolve) => {
-    const server = createServer()
-    server.once('error', () => resolve(false))
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)))
-  })
-
 /**
  * Asks again until the answer is yes.
  * @template T
@@ -281,11 +333,27 @@ const isFree = (port) =>
  * @param {number} [deadline_ms]
  * @returns {Promise<NonNullable<T>>}
  */
-export async function until(what, condition, deadline_ms = 30_000) {
+export async function until(what, condition, deadline_ms = DEADLINE_MS) {
   for (const began = Date.now(); ; ) {
+    const asked = Date.now()
     const met = await condition()
     if (met) return met
     if (Date.now() - began > deadline_ms) throw new Error(`not within ${deadline_ms} ms: ${what}`)
-    await new Promise((resolve) => setTimeout(resolve, 20))
+    // A costly condition leaves half of the time to what it waits for.
+    await new Promise((resolve) => setTimeout(resolve, Math.max(20, Date.now() - asked)))
   }
+}
+
+/** Repeats a check until it passes; throws its last failure. @param {() => Promise<void>} check */
+export async function eventually(check) {
+  /** @type {unknown} */
+  let failure
+  const passes = () =>
+    check().then(
+      () => true,
+      (error) => {
+        failure = error
+      },
+    )
+  await until('the check passes', passes).catch(() => Promise.reject(failure))
 }

@@ -10,12 +10,13 @@ import axe from 'axe-core'
 import { build } from 'esbuild'
 import { Roost } from '../src/node.js'
 import { launch } from './browser.js'
-import { Cluster, PORT, until } from './cluster.js'
+import { Cluster, DEADLINE_MS, freePort, until } from './cluster.js'
 
 /** @typedef {import('playwright-core').Locator} Locator */
 
-export const ORIGIN = `http://127.0.0.1:${PORT + 25}`
-export const cluster = await Cluster.start(20, 1, ['--allowed-origins', ORIGIN])
+const PAGES = freePort()
+export const ORIGIN = `http://127.0.0.1:${PAGES}`
+export const cluster = await Cluster.start(1, ['--allowed-origins', ORIGIN])
 export const [NODE] = cluster.addresses
 const POLICY = `default-src 'none'; script-src 'self' http://${NODE}; style-src 'self'; img-src 'self' http://${NODE};
   media-src blob: http://${NODE}; connect-src 'self' http://${NODE} ws://${NODE}; require-trusted-types-for 'script'; trusted-types 'none'`
@@ -49,7 +50,7 @@ const server = createServer(({ url = '' }, response) => {
   )
   response.setHeader('Content-Security-Policy', POLICY.replace('\n', ''))
   response.end(files[url])
-}).listen(PORT + 25, '127.0.0.1')
+}).listen(PAGES, '127.0.0.1')
 const browser = await launch()
 export const page = await browser.newPage({ viewport: { width: 900, height: 640 }, locale: 'en' })
 export const bob = new Roost({ nodes: cluster.addresses, token: cluster.token('bob') })
@@ -70,7 +71,7 @@ afterEach(() => assert.deepEqual(complaints.splice(0), []))
 
 /** @param {import('playwright-core').Page} page */
 function watch(page) {
-  page.setDefaultTimeout(20_000)
+  page.setDefaultTimeout(DEADLINE_MS)
   page.on('pageerror', (error) => complaints.push(String(error.stack)))
   page.on('console', (message) => /error|warning/.test(message.type()) && complaints.push(message.text()))
   return page

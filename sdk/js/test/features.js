@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { test } from 'node:test'
-import { PORT, until } from './cluster.js'
+import { freePort, until } from './cluster.js'
 import { bob, cluster, complaints, style } from './embedding.js'
 import { scenery } from './scenery.js'
 import { Source } from './source.js'
@@ -40,9 +40,10 @@ const FEATURES = {
     const ann = await Visitor.create(device)
     let answer = '{"refuse": "No phone numbers"}'
     const filter = createServer((_, response) => response.end(answer))
-    await once(filter.listen(PORT + 26, '127.0.0.1'), 'listening')
+    const port = freePort()
+    await once(filter.listen(port, '127.0.0.1'), 'listening')
     // This process is the filter. If it is busy, a message must wait rather than pass.
-    const url = `http://127.0.0.1:${PORT + 26}/`
+    const url = `http://127.0.0.1:${port}/`
     await cluster.call('PUT', '/v1/filter', { url, timeout_ms: 5_000, otherwise: 'refuse' })
     test.after(() => cluster.call('DELETE', '/v1/filter').then(() => filter.close()))
     const has = (/** @type {string} */ text) =>

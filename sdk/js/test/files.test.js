@@ -6,7 +6,7 @@ import { openAsBlob, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { MemoryStore, pictureFile, Roost } from '../src/node.js'
-import { Cluster, until } from './cluster.js'
+import { Cluster, freePort, until } from './cluster.js'
 import { committed, MIB, sha256 } from './content.js'
 
 /**
@@ -18,7 +18,7 @@ import { committed, MIB, sha256 } from './content.js'
 /** @type {Cluster} */
 let cluster
 before(async () => {
-  cluster = await Cluster.start(50, 3, ['--max-file-size', '40MiB'])
+  cluster = await Cluster.start(3, ['--max-file-size', '40MiB'])
   await cluster.upgraded()
 })
 after(() => cluster?.stop())
@@ -88,7 +88,7 @@ test('a file is uploaded with progress in growing chunks, sent, and read in ever
   const { conversation, seq } = sent
   const message = await received(bob, 'ann')
   const fresh = client(test, 'bob')
-  const offline = client(test, 'bob', { store, nodes: [`127.0.0.1:${cluster.port}`] })
+  const offline = client(test, 'bob', { store, nodes: [`127.0.0.1:${freePort()}`] })
   for (const view of [
     sent,
     message,
@@ -248,7 +248,7 @@ test('a forwarded file waits in the outbox across a restart, and outlives the or
   const { files = [] } = await received(eli, 'dan')
   await eli.close()
 
-  const offline = client(test, 'eli', { store, nodes: [`127.0.0.1:${cluster.port}`] })
+  const offline = client(test, 'eli', { store, nodes: [`127.0.0.1:${freePort()}`] })
   offline.send({ to: 'fay', body: 'see this', files })
   const waiting = await until('it waits', () => offline.history({ to: 'fay' }).value[0])
   assert.deepEqual([waiting.seq, waiting.files], [0, files])
@@ -266,11 +266,7 @@ test("a profile's and a conversation's picture can be a file", async (test) => {
   await gus.setProfile({ name: 'Gus', picture: await gus.files.upload(new Blob(['face'])) })
   const conversation = await gus.create({ members: ['hal'] })
   await gus.changeConversation(conversation, { picture: await gus.files.upload(new Blob(['logo'])) })
-  // Only the writer's connection is sure to read a write at once.
-  await until(
-    'he sees the change',
-    async () => (await hal.conversation(conversation).catch(() => {}))?.picture,
-  )
+  await cluster.catchUp()
   const pictures = [
     pictureFile((await hal.profiles(['gus'])).gus.picture, { profile: 'gus' }),
     pictureFile((await hal.conversation(conversation)).picture, { conversation }),

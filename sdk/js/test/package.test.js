@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { build } from 'esbuild'
 import { Roost } from '../src/node.js'
-import { Cluster, until, variants } from './cluster.js'
+import { Cluster, kill, until, variants } from './cluster.js'
 
 const SDK = fileURLToPath(new URL('..', import.meta.url))
 const ROOT = join(SDK, '../..')
@@ -40,7 +40,7 @@ await roost.close()
 let cluster
 const folder = mkdtempSync(join(tmpdir(), 'roost-package-'))
 before(async () => {
-  cluster = await Cluster.start(10, 1)
+  cluster = await Cluster.start(1)
 })
 after(async () => {
   rmSync(folder, { recursive: true })
@@ -81,7 +81,7 @@ const ways = {
   },
 }
 
-for (const [way, source] of variants(Object.entries(ways))) {
+for (const [way, source] of variants('ways to install it', Object.entries(ways))) {
   test(`installed from ${way}, it sends a message and has its types`, () => {
     const project = mkdtempSync(join(folder, 'project-'))
     writeFileSync(join(project, 'package.json'), '{ "type": "module", "private": true }')
@@ -129,7 +129,7 @@ test("the README's first program works as it stands", async (test) => {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   const bob = new Roost({ nodes: cluster.addresses, token: cluster.token('bob') })
-  test.after(() => alice.kill('SIGKILL'))
+  test.after(() => kill(alice))
   test.after(() => bob.close())
   let said = ''
   alice.stdout.on('data', (text) => (said += text))

@@ -70,7 +70,7 @@ export class Phone {
   online() {
     this.use('up')
     const status = () => this.roost.status.value
-    return until('a connection', () => status().state === 'online', 60_000).catch(({ message }) => {
+    return until('a connection', () => status().state === 'online').catch(({ message }) => {
       throw new Error(`${message}: ${JSON.stringify(status())}`)
     })
   }

@@ -3,12 +3,13 @@
 
 import { Roost } from '../src/node.js'
 import { launch, serve } from './browser.js'
-import { Cluster, PORT, until } from './cluster.js'
+import { Cluster, freePort, until } from './cluster.js'
 import { scenery } from './scenery.js'
 import { Source } from './source.js'
 
 const [, , path] = process.argv
-const ORIGIN = `http://127.0.0.1:${PORT + 25}`
+const PAGES = freePort()
+const ORIGIN = `http://127.0.0.1:${PAGES}`
 const NAMES = {
   ada: 'Ada Okafor',
   bo: 'Bo Lindgren',
@@ -25,11 +26,11 @@ const STYLE = `
   footer p::before { margin-right: 8px; color: #1a9160; content: "●" }
   footer .down, footer .down::before { background: #fde7e5; color: #b3261e }`
 
-const cluster = await Cluster.start(0, 3, ['--allowed-origins', ORIGIN])
+const cluster = await Cluster.start(3, ['--allowed-origins', ORIGIN])
 await cluster.upgraded()
 const chat = (/** @type {string} */ user, /** @type {string} */ more) =>
   `<roost-chat nodes="${cluster.addresses}" token="${cluster.token(user)}" ${more}></roost-chat>`
-const server = await serve(PORT + 25, {
+const server = await serve(PAGES, {
   '/': `<!doctype html><html lang="en"><meta charset="utf-8"><style>${STYLE}</style>
     <script type="module" src="http://${cluster.addresses[0]}/sdk/elements.js"></script>
     ${chat('ada', 'id="wide"')}${chat('bo', 'id="phone" theme="dark"')}<footer></footer>`,

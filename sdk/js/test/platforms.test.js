@@ -10,11 +10,10 @@ import * as mobile from '../src/mobile.js'
 import { Roost } from '../src/node.js'
 import { NodeWebSocket } from '../src/node-websocket.js'
 import { web } from '../src/platform.js'
-import { Cluster, until } from './cluster.js'
+import { Cluster, eventually, freePort, until } from './cluster.js'
 import { committed, MIB, sha256 } from './content.js'
 import { Disk } from './platforms/native.js'
 import { PLATFORMS, Runtime } from './platforms/runtime.js'
-import { eventually } from './scenario.js'
 import { assertSame, onDevice, onServer } from './views.js'
 
 /**
@@ -28,7 +27,7 @@ const ALLOWED = ['https://servicewechat.com', 'weapp://wechat-game-runtime']
 /** @type {Cluster} */
 let cluster
 before(async () => {
-  cluster = await Cluster.start(40, 1, ['--allowed-origins', ALLOWED.join()])
+  cluster = await Cluster.start(1, ['--allowed-origins', ALLOWED.join()])
   await cluster.upgraded()
 })
 after(() => cluster?.stop())
@@ -45,7 +44,7 @@ const agrees = (roost) =>
     assertSame(await onDevice(roost), await onServer((...asked) => cluster.act(roost.user, ...asked))),
   )
 /** An address at which nothing listens. */
-const nowhere = () => [`127.0.0.1:${cluster.port}`]
+const nowhere = () => [`127.0.0.1:${freePort()}`]
 
 /** @param {Test} test @param {string} user */
 async function inNode(test, user) {

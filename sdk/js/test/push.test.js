@@ -12,9 +12,9 @@ import { buffer } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { Roost } from '../src/node.js'
 import { launch, PLAIN, serve } from './browser.js'
-import { Cluster, PORT, until } from './cluster.js'
+import { Cluster, freePort, until } from './cluster.js'
 
-const [PAGES, SERVICE] = [PORT + 25, PORT + 26]
+const [PAGES, SERVICE] = [freePort(), freePort()]
 const ORIGIN = `http://127.0.0.1:${PAGES}`
 const SENDER = { kind: 'web_push', subject: 'mailto:ops@shop.example', hosts: [`127.0.0.1:${SERVICE}`] }
 
@@ -52,7 +52,7 @@ const service = createServer(
   },
 ).listen(SERVICE, '127.0.0.1')
 
-const cluster = await Cluster.start(20, 1, ['--allowed-origins', ORIGIN, '--webhook-authorities', cert])
+const cluster = await Cluster.start(1, ['--allowed-origins', ORIGIN, '--webhook-authorities', cert])
 const NODE = `http://${cluster.addresses[0]}`
 const server = await serve(PAGES, {
   '/push-worker.js': `importScripts('${NODE}/sdk/push-worker.js')`,

@@ -9,9 +9,9 @@ import { renderToString } from 'react-dom/server'
 import { Roost } from '../src/node.js'
 import * as hooks from '../src/react.js'
 import { launch, serve } from './browser.js'
-import { Cluster, nightly, PORT, until } from './cluster.js'
+import { Cluster, freePort, nightly, until } from './cluster.js'
 
-const PAGES = PORT + 25
+const PAGES = freePort()
 const path = (/** @type {string} */ name) => fileURLToPath(new URL(name, import.meta.url))
 
 /** Lets a test render any provider, with components that publish what their hooks return. */
@@ -68,7 +68,7 @@ const PAGE = `
     },
   })`
 
-const cluster = await Cluster.start(20, 1)
+const cluster = await Cluster.start(1)
 const { outputFiles } = await build({
   stdin: { contents: PAGE, resolveDir: path('../examples'), loader: 'jsx' },
   alias: {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { Roost } from '../src/node.js'
-import { until } from './cluster.js'
+import { eventually, until } from './cluster.js'
 import { Phone } from './phone.js'
 import { host } from './platforms/runtime.js'
 import { assertSame, assertSameList, listOnServer, onDevice, onServer, withKept } from './views.js'
@@ -17,7 +17,6 @@ import { assertSame, assertSameList, listOnServer, onDevice, onServer, withKept 
 const REFUSALS = ['not_a_member', 'not_found', 'forbidden', 'bad_request']
 /** Lifetimes that end during a run. */
 const SHORT_MS = [1, 400, 1_500]
-const PATIENCE_MS = 60_000
 
 /** Mulberry32: a number below `end` at each call. @param {number} seed */
 const random = (seed) => (/** @type {number} */ end) => {
@@ -293,18 +292,5 @@ export class Scenario {
       const [server, device] = await Promise.all([onServer(ask), onDevice(roost)])
       assertSame(device, withKept(server, device, this.ann, mayKeep))
     })
-  }
-}
-
-/** Repeats a check until it passes; throws its last failure. @param {() => Promise<void>} check */
-export async function eventually(check) {
-  const end = Date.now() + PATIENCE_MS
-  for (let pause = 20; ; pause = Math.min(2 * pause, 2_000)) {
-    try {
-      return await check()
-    } catch (error) {
-      if (Date.now() > end) throw error
-    }
-    await new Promise((resolve) => setTimeout(resolve, pause))
   }
 }

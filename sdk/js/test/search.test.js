@@ -8,7 +8,7 @@ import { Cluster, until } from './cluster.js'
 import { PLATFORMS, Runtime } from './platforms/runtime.js'
 import { ScriptedNode } from './scripted.js'
 
-const cluster = await Cluster.start(10, 1)
+const cluster = await Cluster.start(1)
 after(() => cluster.stop())
 await cluster.upgraded()
 await cluster.call('PUT', '/v1/search/settings', { enabled: true })

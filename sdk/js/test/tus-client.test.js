@@ -8,10 +8,10 @@ import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import * as tus from 'tus-js-client'
 import { launch, serve } from './browser.js'
-import { Cluster, PORT, variants } from './cluster.js'
+import { Cluster, freePort, variants } from './cluster.js'
 import { MIB, sha256 } from './content.js'
 
-const PAGES = PORT + 68
+const PAGES = freePort()
 const BUNDLE = createRequire(import.meta.url)
   .resolve('tus-js-client/package.json')
   .replace(/package\.json$/, 'dist/tus.js')
@@ -23,7 +23,7 @@ let browser
 /** @type {import('node:http').Server} */
 let server
 before(async () => {
-  cluster = await Cluster.start(60, 3, ['--allowed-origins', `http://127.0.0.1:${PAGES}`])
+  cluster = await Cluster.start(3, ['--allowed-origins', `http://127.0.0.1:${PAGES}`])
   await cluster.upgraded()
   const page = '<!doctype html><script src="/tus.js"></script><input type="file">'
   server = await serve(PAGES, { '/': page, '/tus.js': readFileSync(BUNDLE, 'utf8') })
@@ -105,8 +105,8 @@ const places = {
   Node: (bytes, plan) => interrupted(tus, bytes, plan, () => cluster.kill(1)),
 }
 
-for (const [place, upload] of variants(Object.entries(places))) {
-  for (const [chunkSize, size, killAt] of variants([
+for (const [place, upload] of variants('runtimes', Object.entries(places))) {
+  for (const [chunkSize, size, killAt] of variants('chunk sizes', [
     [100_000, 4 * MIB + 1, 1.2 * MIB],
     [5 * MIB, 31 * MIB, 6 * MIB],
   ])) {

@@ -16,7 +16,7 @@ const SIDE_BY_SIDE = 25
 
 /** @param {number[]} seeds */
 async function run(seeds) {
-  const cluster = await Cluster.start(80, 1)
+  const cluster = await Cluster.start(1)
   const all = seeds.map((seed) => new Scenario(cluster, seed))
   for (const seed of seeds.slice(0, Math.ceil(seeds.length / 5)))
     for (const platform of PLATFORMS) all.push(new Scenario(cluster, seed, platform))
