@@ -15,19 +15,15 @@ import json
 import re
 import secrets
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from launcher import START_STOP_S, Cluster, Node, request, suspended, until
 from websockets.asyncio.client import ClientConnection, connect
-
-from launcher import START_STOP_S, Cluster, Node, request, until
 
 USERS = 240
 GROUP_SENDERS = 4
@@ -114,16 +110,6 @@ class Profiled(Cluster[Node]):
         text = b".".join(encode(json.dumps(part).encode()) for part in ({"alg": "HS256"}, claims))
         return (text + b"." + encode(hmac.digest(self.secret.encode(), text, "sha256"))).decode()
 
-    @contextmanager
-    def suspended(self) -> Iterator[None]:
-        """Suspends all nodes."""
-        processes = [node.process for node in self.nodes if node.process]
-        for process in processes:
-            process.send_signal(signal.SIGSTOP)
-        yield
-        for process in processes:
-            process.send_signal(signal.SIGCONT)
-
 
 def control(nodes: list[Node], *command: str) -> None:
     """Gives Callgrind a command, on these nodes at the same time."""
@@ -169,7 +155,7 @@ async def log_in(cluster: Profiled, user: int) -> Device:
 async def deliver(cluster: Profiled, devices: list[Device], group: str | None) -> int:
     """Plays one round, and returns its deliveries: arrivals at users other than the sender."""
     senders, messages = (GROUP_SENDERS, GROUP_SENDERS) if group else (USERS // 2, 1)
-    with cluster.suspended():
+    with suspended(*(node.process.pid for node in cluster.nodes if node.process)):
         for user, device in enumerate(devices[:senders]):
             target = {"conversation": group} if group else {"to": f"u{USERS - 1 - user}"}
             body = secrets.token_hex(BODY_BYTES // 2)

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import argparse
 import json
-import signal
 import subprocess
 import tempfile
 import time
@@ -19,7 +18,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from importing.old import EXAMPLE, Message, OldSystem, Room, read_traces
-from launcher import execute, until
+from launcher import execute, resume, suspend, until
 from search.nodes import Cluster, Node
 
 TESTS = Path(__file__).resolve().parent
@@ -36,9 +35,9 @@ def import_with_kills(cluster: Cluster, kills: int, rate: int, *arguments: str |
         def stored() -> int:
             assert tool.poll() is None, "the import ended before it was killed"
             # It pauses while this script works, so that it cannot finish on a slow machine.
-            tool.send_signal(signal.SIGCONT)
+            resume(tool.pid)
             time.sleep(0.3)
-            tool.send_signal(signal.SIGSTOP)
+            suspend(tool.pid)
             node.api.call("GET", "/v1/imports?limit=1")  # The node catches up first.
             return int(node.api.call("GET", "/v1/cluster")["counts"]["messages"])
 

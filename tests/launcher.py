@@ -1,13 +1,18 @@
 """Starts real nodes on loopback for all Python tests, with the standard library alone.
 
 A `Cluster` is made of `roost serve` processes, which stay down until a test starts them. A
-`DevCluster` is one `roost dev`, which restarts a killed node. All end with this program.
+`RestartingCluster` restarts a killed node. All end with this program.
 
-Each program reserves a block of 100 ports, among the 700 from ROOST_TEST_PORT.
+Each program reserves a block of 100 ports, as sdk/js/test/ports.js does. Run as a script, this
+prints the first port of a block, and holds the block until standard input is closed.
+
+ROOST_TEST_LAG_MS keeps followers that far behind, so that a test fails if it reads there without
+waiting.
 """
 
 from __future__ import annotations
 
+import asyncio
 import atexit
 import functools
 import http.client
@@ -17,9 +22,12 @@ import os
 import signal
 import socket
 import subprocess
+import sys
+import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Generic, TypeVar
 
@@ -31,10 +39,12 @@ NETWORK_ERRORS = (OSError, http.client.HTTPException)
 DEADLINE_S = float(os.environ.get("ROOST_TEST_PATIENCE", "60"))
 #: How long a node may take to start or stop, with much data or under emulation.
 START_STOP_S = 3 * DEADLINE_S
+LAG_MS = int(os.environ.get("ROOST_TEST_LAG_MS", "0"))
+#: For nodes whose timers are not the subject: with the default, a busy machine causes elections.
+LONG_TIMEOUTS = {"ROOST_PEER_LATENCY": f"{200 + LAG_MS}ms"}
 
 #: Below the ports of outgoing connections, since a killed node needs its own again.
-FIRST_PORT = int(os.environ.get("ROOST_TEST_PORT", "30100"))
-BLOCKS = range(FIRST_PORT, FIRST_PORT + 700, 100)
+BLOCKS = range(30_000, 32_700, 100)
 #: Offsets in a block: for nodes, for the socket that reserves the block, and for other servers.
 NODE_PORTS, RESERVATION, OTHER_PORTS = range(29), 29, range(30, 100)
 
@@ -46,6 +56,26 @@ def until(what: str, look: Callable[[], T | None], seconds: float = DEADLINE_S) 
         assert time.monotonic() < ends, f"not within {seconds} s: {what}"
         time.sleep(pause := min(pause * 1.5, 0.1))
     return found
+
+
+async def eventually(
+    check: Callable[[], Awaitable[None] | None], seconds: float = DEADLINE_S
+) -> None:
+    """Repeats a check until its assertions hold, without blocking the event loop."""
+    ends, pause = time.monotonic() + seconds, 0.001
+    while True:
+        began = time.monotonic()
+        try:
+            if (pending := check()) is not None:
+                await pending
+        except AssertionError:
+            if time.monotonic() > ends:
+                raise
+        else:
+            return
+        pause = min(pause * 1.5, 0.1)
+        # A costly check leaves most of the time to what it waits for.
+        await asyncio.sleep(max(pause, min(5 * (time.monotonic() - began), 2)))
 
 
 def suspend(pid: int) -> None:
@@ -60,6 +90,24 @@ def suspend(pid: int) -> None:
 
     os.kill(pid, signal.SIGSTOP)
     until(f"process {pid} has stopped", is_stopped)
+
+
+def resume(pid: int) -> None:
+    """Continues a suspended process."""
+    os.kill(pid, signal.SIGCONT)
+
+
+@contextmanager
+def suspended(*pids: int) -> Iterator[None]:
+    """Suspends processes, which keep their sockets open."""
+    try:
+        for pid in pids:
+            suspend(pid)
+        yield
+    finally:
+        for pid in pids:
+            with suppress(ProcessLookupError):
+                resume(pid)
 
 
 def _is_free(port: int) -> bool:
@@ -82,7 +130,7 @@ def _block() -> int:
                 atexit.register(reservation.close)
                 return first
             reservation.close()
-    raise AssertionError(f"no free block of ports from {FIRST_PORT}")
+    raise AssertionError(f"no free block of ports from {BLOCKS.start}")
 
 
 @functools.cache
@@ -154,12 +202,14 @@ def _probe(address: str, path: str, token: str | None = None) -> bytes | None:
     return None
 
 
-def _leader(addresses: Sequence[str], token: str) -> int:
-    def leads(address: str) -> bool:
-        body = _probe(address, "/v1/cluster", token)
-        return body is not None and json.loads(body)["role"] == "leader"
-
-    return addresses.index(until("a leader", lambda: next(filter(leads, addresses), None)))
+def _delay(peers: list[str]) -> list[str]:
+    """Starts relays to these peer addresses, and returns theirs."""
+    ports = [free_port() for _ in peers]
+    routes = [f"{port}:{peer.split(':')[1]}" for port, peer in zip(ports, peers, strict=True)]
+    script = Path(__file__).with_name("lag.py")
+    relays = subprocess.Popen([sys.executable, script, str(LAG_MS), *routes], stdin=subprocess.PIPE)
+    atexit.register(relays.communicate)
+    return [f"{HOST}:{port}" for port in ports]
 
 
 class Server:
@@ -170,6 +220,8 @@ class Server:
         self.log = self.data.with_suffix(".log")
         #: The command that runs a binary of another architecture.
         self.emulator: Sequence[str] = ()
+        #: Variables for its next start. Flags take precedence.
+        self.env: dict[str, str] = {}
         self.process: subprocess.Popen[bytes] | None = None
         self.data.parent.mkdir(parents=True, exist_ok=True)
         atexit.register(self.kill)
@@ -192,14 +244,14 @@ class Server:
             self.process = subprocess.Popen(
                 [*self.emulator, self.binary, *arguments, "--data", self.data],
                 cwd=self.data.parent,
-                env=_environment(),
+                env=_environment() | self.env,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
             )
 
     def wait(self) -> None:
-        """Waits until it serves."""
+        """Waits until it serves, and has applied all that any node has acknowledged."""
 
         def is_ready() -> bool:
             assert self.process, f"{self.data.name} was not started"
@@ -262,7 +314,14 @@ class Cluster(Generic[N]):
 
     def configure(self) -> None:
         """Makes the nodes the members of a new cluster, and creates its keys if there are none."""
-        peers = ",".join(f"{number}={node.peer}" for number, node in enumerate(self.nodes, 1))
+        dialled = [node.peer for node in self.nodes]
+        if LAG_MS and len(dialled) > 1:
+            dialled = _delay(dialled)
+            for node in self.nodes:
+                node.env |= LONG_TIMEOUTS
+            # Most tests read at the first node.
+            self.nodes[0].env["ROOST_AVOID_LEADING"] = "true"
+        peers = ",".join(f"{number}={peer}" for number, peer in enumerate(dialled, 1))
         if not self.keys.exists():
             self.nodes[0].run("keys", "init", "--out", self.keys, "--nodes", peers)
         for number, node in enumerate(self.nodes, 1):
@@ -278,7 +337,12 @@ class Cluster(Generic[N]):
 
     def leader(self, admin_token: str) -> int:
         """Waits for a leader, and returns its index."""
-        return _leader([node.address for node in self.nodes], admin_token)
+
+        def leads(node: N) -> bool:
+            body = _probe(node.address, "/v1/cluster", admin_token)
+            return body is not None and json.loads(body)["role"] == "leader"
+
+        return self.nodes.index(until("a leader", lambda: next(filter(leads, self.nodes), None)))
 
     def kill(self) -> None:
         """Kills all nodes."""
@@ -286,63 +350,74 @@ class Cluster(Generic[N]):
             node.kill()
 
 
-class DevCluster:
-    """Three nodes, numbered from 0. A program runs one at a time, and no `Cluster` beside it."""
+class RestartingCluster:
+    """Three nodes with search, numbered from 0. A killed one restarts after a second."""
 
-    def __init__(self, binary: Path, folder: Path) -> None:
-        self.ports = [_block() + 10 * node for node in range(3)]
-        self.addresses = [f"{HOST}:{port}" for port in self.ports]
-        self.server = Server(binary, folder / "nodes", self.addresses)
+    def __init__(self, binary: Path, folder: Path, *, long_timeouts: bool = True) -> None:
+        self.folder = folder / "nodes"
+        self._nodes = [Node(binary, self.folder / f"node-{number}") for number in (1, 2, 3)]
+        for node in self._nodes if long_timeouts else ():
+            node.env |= LONG_TIMEOUTS
+        self._cluster = Cluster(self.folder, self._nodes)
+        self._cluster.configure()
+        self._restarts: dict[int, threading.Timer] = {}
+        self._killing = threading.Lock()
+        self.ports = [node.port for node in self._nodes]
+        self.addresses = [node.address for node in self._nodes]
+        #: The node on whose data directory commands run.
+        self.server = self._nodes[0]
         self.admin_token = ""
 
     def start(self) -> None:
         """Starts all nodes, and waits until they serve."""
-        self.server.spawn("dev", "--nodes", str(len(self.ports)), "--port", str(self.ports[0]))
+        self._cluster.start()
+        token = self.admin_token = self.server.token("ops", "--admin")
+        call = (self.server.address, "PUT", "/v1/search/settings", {"enabled": True}, token)
+        until("search is on", lambda: request(*call)[0] == 200)
         self.wait_ready()
-        self.admin_token = self.server.token("ops", "--admin")
 
     def wait_ready(self) -> None:
-        """Waits until all nodes serve."""
-        self.server.wait()
+        """Waits until all nodes serve, and have all acknowledged writes."""
+        for number in range(len(self._nodes)):
+            self._started(number).wait()
 
     def stop(self) -> None:
-        """Ends it as Ctrl-C does, which must succeed."""
-        self.server.stop(signal.SIGINT)
+        """Shuts all nodes down, which must succeed."""
+        nodes = [self._started(number) for number in range(len(self._nodes))]
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(Node.stop, nodes))
 
     def leader(self) -> int:
         """Waits for a leader, and returns its number."""
-        return _leader(self.addresses, self.admin_token)
+        return self._cluster.leader(self.admin_token)
 
     def kill(self, node: int) -> None:
-        """Kills a node, once it listens."""
-        os.kill(self._pid(node), signal.SIGKILL)
+        """Kills a node once it listens, and waits until it has exited."""
+        victim = self._started(node)
+        with self._killing:
+            victim.kill()
+            self._restarts[node] = threading.Timer(1, self._restart, [victim])
+            self._restarts[node].start()
 
-    @contextmanager
-    def frozen(self, node: int) -> Iterator[None]:
-        """Suspends a node, which keeps its sockets open."""
-        pid = self._pid(node)
-        suspend(pid)
-        try:
-            yield
-        finally:
-            os.kill(pid, signal.SIGCONT)
+    def frozen(self, node: int) -> AbstractContextManager[None]:
+        """Suspends a node once it listens."""
+        process = self._started(node).process
+        assert process, "the cluster was not started"
+        return suspended(process.pid)
 
-    def _pid(self, node: int) -> int:
-        assert self.server.process, "the cluster was not started"
-        parent = self.server.process.pid
-        return until(f"node {node + 1} listens", lambda: _listener(parent, self.ports[node]))
+    @staticmethod
+    def _restart(node: Node) -> None:
+        node.start()
+        until(f"{node.data.name} listens", lambda: _probe(node.address, "/healthz"), START_STOP_S)
+
+    def _started(self, node: int) -> Node:
+        with self._killing:
+            restart = self._restarts.get(node)
+        if restart:
+            restart.join()
+        return self._nodes[node]
 
 
-def _listener(parent: int, port: int) -> int | None:
-    """The child of a process that listens on a TCP port."""
-    rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
-    sockets = {
-        f"socket:[{row[9]}]" for row in rows if (row[1][-4:], row[3]) == (f"{port:04X}", "0A")
-    }
-    for process in Path("/proc").glob("[0-9]*"):
-        # The process may have ended, or closed a file.
-        with suppress(OSError):
-            is_child = f"\nPPid:\t{parent}\n".encode() in (process / "status").read_bytes()
-            if is_child and any(str(fd.readlink()) in sockets for fd in (process / "fd").iterdir()):
-                return int(process.name)
-    return None
+if __name__ == "__main__":
+    print(_block(), flush=True)
+    sys.stdin.read()

@@ -9,10 +9,10 @@ from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from launcher import HOST, NETWORK_ERRORS, DevCluster, request, until
+from launcher import HOST, NETWORK_ERRORS, RestartingCluster, request, until
 
 
-class Cluster(DevCluster):
+class Cluster(RestartingCluster):
     """A cluster in which a killed node restarts."""
 
     def __init__(self, binary: str, folder: str) -> None:

@@ -2,7 +2,7 @@
 
     python3 tests/clients/run.py --binary target/release/roost [--only NAME] [--keep]
 
-Starts `roost dev --nodes 3` on ports of its own with a fresh data folder; runs every check over
+Starts three nodes on ports of its own with a fresh data folder; runs every check over
 every transport against every node; lets all clients talk while nodes are killed; runs the checks
 again on what came back. Fails loudly; the last line counts. Needs the packages of
 `.ci/requirements.txt`.
@@ -128,7 +128,7 @@ def main():
         try:
             cluster.stop()
         except Exception as error:
-            report.failures.append(("Ctrl-C ends roost dev", error))
+            report.failures.append(("the nodes stop cleanly", error))
     summary(report, cluster, time.monotonic() - began)
     if arguments.keep:
         print(f"data and log: {folder}")

@@ -12,8 +12,7 @@ import sys
 from pathlib import Path
 
 from launcher import Cluster, Node
-
-from support import eventually, isolated, run
+from platforms.support import eventually, isolated, run
 
 QEMU = "qemu-aarch64"
 

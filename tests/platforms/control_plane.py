@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from support import eventually, run, start, succeeds
+from platforms.support import eventually, run, start, succeeds
 
 NAMESPACE = "chat"
 CONTROLLERS = "statefulset,disruption,serviceaccount,pvc-protection"

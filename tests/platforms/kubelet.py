@@ -15,8 +15,8 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from control_plane import NAMESPACE, ControlPlane
-from support import eventually, run, start, succeeds
+from platforms.control_plane import NAMESPACE, ControlPlane
+from platforms.support import eventually, run, start, succeeds
 
 #: What a dynamically linked program needs from this machine.
 SYSTEM_FOLDERS = ("usr", "lib", "lib64", "dev", "proc")

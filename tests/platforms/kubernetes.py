@@ -1,6 +1,6 @@
 """docker/kubernetes.yml on a real API server and its controllers, with its pods as real processes.
 
-    python3 tests/platforms/kubernetes.py BINARY
+    PYTHONPATH=tests python3 tests/platforms/kubernetes.py BINARY
 
 As root, with etcd, kube-apiserver, kube-controller-manager and kubectl on the PATH. Everything runs
 in namespaces of its own and ends with this program.
@@ -9,14 +9,14 @@ in namespaces of its own and ends with this program.
 from __future__ import annotations
 
 import json
-import signal
 import sys
 from functools import partial
 from pathlib import Path
 
-from control_plane import NAMESPACE, ControlPlane
-from kubelet import Kubelet, Pod
-from support import eventually, isolated, run
+from launcher import resume, suspend
+from platforms.control_plane import NAMESPACE, ControlPlane
+from platforms.kubelet import Kubelet, Pod
+from platforms.support import eventually, isolated, run
 
 MANIFESTS = Path(__file__).resolve().parents[2] / "docker/kubernetes.yml"
 NAMES = ("roost-1", "roost-2", "roost-3")
@@ -101,7 +101,7 @@ class Scenario:
         for table in tables:
             table.write_bytes(bytes(table.stat().st_size))
         for other in others:
-            other.process.send_signal(signal.SIGSTOP)
+            suspend(other.process.pid)
         self.cluster.kubectl("delete", "pod", name)
         self.pods[name] = pod = self.kubelet.start(name)
         marker = self.kubelet.volume(name) / "roost/damaged"
@@ -110,7 +110,7 @@ class Scenario:
         assert pod.is_live(), "a node that repairs itself failed the liveness probe"
         assert not pod.is_ready(), "a node that repairs itself passed the readiness probe"
         for other in others:
-            other.process.send_signal(signal.SIGCONT)
+            resume(other.process.pid)
         self.settle("repaired")
 
 

@@ -14,8 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from launcher import Node
-
-from support import eventually, isolated, run, start, succeeds
+from platforms.support import eventually, isolated, run, start, succeeds
 
 RECEIVER = "http://127.0.0.1:6006"
 CURL = ("curl", "--fail", "--silent", "--noproxy", "*")

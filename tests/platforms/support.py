@@ -6,10 +6,11 @@ import os
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
+
+from launcher import until
 
 T = TypeVar("T")
 
@@ -39,11 +40,7 @@ def start(log: Path, *command: str | Path) -> subprocess.Popen[bytes]:
 
 def eventually(what: str, look: Callable[[], T | None]) -> T:
     """Waits until `look` returns something true."""
-    deadline = time.monotonic() + PATIENCE
-    while not (found := look()):
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"waited in vain until {what}")
-        time.sleep(0.3)
+    found = until(what, look, PATIENCE)
     print(f"ok: {what}", flush=True)
     return found
 

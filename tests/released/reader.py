@@ -1,6 +1,6 @@
-"""A program on a released Python SDK: it takes in a queue up to the message "the end", and reads all lists.
+"""A program on a released Python SDK: it reads a queue up to "the end", and then all lists.
 
-    python3 reader.py ADDRESS TOKEN CONVERSATION
+python3 reader.py ADDRESS TOKEN CONVERSATION
 """
 
 import sys
@@ -10,7 +10,7 @@ from roost_im import Client, MessageItem
 address, token, conversation = sys.argv[1:]
 with Client([address], token=token, device="python") as client:
     for due, item in enumerate(client, start=1):
-        assert item.seq == due, f"{item}, not item {due}"
+        assert getattr(item, "seq", None) == due, f"{item}, not item {due}"
         if isinstance(item, MessageItem) and item.message.text == "the end":
             break
     assert [one.name for one in client.conversations().items] == ["Lunch"]

@@ -111,7 +111,7 @@ async def case_tour(rig: Rig) -> None:
     tour = await asyncio.create_subprocess_exec(
         *("env", "LC_ALL=C.UTF-8", *program),
         ",".join(f"https://localhost:{port}" for port in cluster.ports),
-        next(cluster.server.data.rglob("ca.crt")),
+        next(cluster.folder.rglob("ca.crt")),
         cluster.token("shop", "--backend"),
         stdout=-1,
         cwd=rig.store.parent,

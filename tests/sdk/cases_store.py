@@ -9,11 +9,12 @@ import sqlite3
 import zlib
 from contextlib import closing
 
+from cluster import eventually
 from device import Json
 from launcher import request
 from rig import Rig, errors, refused
 from run import HERE
-from stored import Client, bodies, eventually, hosting
+from stored import Client, bodies, hosting
 
 
 async def case_golden_store(rig: Rig) -> None:

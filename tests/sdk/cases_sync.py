@@ -8,12 +8,13 @@ import os
 from contextlib import suppress
 from operator import itemgetter
 
+from cluster import eventually
 from device import Gone, Json
 from launcher import request
 from relay import Relay
 from rig import Rig, errors, refused
 from run import SDK
-from stored import bodies, eventually
+from stored import bodies
 
 status = itemgetter("status")
 

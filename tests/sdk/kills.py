@@ -16,10 +16,10 @@ from contextlib import suppress
 from pathlib import Path
 
 # First, since it makes `cluster` importable.
-from stored import SEED, Client, bodies, eventually, host_of, hosting, on_cluster
+from stored import SEED, Client, bodies, host_of, hosting, on_cluster
 
 # isort: split
-from cluster import Cluster
+from cluster import Cluster, eventually
 from device import Gone
 
 from roost_im import MessageItem

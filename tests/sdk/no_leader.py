@@ -12,7 +12,6 @@ from __future__ import annotations
 import asyncio
 import sys
 import tempfile
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -20,7 +19,7 @@ from pathlib import Path
 from run import HERE, command_of
 
 # isort: split
-from cluster import Cluster
+from cluster import Cluster, eventually
 from device import Device, Json
 from relay import Relay
 
@@ -76,10 +75,12 @@ class Outage:
 
     async def until_all(self, what: str, look: Callable[[list[int]], bool]) -> None:
         """Waits until every client's connections show something."""
-        ends = time.monotonic() + LEAVE_S
-        while late := [name for name, relay in self.relays.items() if not look(relay.visits)]:
-            assert time.monotonic() < ends, f"{late} did not {what}"
-            await asyncio.sleep(0.1)
+
+        def check() -> None:
+            late = [name for name, relay in self.relays.items() if not look(relay.visits)]
+            assert not late, f"{late} did not {what}"
+
+        await eventually(check, LEAVE_S)
 
     async def run(self, adapters: list[str]) -> None:
         """Raises if a client stays, hurries or loses something."""
@@ -124,7 +125,7 @@ class Outage:
 async def main(adapters: list[str]) -> None:
     """Starts a cluster for it."""
     with tempfile.TemporaryDirectory() as folder:
-        outage = Outage(Cluster(Path(folder)))
+        outage = Outage(Cluster(Path(folder), long_timeouts=False))
         try:
             await outage.run(adapters)
         finally:

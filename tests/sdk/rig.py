@@ -11,10 +11,10 @@ from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from cluster import HOST, Cluster, free_port
+from cluster import HOST, Cluster, eventually, free_port
 from device import Json, Refused
 from run import command_of
-from stored import Client, eventually, host_of
+from stored import Client, host_of
 from websockets import ConnectionClosed, Subprotocol
 from websockets.asyncio.client import connect
 from websockets.asyncio.server import ServerConnection, serve

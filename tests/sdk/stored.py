@@ -6,7 +6,6 @@ import asyncio
 import functools
 import os
 import socket
-import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, closing
 from pathlib import Path
@@ -17,7 +16,7 @@ from typing import Any
 from run import command_of
 
 # isort: split
-from cluster import DEADLINE_S, HOST, Cluster
+from cluster import DEADLINE_S, HOST, Cluster, eventually
 from device import Device, Json
 from wire import Wire
 
@@ -61,18 +60,6 @@ async def hosting(adapter: str) -> AsyncIterator[Device]:
         yield host
     finally:
         await host.close()
-
-
-async def eventually(check: Callable[[], Awaitable[None]]) -> None:
-    """Repeats a check until its assertions hold."""
-    ends, pause = time.monotonic() + DEADLINE_S, 0.05
-    while True:
-        try:
-            return await check()
-        except AssertionError:
-            if time.monotonic() > ends:
-                raise
-        await asyncio.sleep(pause := min(2 * pause, 2))
 
 
 class Client:

@@ -19,11 +19,11 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 # First, since it makes `launcher` importable.
-from stored import SEED, Client, bodies, eventually, hosting
+from stored import SEED, Client, bodies, hosting
 
 # isort: split
 from device import Json
-from launcher import Node, default_binary, until
+from launcher import Node, default_binary, eventually, until
 
 from roost_im import Backend, Refused
 

@@ -8,6 +8,7 @@ from functools import partial
 from pathlib import Path
 
 import launcher
+
 from search.wire import PATIENCE, Api, Json
 
 until = partial(launcher.until, seconds=PATIENCE)

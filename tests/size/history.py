@@ -13,6 +13,7 @@ from random import Random
 
 from launcher import NETWORK_ERRORS
 from search.wire import PATIENCE, Json, check_retry
+
 from size.nodes import Cluster, Connection
 
 USERS = [f"user-{number}" for number in range(4)]

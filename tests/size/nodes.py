@@ -10,6 +10,7 @@ from pathlib import Path
 import launcher
 from search.nodes import until
 from search.wire import PATIENCE, Api, Json
+
 from size.disks import mounted
 
 OPEN_FILES = 256

@@ -37,6 +37,8 @@ RATE = 200
 #: Requests that a sender has under way.
 AT_ONCE = 128
 TEXT = "知道呀，是一部改编于美国小说家尼古拉斯·斯帕克斯的同名小说的电影。"
+#: The tests' nodes have longer ones.
+DEFAULT_TIMERS = ("--peer-latency", "70ms")
 
 
 class Counter(WebPush):
@@ -233,7 +235,7 @@ def main() -> None:
     for name in options.parts or PARTS:
         with (
             tempfile.TemporaryDirectory() as folder,
-            closing(Cluster(Path(folder), Authority(Path(folder)))) as cluster,
+            closing(Cluster(Path(folder), Authority(Path(folder)), *DEFAULT_TIMERS)) as cluster,
         ):
             PARTS[name](cluster, options.seconds)
 

@@ -13,10 +13,10 @@ from typing import Protocol
 
 import launcher
 import urllib3
-from launcher import DEADLINE_S, Node, default_binary, execute
-from roost_im import Backend
+from launcher import DEADLINE_S, LONG_TIMEOUTS, Node, default_binary, execute
 
 from loopback import Authority, Json, Response
+from roost_im import Backend
 
 #: What the mocks have made up or handed out. None of it may be in a log or an answer.
 SECRETS: set[str] = set()
@@ -55,6 +55,8 @@ class Cluster:
         self.folder, self.authority, self.settings = folder, authority, list(settings)
         self.nodes = range(1 if backup else nodes)
         self._nodes = [Node(default_binary(), folder / f"node{node}") for node in self.nodes]
+        for node in self._nodes:
+            node.env |= LONG_TIMEOUTS
         self._cluster = launcher.Cluster(folder, self._nodes)
         self.ports = [node.port for node in self._nodes]
         self.addresses = [node.address for node in self._nodes]

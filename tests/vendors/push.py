@@ -19,10 +19,10 @@ import jwt
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from launcher import HOST, until
-from roost_im import Client, Sent
 
 from loopback import Gate, Json, Request, Response, Server, pem
 from nodes import Cluster, secret, unique
+from roost_im import Client, Sent
 
 MAX_PAYLOAD_BYTES = 4096
 #: How old a message is before anybody is notified of it, in seconds.

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from launcher import HOST, until
-from roost_im import BadRequest
 
 from loopback import Authority, Json, Proxy, Response, Server, pem
 from nodes import Cluster, secret
 from push import Apns, Device, Fcm, Sender, WebPush, encode, rsa_key
+from roost_im import BadRequest
 from services import Receiver
 from wechat import PICTURES, Bridge, Follower
 

@@ -14,11 +14,11 @@ from urllib.parse import urlencode
 
 import pytest
 from launcher import until
-from roost_im import Client
 from wechatpy.crypto.base import WeChatCipher
 
 from loopback import Authority, Json, Request, Response, Server
 from nodes import Cluster, unique
+from roost_im import Client
 from wechat import PICTURES, Bridge, Follower, sign, word, xml
 
 JSON = "application/vnd.wechat+json"

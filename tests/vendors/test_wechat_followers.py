@@ -6,9 +6,9 @@ import json
 
 import pytest
 from launcher import until
-from roost_im import Client, MessageItem
 
 from nodes import Cluster, unique
+from roost_im import Client, MessageItem
 from wechat import Bridge, Follower
 
 

@@ -14,13 +14,13 @@ from dataclasses import dataclass, field
 from urllib.parse import urlencode
 
 from launcher import until
-from roost_im import Message, Sent
 from wechatpy.constants import WeChatErrorCode as Code
 from wechatpy.crypto import WeChatCrypto
 from wechatpy.utils import WeChatSigner
 
 from loopback import Authority, Gate, Json, Request, Response, Server
 from nodes import Cluster, secret, unique
+from roost_im import Message, Sent
 
 MAX_TEXT_BYTES = 2048
 #: How many replies an occasion allows, and for how many seconds.

@@ -11,16 +11,24 @@ from roost_im import Backend
 
 sys.path.append(str(Path(__file__).resolve().parents[3] / "tests"))
 
-from launcher import DEADLINE_S, HOST, DevCluster, default_binary, free_port, until
+from launcher import (
+    DEADLINE_S,
+    HOST,
+    RestartingCluster,
+    default_binary,
+    eventually,
+    free_port,
+    until,
+)
 
-__all__ = ["DEADLINE_S", "HOST", "Cluster", "free_port", "until"]
+__all__ = ["DEADLINE_S", "HOST", "Cluster", "eventually", "free_port", "until"]
 
 
-class Cluster(DevCluster):
+class Cluster(RestartingCluster):
     """A running cluster, in which a killed node restarts."""
 
-    def __init__(self, folder: Path) -> None:
-        super().__init__(default_binary(), folder)
+    def __init__(self, folder: Path, *, long_timeouts: bool = True) -> None:
+        super().__init__(default_binary(), folder, long_timeouts=long_timeouts)
         self.start()
         self.token = self.server.token
         self.backend = Backend(self.addresses, token=self.token("shop", "--backend"))
@@ -32,14 +40,14 @@ class Cluster(DevCluster):
     def back_up(self, copy: Path) -> None:
         """Copies all data folders while no node runs."""
         self.stop()
-        shutil.copytree(self.server.data, copy)
+        shutil.copytree(self.folder, copy)
         self.start()
 
     def restore(self, copy: Path) -> None:
         """Puts the copies back: what came after them is gone."""
         self.stop()
-        shutil.rmtree(self.server.data)
-        shutil.copytree(copy, self.server.data)
+        shutil.rmtree(self.folder)
+        shutil.copytree(copy, self.folder)
         self.start()
 
     def close(self) -> None:

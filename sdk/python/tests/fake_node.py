@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import time
 from collections.abc import Callable
 from typing import Any
 
-from cluster import free_port
+from cluster import eventually, free_port
 from websockets.asyncio.server import Server, ServerConnection, serve
 from websockets.exceptions import ConnectionClosed
 from websockets.typing import Subprotocol
@@ -68,18 +67,23 @@ class FakeNode:
 
     async def until_alone(self) -> None:
         """Waits until nobody is connected."""
-        ends = time.monotonic() + 10
-        while self._connections:
-            assert time.monotonic() < ends, "a connection stays open"
-            await asyncio.sleep(0.001)
+
+        def check() -> None:
+            assert not self._connections, "a connection stays open"
+
+        await eventually(check)
 
     async def until_asked(self, operation: str, times: int = 1) -> Json:
         """The fields of such a request, once it came so often."""
-        ends = time.monotonic() + 10
-        while len(found := [fields for name, fields in self.asked if name == operation]) < times:
-            assert time.monotonic() < ends, f"{operation} came {len(found)} of {times} times"
-            await asyncio.sleep(0.01)
-        return found[times - 1]
+
+        def found() -> list[Json]:
+            return [fields for name, fields in self.asked if name == operation]
+
+        def check() -> None:
+            assert len(found()) >= times, f"{operation} came {len(found())} of {times} times"
+
+        await eventually(check)
+        return found()[times - 1]
 
 
 def connected(**more: Any) -> Json:

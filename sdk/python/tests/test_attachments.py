@@ -170,6 +170,7 @@ def test_pictures_are_files(cluster: Cluster, ann: Client, ben: Client, cleo: Cl
     face = ann.upload(b"face")
     ann.set_profile(picture=face)
     ben.set_profile(picture="https://example.org/ben.png")
+    cluster.wait_ready()
     profiles = cleo.profiles([ann.user(), ben.user()])
     assert profiles[ann.user()] == Profile(picture=face.as_picture)
     assert content(cleo, profiles[ann.user()].picture_file) == b"face"
@@ -177,8 +178,8 @@ def test_pictures_are_files(cluster: Cluster, ann: Client, ben: Client, cleo: Cl
 
     room = ann.create_conversation([ben.user()])
     ann.change_conversation(room, picture=ann.upload(b"logo"))
-    # At a follower, one connection may read before it has another one's write.
-    logo = until("Ben sees the picture", lambda: ben.conversation(room).picture_file)
+    cluster.wait_ready()
+    logo = ben.conversation(room).picture_file
     assert (content(ben, logo), content(cleo, logo)) == (b"logo", None)
     backend = cluster.backend
     backend.change_conversation(room, picture=backend.upload(b"new", user=ann.user()))

@@ -48,7 +48,11 @@ def git_url(_: Path) -> str:
     return f"git+file://{CHECKOUT}#subdirectory=sdk/python"
 
 
-@pytest.mark.parametrize("source", [folder, wheel, git_url], ids=lambda source: source.__name__)
+@pytest.mark.parametrize(
+    "source",
+    [folder, *(pytest.param(one, marks=pytest.mark.nightly) for one in (wheel, git_url))],
+    ids=lambda source: source.__name__,
+)
 def test_it_installs_and_does_its_main_job(
     source: Callable[[Path], str],
     cluster: Cluster,
