@@ -31,6 +31,23 @@ lint:
     cargo fmt --all --check
     cargo clippy --workspace --all-targets --locked -- -D warnings
 
+# Formatting, lints and types of all Python files. Needs the packages of `.ci/requirements.txt` and `sdk/python/requirements-dev.txt`.
+python:
+    ruff format --check
+    ruff check
+    mypy
+    mypy tests/vendors/conftest.py
+
+# Formatting, lints and types of all JavaScript files. Needs `npm ci` in `sdk/js`, `sdk/wire` and `web`.
+javascript:
+    sdk/js/node_modules/.bin/biome check
+    for project in sdk/js sdk/js/test/tsx web tests; do node sdk/js/node_modules/typescript/bin/tsc -p $project || exit; done
+    cd sdk/js && node build-bundle.js --check
+
+# Lints of all shell scripts. Needs `shellcheck`.
+shell:
+    git grep --no-index --exclude-standard -lIzE '^#!/(usr/bin/env |bin/)(ba)?sh' -- ':!*.md' ':!*.rs' | xargs -0 shellcheck
+
 # Every test that needs nothing but this repository.
 test:
     cargo test --workspace --locked
@@ -138,7 +155,7 @@ sdks *ARGS:
 # The push senders and the WeChat bridge against mocks; ARGS are pytest's. Needs the packages of `.ci/requirements.txt`, and pytest.
 vendors *ARGS:
     cargo build --release --locked
-    ROOST_BINARY=target/release/roost python3 -B -m pytest tests/vendors {{ ARGS }}
+    ROOST_TEST_ALL=1 ROOST_BINARY=target/release/roost python3 -B -m pytest tests/vendors {{ ARGS }}
 
 # Their benchmarks (`docs/performance.md`); `--help` lists the parts. Also needs Node with npm.
 vendors-bench *ARGS:
@@ -156,7 +173,7 @@ docker:
 # The manifests on a real API server, with the pods as real processes. As root, with etcd, kube-apiserver,
 # kube-controller-manager and kubectl (conda-forge: etcd, kubernetes-server, kubernetes-client).
 kubernetes BINARY="target/debug/roost":
-    python3 -B tests/platforms/kubernetes.py {{ BINARY }}
+    PYTHONPATH=tests python3 -B tests/platforms/kubernetes.py {{ BINARY }}
 
 # Traces in a real OTLP receiver. As root, with `phoenix` (PyPI: arize-phoenix).
 otlp BINARY="target/debug/roost":

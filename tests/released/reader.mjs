@@ -5,10 +5,12 @@
 import assert from 'node:assert/strict'
 
 const [sdk, address, token, conversation] = process.argv.slice(2)
+/** @type {typeof import('../../sdk/js/src/node.js')} */
 const { Roost } = await import(sdk)
 
-/** Resolves once a live value is as wanted. */
-const until = (live, isWanted) => new Promise((resolve) => live.subscribe((value) => isWanted(value) && resolve(value)))
+/** Resolves once a live value is as wanted. @template T @param {import('../../sdk/js/src/live.js').Live<T>} live @param {(value: T) => boolean} isWanted */
+const until = (live, isWanted) =>
+  new Promise((resolve) => live.subscribe((value) => isWanted(value) && resolve(value)))
 
 const roost = new Roost({ nodes: [address], token, device: 'javascript' })
 const history = roost.history({ conversation })
@@ -20,5 +22,5 @@ console.log('online')
 await until(history, (messages) => messages.map(({ body }) => body).join() === 'hey,the end')
 await until(history, ([first]) => first?.reactions?.[0]?.count === 2)
 await until(roost.conversations, ([first]) => first?.title === 'Lunch' && first.last?.body === 'the end')
-assert.equal(history.value[0].data.color.length, 2043)
+assert.equal(history.value[0].data?.color.length, 2043)
 await roost.close()

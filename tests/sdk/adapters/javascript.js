@@ -4,16 +4,18 @@
 import { createInterface } from 'node:readline'
 import { Roost } from '../../../sdk/js/src/node.js'
 
-const [, , platform] = process.argv
+const platform = /** @type {'wechat' | 'react-native' | undefined} */ (process.argv[2])
 const runtime = platform && new (await import('../../../sdk/js/test/platforms/runtime.js')).Runtime(platform)
 
+/** @param {object} line */
 const tell = (line) => process.stdout.write(`${JSON.stringify(line)}\n`)
 
-/** The requests for a token that wait for the runner. */
+/** The requests for a token that wait for the runner. @type {((token: string) => void)[]} */
 const tokens = []
 /** @type {Roost} */
 let roost
 
+/** @param {{ nodes: string[], user: string, device: string }} fields */
 function start({ nodes, user, device }) {
   const options = {
     nodes,
@@ -26,8 +28,10 @@ function start({ nodes, user, device }) {
       }),
   }
   roost = runtime ? runtime.roost(options) : new Roost(options)
-  for (const kind of ['message', 'edit']) {
-    roost.on(kind, ({ conversation, seq, sender, body }) => tell({ seen: { kind, conversation, seq, sender, body } }))
+  for (const kind of /** @type {const} */ (['message', 'edit'])) {
+    roost.on(kind, ({ conversation, seq, sender, body }) =>
+      tell({ seen: { kind, conversation, seq, sender, body } }),
+    )
   }
   roost.on('recall', ({ conversation, seq }) => tell({ seen: { kind: 'recall', conversation, seq } }))
   roost.on('read', ({ conversation, seq, user }) => tell({ seen: { kind: 'read', conversation, seq, user } }))
@@ -40,6 +44,7 @@ function start({ nodes, user, device }) {
   })
 }
 
+/** @type {Record<string, (fields: any) => Promise<unknown>>} */
 const calls = {
   send: async (fields) => {
     const { conversation, seq } = await roost.send(fields)
@@ -57,7 +62,7 @@ lines.on('line', async (text) => {
   const { id, ...line } = JSON.parse(text)
   const [[operation, fields]] = Object.entries(line)
   if (operation === 'start') return start(fields)
-  if (operation === 'token') return tokens.shift()(fields)
+  if (operation === 'token') return tokens.shift()?.(fields)
   try {
     tell({ id, ok: (await calls[operation](fields)) ?? {} })
   } catch (error) {
