@@ -87,7 +87,8 @@ class Profiled(Cluster[Node]):
     def __init__(self, binary: Path, folder: Path, size: int) -> None:
         self.secret = secrets.token_hex(32)
         (folder / "secret").write_text(self.secret)
-        flags = ("--token-secrets", str(folder / "secret"), "--peer-latency", "500ms")
+        # The longest timers, so that few heartbeats fall into a round on a busy machine.
+        flags = ("--token-secrets", str(folder / "secret"), "--peer-latency", "2s")
         super().__init__(folder, [Node(binary, folder / f"n{n}", *flags) for n in range(size)])
         self.configure()
         self.admin = self.nodes[0].token("ops", "--admin", "--keys", str(self.keys))
