@@ -38,13 +38,13 @@ const PACKAGES: [Package; 23] = [
     Package {
         name: "roost-raft",
         folder: "raft/",
-        may_import: &["roost-storage"],
+        may_import: &["roost-storage", "roost-launcher"],
         must_not_use: &[],
     },
     Package {
         name: "roost-cluster",
         folder: "cluster/",
-        may_import: &["roost-storage", "roost-raft"],
+        may_import: &["roost-storage", "roost-raft", "roost-launcher"],
         must_not_use: &[],
     },
     Package {
@@ -64,7 +64,7 @@ const PACKAGES: [Package; 23] = [
     Package {
         name: "roost-client",
         folder: "client/",
-        may_import: &["roost-protocol"],
+        may_import: &["roost-protocol", "roost-launcher"],
         must_not_use: &[],
     },
     Package {

@@ -18,8 +18,9 @@ mod replicas;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::{Place, Town, send, soon, until, user};
+use common::{Place, Town, eventually, send, soon, user};
 use roost_cluster::{ClaimTime, Cluster, NodeChange, NodeChangeError, SubmitError};
+use roost_launcher::free_address;
 use roost_storage::command::{Attempt, Command, Reply, Target};
 use roost_storage::limits::TARGET_BATCH_REFERENCES;
 use roost_storage::model::{ConversationKind, DeviceId, DeviceKind, Retention};
@@ -49,7 +50,7 @@ async fn every_node_takes_commands_and_shows_what_was_acknowledged_elsewhere() {
         assert_eq!(tail(node, "bob").await, 3);
     }
     // The leader may still be appending entries of its own.
-    until("all nodes have the same state", || {
+    eventually("all nodes have the same state", async || {
         let digests = [&one, &two, &three].map(|node| node.store().digest());
         digests[0] == digests[1] && digests[1] == digests[2]
     })
@@ -64,7 +65,7 @@ async fn every_node_takes_commands_and_shows_what_was_acknowledged_elsewhere() {
         now = later;
     }
     one.claim_device(&user("bob"), &DeviceId::new("phone").unwrap(), now);
-    until("the others hear of the device", || {
+    eventually("the others hear of the device", async || {
         !seen_two.claims.lock().is_empty() && !seen_three.claims.lock().is_empty()
     })
     .await;
@@ -85,7 +86,7 @@ async fn a_node_that_is_removed_learns_it_and_its_number_is_never_given_again() 
     two.read_barrier(soon()).await.unwrap();
     // The highest number, of which no other one tells that it was given.
     two.change_nodes(NodeChange::Remove { node: 3 }, soon()).await.unwrap();
-    until("it stops", || seen.stopped.lock().is_some()).await;
+    eventually("it stops", async || seen.stopped.lock().is_some()).await;
     assert!(three.removed().is_some() && !three.is_ready());
     three.shutdown(std::time::Duration::ZERO).await;
     town.freed(3).await;
@@ -107,7 +108,7 @@ async fn a_node_that_moved_while_nobody_led_is_found_by_whoever_needs_its_vote()
     // Now node 3 can't lead, and node 2 needs its vote.
     one.submit(send("alice", "bob", "2"), soon()).await.unwrap();
     one.shutdown(Duration::ZERO).await;
-    town.peers.insert(3, common::free_addr().to_string());
+    town.peers.insert(3, free_address().to_string());
     let (three, _) = town.start(3, &places[2]).await;
     two.submit(send("alice", "bob", "3"), soon()).await.unwrap();
     assert_eq!(tail(&three, "bob").await, 3);
@@ -128,7 +129,7 @@ async fn what_a_deleted_conversation_said_leaves_every_disk() {
 
     let delete = Command::DeleteConversation { conversation };
     nodes[1].0.submit(delete, soon()).await.unwrap();
-    until("the message is gone", || {
+    eventually("the message is gone", async || {
         checkpoint();
         !places.iter().any(|place| place.stores("a secret from alice"))
     })
@@ -140,7 +141,7 @@ async fn commands_of_one_node_keep_their_order_through_a_change_of_leader() {
     let (town, places) = (Town::new(3), Place::three());
     let [(one, _), (two, _), (three, _)] = town.start_three(&places).await;
     let nodes = [&one, &two, &three];
-    until("a leader", || leader(&nodes).is_some()).await;
+    eventually("a leader", async || leader(&nodes).is_some()).await;
     let led = leader(&nodes).unwrap();
     let through = nodes[(led + 1) % 3];
 
@@ -208,7 +209,7 @@ async fn where_one_disk_is_full_nothing_is_added_and_all_else_goes_on() {
     one.submit(send("a", "b", "first"), soon()).await.unwrap();
     let room =
         || [&one, &two, &three].map(|node| node.status().room.is_some_and(|room| room.is_scarce()));
-    until("the node itself says so", || room() == [false, true, false]).await;
+    eventually("the node itself says so", async || room() == [false, true, false]).await;
     let phone = || ("b".parse().unwrap(), DeviceId::new("phone").unwrap());
     let (user, device) = phone();
     let kind = DeviceKind::App;

@@ -210,10 +210,7 @@ fn a_liveness_probe_fails_only_for_a_port_that_is_open_and_silent() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap().to_string();
     assert!(!node.run(&["health", "--live", "--addr", &address]).status.success());
-    // Bound, so that nobody else takes the port, but not listening.
-    let closed = tokio::net::TcpSocket::new_v4().unwrap();
-    closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
-    let address = closed.local_addr().unwrap().to_string();
+    let address = roost_launcher::free_address().to_string();
     assert_eq!(node.lines(&["health", "--live", "--addr", &address]), ["ok"]);
     assert!(!node.run(&["health", "--addr", &address]).status.success());
 }

@@ -4,7 +4,9 @@ use std::fs::DirEntry;
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::process::Output;
 
-use roost_launcher::{Launcher, Process, Signal, free_ports, signal};
+use roost_launcher::{
+    Launcher, Load, Process, Signal, free_ports, long_timeouts, signal, take_turn,
+};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -22,8 +24,9 @@ struct Dev {
 
 impl Dev {
     fn start(folder: TempDir, port: u16) -> Self {
+        take_turn(Load::Heavy);
         let mut launcher = Launcher::dev(roost(folder.path()), 3, port);
-        launcher.command.args(["--log", "error,openraft=off"]);
+        long_timeouts(&mut launcher.command).args(["--log", "error,openraft=off"]);
         let (process, _) = launcher.start_with_message().unwrap();
         Self { process, folder, port }
     }
@@ -76,10 +79,6 @@ fn a_cluster_survives_its_nodes_and_its_supervisor_and_goes_on_with_its_data() {
     assert!(dev.run(&["status"]).status.success());
     let one = dev.children()[0];
     signal(one, Signal::STOP).unwrap();
-    // Its threads go on until one of them has taken the signal.
-    eventually("the node has stopped", || {
-        std::fs::read_to_string(format!("/proc/{one}/stat")).unwrap().contains(") T ")
-    });
     let one_down = dev.run(&["status"]);
     signal(one, Signal::CONT).unwrap();
     assert_eq!(one_down.status.code(), Some(7));

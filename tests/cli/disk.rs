@@ -4,9 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
+use roost_launcher::{DEADLINE, within};
 use tempfile::TempDir;
 
 use crate::node::Node;
@@ -65,11 +64,7 @@ fn others_fill_the_disk_and_the_node_comes_back_by_itself() {
     // It writes a checkpoint, which finds no room.
     node.run(&["check"]);
     let is_up = |node: &Node| node.run(&["health"]).status.success();
-    let began = Instant::now();
-    while is_up(&node) {
-        assert!(began.elapsed() < Duration::from_secs(180), "it never stops serving");
-        sleep(Duration::from_millis(500));
-    }
+    within(3 * DEADLINE, "it stops serving", || !is_up(&node));
     assert!(node.process.try_wait().unwrap().is_none(), "the process lives");
     fs::remove_file(others).unwrap();
     eventually("it serves again", || send(&node, "after").status.success());

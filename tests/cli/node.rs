@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use roost_launcher::{Launcher, Process, Signal, loopback};
+use roost_launcher::{Launcher, Load, Process, Signal, long_timeouts, loopback, take_turn};
 use tempfile::TempDir;
 
 use crate::process::{failure, roost, run, stdout};
@@ -49,8 +49,9 @@ impl Node {
         filter: &str,
         settings: &[&str],
     ) -> Self {
+        take_turn(Load::Light);
         let mut launcher = Launcher::serve(command, loopback(0), loopback(0));
-        launcher.command.args(["--log", filter]).args(settings);
+        long_timeouts(&mut launcher.command).args(["--log", filter]).args(settings);
         let (process, welcome) = launcher.start_with_message().unwrap();
         Self { process, folder, welcome }
     }

@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
+pub(crate) use roost_launcher::eventually;
+
 /// `roost` in a folder.
 pub(crate) fn roost(folder: &Path) -> Command {
     let mut command = roost_launcher::command(env!("CARGO_BIN_EXE_roost"));
@@ -30,9 +32,4 @@ pub(crate) fn failure(output: &Output) -> String {
     let errors: Vec<_> = said.lines().filter(|line| line.starts_with("roost: ")).collect();
     assert_eq!(errors.len(), 1, "{said}");
     errors[0].to_owned()
-}
-
-/// Waits for a condition.
-pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    roost_launcher::eventually(what, || condition().then_some(()));
 }

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 
-use roost_launcher::{Signal, signal};
+use roost_launcher::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -44,9 +44,8 @@ fn messages_are_found_after_a_kill_and_no_query_is_logged() {
     let hit: Value = serde_json::from_str(&node.lines(&["search", "北京", "--json"])[0]).unwrap();
     assert_eq!(hit["ranges"].to_string(), "[[3,9]]");
 
-    signal(node.process.id(), Signal::KILL).unwrap();
     let Node { mut process, folder, .. } = node;
-    process.await_exit();
+    process.stop(Signal::KILL).unwrap();
     let log = fs::read_to_string(log).unwrap();
     assert!(
         log.contains("search")

@@ -1,25 +1,18 @@
 //! Users that are deleted: whatever happens to nodes meanwhile, nothing is left of them, and nobody comes in their name.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
 use crate::messages::ask;
-use crate::support::{PATIENCE, TestNode, code};
+use crate::support::{TestNode, code, eventually};
 
 /// Says something as a back end until the rules of a young cluster know it.
 async fn call(node: &TestNode, method: &str, path: &str) -> (u16, Value) {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
+    eventually("it is available", async || {
         let answer = node.http(method, path, Some(&node.back_end()), None).await;
-        if answer.0 != 503 {
-            return answer;
-        }
-        assert!(Instant::now() < deadline, "{answer:?}");
-        sleep(Duration::from_millis(50)).await;
-    }
+        if answer.0 == 503 { Err(answer) } else { Ok(answer) }
+    })
+    .await
 }
 
 /// The lines of an export.
@@ -63,11 +56,10 @@ async fn a_deleted_user_is_gone_though_the_leader_dies() {
     if leader < 3 {
         cluster.kill(leader - 1);
     }
-    let deadline = Instant::now() + 3 * PATIENCE;
-    while call(cluster.node(2), "GET", "/v1/users/alice/deletion").await.1["done"] != true {
-        assert!(Instant::now() < deadline, "it does not end");
-        sleep(Duration::from_millis(100)).await;
-    }
+    eventually("the deletion ends", async || {
+        call(cluster.node(2), "GET", "/v1/users/alice/deletion").await.1["done"] == true
+    })
+    .await;
 
     let mut again = cluster.node(2).websocket().await;
     let refused = again.connect(&cluster.node(2).token("alice"), "phone", json!({})).await;
@@ -98,11 +90,10 @@ async fn a_reused_name_takes_neither_the_old_tokens_nor_the_old_acquaintances() 
     let hello = |id: &str| json!({ "to": "bob", "client_id": "1", "body": id });
     let old = ask(&mut ann, 10, "send", hello("old")).await["ok"]["conversation"].clone();
     assert_eq!(call(cluster.node(0), "DELETE", "/v1/users/ann").await.0, 202);
-    let deadline = Instant::now() + 3 * PATIENCE;
-    while call(cluster.node(0), "GET", "/v1/users/ann/deletion").await.1["done"] != true {
-        assert!(Instant::now() < deadline, "it does not end");
-        sleep(Duration::from_millis(20)).await;
-    }
+    eventually("the deletion ends", async || {
+        call(cluster.node(0), "GET", "/v1/users/ann/deletion").await.1["done"] == true
+    })
+    .await;
     assert_eq!(call(cluster.node(0), "PUT", "/v1/users/ann").await.0, 200);
     for node in (0..3).map(|n| cluster.node(n)) {
         let refused = node.websocket().await.connect(&old_token, "phone", json!({})).await;

@@ -8,10 +8,10 @@ use bytes::Bytes;
 use roost_storage::command::Command;
 use roost_storage::note::About;
 use serde_json::Value;
-use tokio::time::{Duration, Instant, sleep};
+use tokio::time::Instant;
 
 use self::authority::{Authority, Fault};
-use crate::support::{PATIENCE, TestNode};
+use crate::support::{DEADLINE, TestNode, eventually};
 
 const DOMAIN: &str = "chat.example.test";
 const EXPIRY: &str = "roost_certificate_expiry_timestamp_seconds{source=\"acme\"}";
@@ -30,14 +30,6 @@ async fn restart(node: TestNode, authority: &Authority) -> TestNode {
     node
 }
 
-async fn until(what: &str, condition: impl AsyncFn() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !condition().await {
-        assert!(Instant::now() < deadline, "{what}");
-        sleep(Duration::from_millis(100)).await;
-    }
-}
-
 /// Waits until a client that trusts only this authority accepts the node.
 async fn await_trusted(node: &TestNode, authority: &Authority) {
     let browser = reqwest::Client::builder()
@@ -48,7 +40,7 @@ async fn await_trusted(node: &TestNode, authority: &Authority) {
         .build()
         .unwrap();
     let url = format!("https://{DOMAIN}:{}/healthz", node.address().port());
-    until("the certificate is served", async || browser.get(&url).send().await.is_ok()).await;
+    eventually("the certificate is served", async || browser.get(&url).send().await.is_ok()).await;
 }
 
 async fn warnings(node: &TestNode) -> Value {
@@ -56,13 +48,13 @@ async fn warnings(node: &TestNode) -> Value {
 }
 
 async fn await_warning(node: &TestNode, words: &str) {
-    until(words, async || warnings(node).await.to_string().contains(words)).await;
+    eventually(words, async || warnings(node).await.to_string().contains(words)).await;
 }
 
 /// Sets or removes a setting; whether the cluster took that.
 async fn note(node: &TestNode, name: &str, value: Option<Bytes>) -> bool {
     let command = Command::Note { about: About::Setting(name.parse().unwrap()), value };
-    node.node.cluster().submit(command, Instant::now() + PATIENCE).await.is_ok()
+    node.node.cluster().submit(command, Instant::now() + DEADLINE).await.is_ok()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -145,8 +137,8 @@ async fn an_older_versions_certificate_stays_until_the_directory_changes() {
     let node = restart(node, &staging).await;
     let proofs = About::Setting("acme-proofs".parse().unwrap());
     let left = || node.node.cluster().store().view(|view| view.note(&proofs)).unwrap();
-    until("the leader finds nothing to order, and cleans up", async || left().is_none()).await;
-    until("it is served", async || node.metric(EXPIRY).await > 2e9).await;
+    eventually("the leader finds nothing to order, and cleans up", async || left().is_none()).await;
+    eventually("it is served", async || node.metric(EXPIRY).await > 2e9).await;
     assert_eq!(staging.ledger().orders, 0);
 
     let node = restart(node, &production).await;

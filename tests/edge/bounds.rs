@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::quic::Client;
-use crate::support::{PATIENCE, TestNode, bodies, code};
+use crate::support::{DEADLINE, TestNode, bodies, code};
 
 fn send(n: u64, body: &str) -> Value {
     json!({ "to": "bob", "client_id": format!("c{n}"), "body": body })
@@ -25,7 +25,7 @@ async fn a_node_with_too_much_to_do_says_so_and_keeps_what_it_took() {
     alice.connect(&node.token("alice"), "phone", json!({ "window": 0 })).await;
     let mut open: Vec<u64> = (0..200).collect();
     let (mut id, mut refused) = (10, 0);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + DEADLINE;
     while !open.is_empty() {
         assert!(Instant::now() < deadline, "the node does not recover");
         for n in &open {
@@ -66,7 +66,7 @@ async fn a_client_that_does_not_read_costs_its_window_and_ends_alone() {
     let mut alice = node.websocket().await;
     alice.connect(&node.token("alice"), "phone", json!({ "window": 0 })).await;
     let body = "x".repeat(MAX_BODY_BYTES);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + DEADLINE;
     let mut n = 0;
     while node.metric("roost_slow_clients_total").await < 1.0 {
         assert!(Instant::now() < deadline, "the slow client stays");
@@ -136,7 +136,7 @@ async fn quic_clients_beyond_the_bounds_are_told_or_refused_before_they_cost_muc
     assert_eq!(second.end().await, ("overloaded".to_owned(), 4005));
     first.ping(2).await;
     drop(first);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + DEADLINE;
     loop {
         assert!(Instant::now() < deadline, "the place is not given back");
         let Ok(connection) = node.connecting(&endpoint).await else { continue };

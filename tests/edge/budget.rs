@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
-use crate::support::{NEVER, PATIENCE, TestNode, code, eventually};
+use crate::support::{DEADLINE, NEVER, TestNode, code, eventually};
 
 fn message(name: &str) -> Value {
     json!({ "to": "bob", "client_id": name, "body": "hi" })
@@ -64,7 +64,7 @@ async fn a_full_budget_refuses_http_writes_and_holds_back_a_bot_but_takes_settin
         content_type: None,
         ttl_ms: None,
     };
-    node.node.cluster().submit(send, Instant::now() + PATIENCE).await.unwrap();
+    node.node.cluster().submit(send, Instant::now() + DEADLINE).await.unwrap();
     eventually("the bot's reply waits", async || {
         let listed = node.administer("GET", "/v1/webhooks", None).await;
         listed["webhooks"][0]["last_error"].as_str().is_some_and(|why| why.contains("waiting"))
@@ -74,7 +74,7 @@ async fn a_full_budget_refuses_http_writes_and_holds_back_a_bot_but_takes_settin
 
     // With a place for it, the reply is sent once.
     let (data, keys) = node.stop().await;
-    let address = crate::support::free_address().await;
+    let address = crate::support::free_address();
     let node = TestNode::start_on(data, keys, address, [].into(), |_| {}).await;
     crate::events::until_taken(&node).await;
     assert_eq!(node.node.cluster().store().counts().messages, 2);

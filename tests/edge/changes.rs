@@ -1,10 +1,7 @@
 //! Messages that are edited and taken back, and read markers, as clients see them.
 
-use std::time::Duration;
-
-use crate::support::{PATIENCE, TestNode, bodies, code};
+use crate::support::{TestNode, bodies, code, eventually};
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
 
 /// Items without their place in the queue.
 fn contents(items: Vec<Value>) -> Vec<Value> {
@@ -60,15 +57,11 @@ async fn a_message_has_the_type_and_the_lifetime_that_its_sender_gave() {
     assert_eq!(message["expires_at_ms"], expires_at_ms);
 
     let history = json!({ "conversation": sent["ok"]["conversation"] });
-    let deadline = Instant::now() + PATIENCE;
-    for id in 2.. {
-        let page = bob.ask(id, "history", history.clone()).await;
-        if page["ok"]["messages"] == json!([]) {
-            break;
-        }
-        assert!(Instant::now() < deadline, "it does not expire: {page}");
-        sleep(Duration::from_millis(50)).await;
-    }
+    eventually("it expires", async || {
+        let page = bob.ask(2, "history", history.clone()).await;
+        (page["ok"]["messages"] == json!([])).then_some(()).ok_or(page)
+    })
+    .await;
     node.node.shutdown().await;
 }
 

@@ -7,9 +7,11 @@ use std::sync::mpsc;
 use futures_util::future::join_all;
 use roost::edge::EdgeOptions;
 use roost::keys::ClusterKeys;
+use roost_launcher::{Load, peer_listen, take_turn};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
+use crate::applied::Applied;
 use crate::support::{TestNode, free_address};
 
 /// The nodes of one cluster.
@@ -17,6 +19,7 @@ pub(crate) struct Cluster {
     nodes: Vec<(TestNode, Option<Runtime>)>,
     peers: BTreeMap<u64, String>,
     keys: TempDir,
+    applied: Applied,
     change: fn(&mut EdgeOptions),
 }
 
@@ -28,14 +31,16 @@ impl Cluster {
 
     /// The same, with edges of other bounds and times.
     pub(crate) async fn start_with(count: u64, change: fn(&mut EdgeOptions)) -> Self {
+        take_turn(Load::Light);
         let folder = tempfile::tempdir().unwrap();
         let mut addresses = Vec::new();
         for id in 1..=count {
-            addresses.push((id, free_address().await));
+            addresses.push((id, free_address()));
         }
         let peers: BTreeMap<u64, String> =
             addresses.iter().map(|(id, address)| (*id, address.to_string())).collect();
-        let mut cluster = Self { nodes: Vec::new(), peers, keys: folder, change };
+        let mut cluster =
+            Self { nodes: Vec::new(), peers, keys: folder, applied: Applied::default(), change };
         for (id, address) in addresses {
             cluster.start_node(id, address).await;
         }
@@ -48,13 +53,16 @@ impl Cluster {
         let keys = ClusterKeys::open_or_create(self.keys.path()).unwrap();
         let keys = keys.issue_node(id, &["127.0.0.1".to_owned()]).unwrap();
         let (data, peers) = (tempfile::tempdir().unwrap(), self.peers.clone());
+        let address = peer_listen(address);
         let node = runtime.spawn(TestNode::start_on(data, keys, address, peers, self.change));
-        self.nodes.push((node.await.unwrap(), Some(runtime)));
+        let mut node = node.await.unwrap();
+        node.applied = Some(self.applied.clone());
+        self.nodes.push((node, Some(runtime)));
     }
 
     /// Starts a node that does not belong to the cluster yet; its peer address.
     pub(crate) async fn start_another(&mut self, id: u64) -> String {
-        let address = free_address().await;
+        let address = free_address();
         self.peers.insert(id, address.to_string());
         self.start_node(id, address).await;
         address.to_string()

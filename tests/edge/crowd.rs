@@ -1,7 +1,7 @@
 //! Many clients at once: all of them are served.
 
 use crate::quic::Client;
-use crate::support::{PATIENCE, TestNode};
+use crate::support::TestNode;
 use futures_util::StreamExt as _;
 use futures_util::stream;
 use serde_json::json;
@@ -13,12 +13,7 @@ const AT_A_TIME: usize = 64;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_thousand_idle_clients_are_all_still_served() {
-    roost::open_files::raise_limit();
-    let started = TestNode::start_with(|options| {
-        // On a loaded machine, this many handshakes outlast the usual timeouts.
-        (options.connect_timeout, options.idle_timeout) = (30 * PATIENCE, 30 * PATIENCE);
-    })
-    .await;
+    let started = TestNode::start().await;
     let node = &started;
     let websockets = stream::iter(0..CLIENTS)
         .map(|n| async move { node.client(&format!("w{n}"), "phone").await })

@@ -1,7 +1,5 @@
 //! A person's devices when there are more of them than the store keeps.
 
-use std::time::Duration;
-
 use roost_storage::command::Command;
 use roost_storage::limits::MAX_DEVICES_PER_USER;
 use serde_json::json;
@@ -13,7 +11,7 @@ use crate::support::TestNode;
 async fn a_login_too_many_is_let_in_and_whoever_made_room_goes_on() {
     let node = TestNode::start().await;
     let rules = Command::Rules { version: 2 };
-    node.node.cluster().submit(rules, Instant::now() + Duration::from_secs(9)).await.unwrap();
+    node.node.cluster().submit(rules, Instant::now() + roost_launcher::DEADLINE).await.unwrap();
     let token = node.token("alice");
     let mut phone = node.websocket().await;
     phone.connect(&token, "phone", json!({})).await;

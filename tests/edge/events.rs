@@ -14,26 +14,22 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use standardwebhooks::Webhook;
 use tokio::net::TcpListener;
-use tokio::time::{Instant, sleep};
 use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use crate::cluster::Cluster;
-use crate::support::{JsonClient, PATIENCE, TestNode, code, eventually};
+use crate::support::{JsonClient, TestNode, code, eventually};
 
 /// Waits until the node knows a feed: newer rules of the log come into force by themselves.
 pub(crate) async fn begin(node: &TestNode) -> String {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
+    let page = eventually("there is a feed", async || {
         let (status, page) = node.http("GET", "/v1/events", Some(&node.back_end()), None).await;
-        if status == 200 {
-            assert_eq!((&page["events"], &page["more"]), (&json!([]), &json!(false)));
-            return page["next"].as_str().unwrap().to_owned();
-        }
-        assert!(Instant::now() < deadline, "{page}");
-        sleep(Duration::from_millis(50)).await;
-    }
+        if status == 200 { Ok(page) } else { Err(page) }
+    })
+    .await;
+    assert_eq!((&page["events"], &page["more"]), (&json!([]), &json!(false)));
+    page["next"].as_str().unwrap().to_owned()
 }
 
 async fn events(node: &TestNode, query: &str) -> (Vec<Value>, String) {
@@ -89,7 +85,7 @@ async fn a_back_end_hears_of_everything_and_waits_for_more() {
     let elsewhere = format!("after={place}&conversation=g-0-9");
     assert_eq!(events(&node, &elsewhere).await.0, Vec::<Value>::new());
 
-    let query = format!("after={next}&wait=30s&kinds=message");
+    let query = format!("after={next}&wait=60s&kinds=message");
     let waiting = events(&node, &query);
     let speaking = async {
         // What it did not ask for does not end its wait.
@@ -302,15 +298,11 @@ async fn count_without_the_leader(cluster: &mut Cluster, messages: u64) -> (Stri
         if number == messages / 2 {
             cluster.kill(0);
         }
-        let deadline = Instant::now() + PATIENCE;
-        conversation = loop {
+        conversation = eventually("a leader is found", async || {
             let sent = say(&mut alice, number).await;
-            if sent["seq"].is_u64() {
-                break sent["conversation"].as_str().unwrap().to_owned();
-            }
-            assert!(Instant::now() < deadline, "no leader is found");
-            sleep(Duration::from_millis(100)).await;
-        };
+            sent["seq"].is_u64().then(|| sent["conversation"].as_str().unwrap().to_owned())
+        })
+        .await;
     }
     (conversation, (0..messages).map(|number| number.to_string()).collect())
 }
@@ -324,11 +316,11 @@ async fn a_webhook_gets_everything_in_order_though_receiver_and_leader_fail() {
             .await;
     *receiver.verify.lock() = Some(Webhook::new(&secret).unwrap());
     let (_, expected) = count_without_the_leader(&mut cluster, MESSAGES).await;
-    let deadline = Instant::now() + 2 * PATIENCE;
-    while receiver.bodies().len() < expected.len() {
-        assert!(Instant::now() < deadline, "{} of {MESSAGES} came", receiver.bodies().len());
-        sleep(Duration::from_millis(100)).await;
-    }
+    eventually("all messages arrive", async || {
+        let count = receiver.bodies().len();
+        (count >= expected.len()).then_some(()).ok_or(count)
+    })
+    .await;
     assert_eq!(receiver.bodies(), expected);
     let node = cluster.node(2);
     let (_, listed) = node.http("GET", "/v1/webhooks", Some(&node.admin()), None).await;
@@ -348,19 +340,16 @@ async fn a_webhook_that_cannot_be_called_says_why_and_harms_nobody() {
         let (status, refused) = set(wrong).await;
         assert_eq!((status, code(&refused)), (400, "bad_request"), "{wrong}");
     }
-    let nobody = crate::support::free_address().await;
+    let nobody = crate::support::free_address();
     assert_eq!(set(&format!("http://{nobody}/")).await.0, 201);
     let mut alice = node.client("alice", "phone").await;
     assert_eq!(say(&mut alice, 1).await["seq"], 1);
-    let deadline = Instant::now() + PATIENCE;
-    let failing = loop {
+    let failing = eventually("the webhook fails", async || {
         let (_, listed) = node.http("GET", "/v1/webhooks", Some(&admin), None).await;
-        if listed["webhooks"][0]["last_error"].is_string() {
-            break listed["webhooks"][0].clone();
-        }
-        assert!(Instant::now() < deadline, "{listed}");
-        sleep(Duration::from_millis(50)).await;
-    };
+        let webhook = listed["webhooks"][0].clone();
+        webhook["last_error"].is_string().then_some(webhook).ok_or(listed)
+    })
+    .await;
     assert!(failing["next_try_ms"].as_u64().is_some() && failing["lag"].as_u64() > Some(0));
     assert!(node.metric("roost_webhook_lag_events{webhook=\"shop\"}").await > 0.0);
     assert!(
@@ -399,7 +388,6 @@ async fn a_bot_answers_each_message_once_and_never_itself() {
         calling(post(repeat).with_state(Arc::default()), json!({ "user": "bob" })).await;
     let (conversation, expected) = count_without_the_leader(&mut cluster, MESSAGES).await;
     let path = format!("/v1/conversations/{conversation}/messages?limit=500");
-    let deadline = Instant::now() + 2 * PATIENCE;
     let answers = async || -> Vec<String> {
         let node = cluster.node(2);
         let (_, page) = node.http("GET", &path, Some(&node.admin()), None).await;
@@ -408,10 +396,11 @@ async fn a_bot_answers_each_message_once_and_never_itself() {
         let body = |message: &Value| message["body"].as_str().unwrap().to_owned();
         by_bob.map(|message| body(message).split(' ').next().unwrap().to_owned()).collect()
     };
-    while answers().await.len() < MESSAGES as usize {
-        assert!(Instant::now() < deadline, "{:?}", answers().await);
-        sleep(Duration::from_millis(100)).await;
-    }
+    eventually("all are answered", async || {
+        let answers = answers().await;
+        (answers.len() >= MESSAGES as usize).then_some(()).ok_or(answers)
+    })
+    .await;
     // Its own replies are in its queue too: all that could make it answer again has been dealt with.
     until_taken(cluster.node(2)).await;
     assert_eq!(answers().await, expected);

@@ -69,7 +69,9 @@ async fn listen(judge: &Arc<Judge>) -> String {
     url
 }
 
-async fn set(node: &TestNode, judge: &Judge, wanted: Value) {
+async fn set(node: &TestNode, judge: &Judge, mut wanted: Value) {
+    // The longest timeout, or a slow machine would let messages pass unfiltered.
+    wanted.as_object_mut().unwrap().entry("timeout_ms").or_insert(json!(5_000));
     if let Some(secret) =
         node.administer("PUT", "/v1/filter", Some(wanted)).await["secret"].as_str()
     {
@@ -133,7 +135,7 @@ async fn what_a_user_says_keeps_its_order_whatever_the_filter_takes_its_time_for
     let node = TestNode::start().await;
     let judge = Arc::new(Judge::default());
     let url = listen(&judge).await;
-    set(&node, &judge, json!({ "url": url, "timeout_ms": 5_000 })).await;
+    set(&node, &judge, json!({ "url": url })).await;
     let mut alice = node.client("alice", "phone").await;
     for (id, body) in (20..).zip(["slow", "hi", "slow", "spam", "last"]) {
         let message = json!({ "to": "bob", "client_id": format!("c{id}"), "body": body });
@@ -236,7 +238,7 @@ async fn the_filter_sees_all_that_a_user_shows_to_others() {
 async fn a_rewritten_attempt_is_a_duplicate_of_an_overlapping_one_that_passed() {
     let node = TestNode::start().await;
     let judge = Arc::new(Judge::default());
-    set(&node, &judge, json!({ "url": listen(&judge).await, "timeout_ms": 5_000 })).await;
+    set(&node, &judge, json!({ "url": listen(&judge).await })).await;
     let (mut phone, mut web) =
         (node.client("alice", "phone").await, node.client("alice", "web").await);
     let overtake = async {

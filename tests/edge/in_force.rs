@@ -188,7 +188,7 @@ async fn settings_hold_from_the_first_request_after_a_restart() {
     node.administer("PUT", "/v1/filter", Some(wanted)).await;
     for round in 0..5 {
         let (data, keys) = node.stop().await;
-        node = TestNode::start_on(data, keys, free_address().await, BTreeMap::new(), |_| {}).await;
+        node = TestNode::start_on(data, keys, free_address(), BTreeMap::new(), |_| {}).await;
         let request = Some(json!({ "send": message(round) }));
         node.administer("POST", "/v1/users/shop/requests", request).await;
         assert_eq!(calls.lock().len(), round + 1);

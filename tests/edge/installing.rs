@@ -16,7 +16,7 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::time::timeout;
 
 use crate::concurrent::own_token;
-use crate::support::{PATIENCE, TestNode, bodies, code};
+use crate::support::{DEADLINE, TestNode, bodies, code};
 
 /// Begins to install a node's own state, and returns what lets that finish.
 ///
@@ -43,7 +43,7 @@ fn begin_install(node: &TestNode) -> Option<impl FnOnce() + use<>> {
     when_looking.recv().unwrap();
     let replaced = store.clone();
     let install = thread::spawn(move || replaced.import_snapshot(&received));
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + DEADLINE;
     while store.try_view(|_| Ok(())).is_some() {
         assert!(Instant::now() < deadline, "the install does not begin");
         thread::yield_now();
@@ -62,7 +62,7 @@ fn begin_install(node: &TestNode) -> Option<impl FnOnce() + use<>> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reads_are_refused_at_once_while_a_snapshot_is_installed() {
-    let deadline = Instant::now() + 3 * PATIENCE;
+    let deadline = Instant::now() + DEADLINE;
     let (node, mut alice, sent, finish) = loop {
         let node = TestNode::start().await;
         // A new node publishes its keys in entries of its own.
@@ -143,7 +143,7 @@ impl Device {
 
     async fn next(&mut self) -> Value {
         loop {
-            let frame = timeout(PATIENCE, self.1.recv()).await.unwrap().unwrap();
+            let frame = timeout(DEADLINE, self.1.recv()).await.unwrap().unwrap();
             if !frame.is_empty() {
                 return serde_json::from_slice(&frame).unwrap();
             }

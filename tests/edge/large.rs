@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::bots::{Hook, ask, upgraded};
 use crate::cluster::Cluster;
 use crate::events::until_taken;
-use crate::support::{NEVER, PATIENCE, TestNode, bodies, eventually, seqs};
+use crate::support::{DEADLINE, NEVER, TestNode, bodies, eventually, seqs};
 
 /// Enough for a stream in any build.
 const MEMBERS: usize = 5_100;
@@ -24,7 +24,7 @@ fn member(n: usize) -> String {
 /// Waits until the leader has no step left to propose for any stream.
 async fn settled(node: &TestNode) {
     // A follower may not have applied the write that makes them due.
-    node.node.cluster().read_barrier(Instant::now() + PATIENCE).await.unwrap();
+    node.node.cluster().read_barrier(Instant::now() + DEADLINE).await.unwrap();
     let store = node.node.cluster().store();
     let is_idle = async || store.view(|view| Ok(view.stream_steps().is_empty())).unwrap();
     eventually("conversions and deletions have ended", is_idle).await;
@@ -120,7 +120,7 @@ async fn a_direct_message_is_notified_ahead_of_a_large_group_whose_backlog_outla
         let value = Some(json!({ "token": name }).to_string().into());
         [Command::RegisterDevice { user, device, kind }, Command::Note { about, value }]
     });
-    let submitted = commands.map(|it| node.node.cluster().submit(it, Instant::now() + PATIENCE));
+    let submitted = commands.map(|it| node.node.cluster().submit(it, Instant::now() + DEADLINE));
     futures_util::future::try_join_all(submitted.collect::<Vec<_>>()).await.unwrap();
     let hook =
         Hook::set(node, "push", json!({ "kinds": ["push"] }), |_| (200, String::new())).await;

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
 mod support;
+mod applied;
 mod described;
 mod public_paths;
 mod malformed;

@@ -1,23 +1,17 @@
 //! What people do with messages besides writing them: answers, mentions, reactions.
 
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
-use crate::support::{JsonClient, PATIENCE, TestNode, code};
+use crate::support::{JsonClient, TestNode, code, eventually};
 
 /// Asks until the rules of a young cluster know what is asked for.
 pub(crate) async fn ask(client: &mut JsonClient, id: u64, operation: &str, fields: Value) -> Value {
-    let deadline = Instant::now() + PATIENCE;
-    for attempt in 0.. {
-        let answer = client.ask(id + attempt, operation, fields.clone()).await;
-        if answer["error"]["code"] != "not_available" {
-            return answer;
-        }
-        assert!(Instant::now() < deadline, "{answer}");
-        sleep(std::time::Duration::from_millis(50)).await;
-    }
-    unreachable!("a client asks for ever")
+    eventually("it is available", async || {
+        let answer = client.ask(id, operation, fields.clone()).await;
+        if answer["error"]["code"] == "not_available" { Err(answer) } else { Ok(answer) }
+    })
+    .await
 }
 
 /// Has a back end do something in a user's name.

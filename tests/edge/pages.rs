@@ -1,7 +1,7 @@
 //! What a browser gets from a node, and whom a link signs in.
 
 use crate::cluster::Cluster;
-use crate::support::{PATIENCE, TestNode, bodies, code};
+use crate::support::{DEADLINE, TestNode, bodies, code};
 use reqwest::header::{
     ACCESS_CONTROL_ALLOW_ORIGIN, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, HeaderMap,
     IF_NONE_MATCH, ORIGIN,
@@ -195,7 +195,7 @@ async fn only_a_node_of_roost_dev_has_others_killed() {
     let (status, shown) = node.http("GET", "/v1/dev", Some(&alice), None).await;
     assert_eq!((status, &shown["nodes"][0]["leads"]), (200, &json!(true)));
     assert_eq!(node.http("POST", "/v1/dev/kill", Some(&alice), kill).await.0, 202);
-    assert_eq!(timeout(PATIENCE, wishes.recv()).await.unwrap(), Some(1));
+    assert_eq!(timeout(DEADLINE, wishes.recv()).await.unwrap(), Some(1));
     let nobody = Some(json!({ "node": 9 }));
     assert_eq!(node.http("POST", "/v1/dev/kill", Some(&alice), nobody).await.0, 404);
     node.node.shutdown().await;

@@ -11,7 +11,7 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Error;
 use tokio_tungstenite::tungstenite::http::Response;
 
-use crate::support::{PATIENCE, TestNode};
+use crate::support::{DEADLINE, TestNode};
 
 type Refusal = Response<Option<Vec<u8>>>;
 
@@ -56,7 +56,7 @@ async fn websockets_come_in_while_quic_sessions_are_at_their_limit() {
     let (client, _items) = Client::start(options).unwrap();
     let mut link = client.link();
     let tried = link.wait_for(|link| !matches!(link, Link::Connecting(None)));
-    match &*timeout(PATIENCE, tried).await.expect("an answer in time").unwrap() {
+    match &*timeout(DEADLINE, tried).await.expect("an answer in time").unwrap() {
         Link::Connecting(Some(why)) => assert!(why.retry(), "{why}"),
         other => panic!("{other:?}"),
     }
@@ -75,12 +75,12 @@ async fn a_client_that_is_refused_comes_in_once_there_is_a_place() {
     let (client, _items) = Client::start(options).unwrap();
     let mut link = client.link();
     let refused = link.wait_for(|link| matches!(link, Link::Connecting(Some(_))));
-    match &*timeout(PATIENCE, refused).await.expect("a refusal in time").unwrap() {
+    match &*timeout(DEADLINE, refused).await.expect("a refusal in time").unwrap() {
         Link::Connecting(Some(why)) => assert!(why.retry() && !why.outcome_unknown(), "{why}"),
         other => panic!("{other:?}"),
     }
     drop(first);
-    timeout(PATIENCE, client.ping()).await.expect("a place in time").unwrap();
+    timeout(DEADLINE, client.ping()).await.expect("a place in time").unwrap();
     client.close().await;
     node.node.shutdown().await;
 }

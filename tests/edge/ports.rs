@@ -14,10 +14,10 @@ use crate::support::{TestNode, eventually, free_address};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_start_that_fails_at_the_port_leaves_the_folder_to_the_next() {
     let (data, keys) = TestNode::start().await.stop().await;
-    let other = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let other = TcpListener::bind(free_address()).await.unwrap();
     let address = other.local_addr().unwrap();
-    let peer_listen = free_address().await;
-    let mut config = TestNode::config(data.path(), &keys, peer_listen, BTreeMap::new()).await;
+    let peer_listen = free_address();
+    let mut config = TestNode::config(data.path(), &keys, peer_listen, BTreeMap::new());
     config.listen = address;
     // The store of the node that has just stopped may be locked for a moment more.
     eventually("a start fails at the port", async || {
@@ -38,8 +38,7 @@ async fn a_start_that_fails_at_the_port_leaves_the_folder_to_the_next() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restart_waits_for_a_request_that_still_holds_the_old_store() {
     let test = TestNode::start().await;
-    let config =
-        TestNode::config(test.data(), &test.keys, free_address().await, BTreeMap::new()).await;
+    let config = TestNode::config(test.data(), &test.keys, free_address(), BTreeMap::new());
     let held = Arc::clone(test.node.cluster().store());
     let store = Arc::downgrade(&held);
     let mut stopped = tokio::spawn(test.node.shutdown_for_restart());
@@ -47,11 +46,8 @@ async fn a_restart_waits_for_a_request_that_still_holds_the_old_store() {
     drop(held);
     stopped.await.unwrap();
     assert_eq!(store.strong_count(), 0);
-    // Other tests may take a port meanwhile; nobody takes the engine's lock.
-    match Node::start_with(&config, test.keys.clone(), EdgeOptions::from(&config)).await {
-        Ok(node) => node.shutdown().await,
-        Err(why) => assert!(format!("{why:#}").contains("Address already in use"), "{why:#}"),
-    }
+    let node = Node::start_with(&config, test.keys.clone(), EdgeOptions::from(&config)).await;
+    node.unwrap().shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -79,16 +75,12 @@ async fn a_start_waits_for_the_engine_that_a_stopped_node_is_still_closing() {
     let held = Arc::clone(test.node.cluster().store());
     let (data, keys) = test.stop().await;
     eventually("no task holds the store", async || Arc::strong_count(&held) == 1).await;
-    let config = TestNode::config(data.path(), &keys, free_address().await, BTreeMap::new()).await;
+    let config = TestNode::config(data.path(), &keys, free_address(), BTreeMap::new());
     let closing = std::thread::spawn(move || {
         std::thread::sleep(Duration::from_secs(1));
         drop(held);
     });
-    match Node::start(&config, keys).await {
-        Ok(node) => node.shutdown().await,
-        // Another test may have taken a port.
-        Err(why) => assert!(!format!("{why:#}").contains("storage engine"), "{why:#}"),
-    }
+    Node::start(&config, keys).await.unwrap().shutdown().await;
     closing.join().unwrap();
 }
 

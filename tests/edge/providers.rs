@@ -9,9 +9,8 @@ use roost::keys::ClusterKeys;
 use roost_storage::model::UserId;
 use serde_json::json;
 use tokio::net::TcpListener;
-use tokio::time::{Duration, Instant, sleep};
 
-use crate::support::{PATIENCE, TestNode};
+use crate::support::{TestNode, eventually};
 
 fn key() -> SigningKey {
     let folder = tempfile::tempdir().unwrap();
@@ -42,11 +41,7 @@ async fn a_providers_new_key_is_looked_up_and_its_old_one_forgotten() {
         node.http("GET", "/v1/users/alice/queue", Some(&token), None).await.0
     };
     let accepted = async |key: &SigningKey| {
-        let deadline = Instant::now() + PATIENCE;
-        while status(key).await != 200 {
-            assert!(Instant::now() < deadline, "the key is not taken up");
-            sleep(Duration::from_millis(100)).await;
-        }
+        eventually("the key is accepted", async || status(key).await == 200).await;
     };
     accepted(&old).await;
     assert_eq!(status(&new).await, 401);

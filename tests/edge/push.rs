@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::bots::{Hook, ask, upgraded};
 use crate::cluster::Cluster;
 use crate::events::until_taken;
-use crate::support::{JsonClient, NEVER, TestNode, code, eventually};
+use crate::support::{JsonClient, TestNode, code, eventually};
 
 async fn reachable(node: &TestNode, user: &str, device: &str, token: &str) -> JsonClient {
     let mut client = node.client(user, device).await;
@@ -35,7 +35,7 @@ fn told(hook: &Hook, user: &str, field: &str) -> Vec<Value> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_notification_reaches_the_right_devices_and_no_others() {
-    let node = TestNode::start_with(|options| options.idle_timeout = NEVER).await;
+    let node = TestNode::start().await;
     upgraded(&node).await;
     let policies = json!({ "push_tokens": "exclusive", "blocks": "strict" });
     node.administer("PUT", "/v1/policies", Some(policies)).await;

@@ -3,28 +3,24 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
 
-use crate::support::{JsonClient, PATIENCE, TestNode, code, seqs};
+use crate::support::{JsonClient, TestNode, code, eventually, seqs};
 
 /// Says what is kept, once the rules of a young cluster know how.
 async fn keep(node: &TestNode, path: &str, wanted: Value) {
-    let deadline = Instant::now() + PATIENCE;
-    while node.http("PUT", path, Some(&node.admin()), Some(wanted.clone())).await
-        != (200, wanted.clone())
-    {
-        assert!(Instant::now() < deadline);
-        sleep(Duration::from_millis(50)).await;
-    }
+    eventually("the setting is accepted", async || {
+        node.http("PUT", path, Some(&node.admin()), Some(wanted.clone())).await
+            == (200, wanted.clone())
+    })
+    .await;
 }
 
 async fn begins_at(node: &TestNode, user: &str, head: u64) {
-    let deadline = Instant::now() + PATIENCE;
     let path = format!("/v1/users/{user}/queue?limit=1");
-    while node.http("GET", &path, Some(&node.back_end()), None).await.1["head"] != head {
-        assert!(Instant::now() < deadline);
-        sleep(Duration::from_millis(100)).await;
-    }
+    eventually("the queue is trimmed", async || {
+        node.http("GET", &path, Some(&node.back_end()), None).await.1["head"] == head
+    })
+    .await;
 }
 
 async fn write(client: &mut JsonClient, ids: std::ops::Range<u64>) {

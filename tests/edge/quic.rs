@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::{PATIENCE, TestNode};
+use crate::support::{DEADLINE, TestNode};
 use bytes::{Bytes, BytesMut};
 use futures_util::FutureExt as _;
 use quinn::{Connection, ConnectionError, RecvStream, SendStream};
@@ -78,7 +78,7 @@ impl Client {
 
     /// The next envelope, a reply being one to `operation`; none at the end of the stream.
     pub(crate) async fn next(&mut self, operation: OperationKind) -> Option<ServerFrame> {
-        let frame = timeout(PATIENCE, self.frame()).await.expect("an envelope in time")?;
+        let frame = timeout(DEADLINE, self.frame()).await.expect("an envelope in time")?;
         Encoding::MessagePack.decode_server(&frame, &|_| Some(operation)).unwrap()
     }
 
@@ -106,7 +106,7 @@ impl Client {
                 code = closing.code.to_string();
             }
         }
-        match timeout(PATIENCE, self.connection.closed()).await.expect("the end in time") {
+        match timeout(DEADLINE, self.connection.closed()).await.expect("the end in time") {
             ConnectionError::ApplicationClosed(close) => (code, close.error_code.into_inner()),
             other => panic!("{other}"),
         }

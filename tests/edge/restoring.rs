@@ -21,7 +21,7 @@ use serde_json::json;
 use tempfile::TempDir;
 use tokio::time::{Instant, timeout};
 
-use crate::support::{PATIENCE, TestNode, bodies, free_address, seqs};
+use crate::support::{DEADLINE, TestNode, bodies, free_address, seqs};
 
 const TRANSPORTS: [Transport; 2] = [Transport::Quic, Transport::WebSocketJson];
 /// Far below the time that a request may wait for an index.
@@ -71,7 +71,7 @@ impl World {
 }
 
 async fn start(data: TempDir, keys: NodeKeys, address: std::net::SocketAddr) -> TestNode {
-    let peer_listen = free_address().await;
+    let peer_listen = free_address();
     let same = |edge: &mut roost::edge::EdgeOptions| edge.listen = address;
     let node = TestNode::start_on(data, keys, peer_listen, BTreeMap::new(), same).await;
     node.ready().await;
@@ -93,7 +93,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 async fn order(node: &TestNode, command: Command) {
-    node.node.cluster().submit(command, Instant::now() + PATIENCE).await.unwrap();
+    node.node.cluster().submit(command, Instant::now() + DEADLINE).await.unwrap();
 }
 
 /// Alice writes to bob.
@@ -127,7 +127,7 @@ fn body(item: &Item) -> &str {
 async fn pushed(pushes: &mut Pushes, count: usize) -> (Vec<Item>, ItemsPush) {
     let mut items = Vec::new();
     loop {
-        let push = timeout(PATIENCE, pushes.next()).await.expect("items in time").unwrap();
+        let push = timeout(DEADLINE, pushes.next()).await.expect("items in time").unwrap();
         let Push::Items(mut push) = push else { panic!("{push:?}") };
         items.append(&mut push.items);
         if items.len() >= count {
@@ -258,7 +258,7 @@ async fn lasting_clients_live_through_a_restore() {
     let node = world.restore(true).await;
     write(&node, "new", 6..=6).await;
     for (client, items) in &mut clients {
-        let told = timeout(PATIENCE, items.next()).await.expect("news in time");
+        let told = timeout(DEADLINE, items.next()).await.expect("news in time");
         assert_eq!(told, Some(Delivery::Skipped { after: 9, head: 1 }));
         assert_eq!(next(items, 6).await[4..], ["before 5", "new 6"]);
         let said = SendMessage {
@@ -277,7 +277,7 @@ async fn lasting_clients_live_through_a_restore() {
 pub(crate) async fn next(items: &mut Items, count: usize) -> Vec<String> {
     let mut found = Vec::new();
     while found.len() < count {
-        match timeout(PATIENCE, items.next()).await.expect("an item in time") {
+        match timeout(DEADLINE, items.next()).await.expect("an item in time") {
             Some(Delivery::Item(item)) => found.push(body(&item).to_owned()),
             other => panic!("{other:?}"),
         }

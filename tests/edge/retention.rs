@@ -1,13 +1,10 @@
 //! How long conversations keep their messages, and what goes first where a disk is nearly full.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
 use crate::messages::ask;
-use crate::support::{JsonClient, PATIENCE, TestNode, bodies, code, eventually};
+use crate::support::{JsonClient, TestNode, bodies, code, eventually};
 
 /// What a member is still shown of a conversation.
 async fn shown(client: &mut JsonClient, id: u64, conversation: &Value) -> Vec<String> {
@@ -55,18 +52,8 @@ async fn what_all_devices_have_is_gone() {
         "the tablet may lose it yet"
     );
     tablet.ask(22, "ack", json!({ "seq": 2 })).await;
-    let deadline = Instant::now() + PATIENCE;
-    for id in 200.. {
-        if shown(&mut alice, id, &group).await.is_empty() {
-            break;
-        }
-        assert!(Instant::now() < deadline, "it is still there");
-        sleep(Duration::from_millis(100)).await;
-    }
-    // Only Alice's node is known to have applied the release.
-    let applied = alice.ask(31, "conversations", json!({})).await["ok"]["applied"].as_u64();
-    let fresh = json!({ "applied": applied.unwrap() });
-    let listed = phone.ask(30, "conversations", fresh).await["ok"]["conversations"][0].clone();
+    eventually("it is released", async || shown(&mut alice, 200, &group).await.is_empty()).await;
+    let listed = phone.ask(30, "conversations", json!({})).await["ok"]["conversations"][0].clone();
     assert_eq!((&listed["retention"], &listed["unread"]), (&json!("until_delivered"), &json!(0)));
     // Somebody who comes later finds its place.
     let mut late = cluster.node(0).client("bob", "laptop").await;
@@ -111,11 +98,10 @@ async fn the_oldest_goes_only_where_somebody_said_so() {
     };
     let refuses = json!({ "when_full": "refuse", "kept_from_ms": null });
     assert_eq!(disk("GET", None).await, (200, refuses));
-    let deadline = Instant::now() + PATIENCE;
-    while disk("PUT", Some(json!({ "when_full": "let_go" }))).await.0 != 200 {
-        assert!(Instant::now() < deadline, "the rules of a young cluster come to know it");
-        sleep(Duration::from_millis(50)).await;
-    }
+    eventually("the setting is accepted", async || {
+        disk("PUT", Some(json!({ "when_full": "let_go" }))).await.0 == 200
+    })
+    .await;
     assert_eq!(disk("GET", None).await.1["when_full"], "let_go");
     assert_eq!(disk("PUT", Some(json!({ "when_full": "explode" }))).await.0, 400);
     assert_eq!(node.http("GET", "/v1/disk", Some(&node.back_end()), None).await.0, 403);

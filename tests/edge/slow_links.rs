@@ -9,7 +9,7 @@ use tokio::net::TcpSocket;
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::{MaybeTlsStream, client_async};
 
-use crate::support::{JsonClient, NEVER, PATIENCE, TestNode, seqs};
+use crate::support::{DEADLINE, JsonClient, NEVER, TestNode, eventually, seqs};
 
 /// The timeout that a slow frame outlasts, in 50 steps of [`STEP`].
 const TIMEOUT: Duration = Duration::from_secs(4);
@@ -62,7 +62,7 @@ async fn a_response_overtakes_a_backlog() {
     let mut bob = bob(&node, 256).await;
     assert_eq!(seqs(&bob.items(1).await), [1]);
     bob.request(2, "conversations", json!({})).await;
-    crate::support::eventually("the node has responded", async || {
+    eventually("the node has responded", async || {
         let metrics = node.http("GET", "/metrics", None, None).await.1;
         let mut lines = metrics.as_str().unwrap().lines();
         lines.any(|line| line.contains(r#"="conversations""#) && line.ends_with(" 1"))
@@ -82,7 +82,7 @@ async fn a_long_response_may_take_longer_than_the_write_timeout() {
     bob.request(2, "pull", json!({ "after": 0 })).await;
     let mut part = vec![0; STEP_BYTES];
     for _ in 0..50 {
-        timeout(PATIENCE, bob.socket.get_mut().read_exact(&mut part)).await.unwrap().unwrap();
+        timeout(DEADLINE, bob.socket.get_mut().read_exact(&mut part)).await.unwrap().unwrap();
         sleep(STEP).await;
     }
     assert!(node.metric("roost_slow_clients_total").await < 1.0);

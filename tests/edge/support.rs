@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures_util::{SinkExt as _, StreamExt as _};
@@ -14,21 +13,23 @@ use roost::config::{LogFormat, NodeConfig, PlainHttp};
 use roost::edge::EdgeOptions;
 use roost::keys::{ClusterKeys, NodeKeys};
 use roost::node::Node;
+use roost_cluster::Timing;
+pub(crate) use roost_launcher::nonblocking::{eventually, within};
+pub(crate) use roost_launcher::{DEADLINE, free_address};
+use roost_launcher::{Load, POLL, peer_latency, take_turn};
 use roost_storage::engine::EngineKind;
 use roost_storage::model::{DeviceId, UserId};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::tungstenite::handshake::client::Request;
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
 
+use crate::applied::Applied;
 use crate::described;
-
-/// How long anything may take.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A timeout that no test reaches, and that so cannot be the cause of what it sees.
 pub(crate) const NEVER: Duration = Duration::from_secs(3_600);
@@ -37,6 +38,8 @@ pub(crate) const NEVER: Duration = Duration::from_secs(3_600);
 pub(crate) struct TestNode {
     pub(crate) node: Node,
     pub(crate) keys: NodeKeys,
+    /// Set if it is one of several nodes.
+    pub(crate) applied: Option<Applied>,
     data: TempDir,
 }
 
@@ -48,10 +51,11 @@ impl TestNode {
 
     /// The same, with an edge of other bounds and times.
     pub(crate) async fn start_with(change: impl FnOnce(&mut EdgeOptions)) -> Self {
+        take_turn(Load::Light);
         let data = tempfile::tempdir().unwrap();
         let cluster_keys = ClusterKeys::open_or_create(&data.path().join("keys")).unwrap();
         let keys = cluster_keys.issue_node(1, &["127.0.0.1".to_owned()]).unwrap();
-        let peer_listen = free_address().await;
+        let peer_listen = free_address();
         let node = Self::start_on(data, keys, peer_listen, BTreeMap::new(), change).await;
         node.ready().await;
         node
@@ -65,28 +69,28 @@ impl TestNode {
         peers: BTreeMap<u64, String>,
         change: impl FnOnce(&mut EdgeOptions),
     ) -> Self {
-        let mut config = Self::config(data.path(), &keys, peer_listen, peers).await;
+        // As `roost serve` does: the usual limit is too low for several nodes.
+        roost::open_files::raise_limit();
+        let config = Self::config(data.path(), &keys, peer_listen, peers);
         let mut edge = EdgeOptions::from(&config);
+        // A test whose subject is a timeout sets it.
+        (edge.connect_timeout, edge.idle_timeout, edge.write_timeout) = (NEVER, NEVER, NEVER);
+        edge.request_timeout = DEADLINE / 2;
         change(&mut edge);
-        let is_given = edge.listen != config.listen;
-        // A port that was just left may be another test's for a moment.
-        let deadline = Instant::now() + PATIENCE;
+        // A node that has just stopped may still hold its store and its ports.
+        let deadline = Instant::now() + DEADLINE;
         let node = loop {
             match Node::start_with(&config, keys.clone(), edge.clone()).await {
                 Ok(node) => break node,
                 Err(why) => assert!(Instant::now() < deadline, "the node does not start: {why}"),
             }
-            sleep(Duration::from_millis(50)).await;
-            if !is_given {
-                config.listen = free_address().await;
-                edge.listen = config.listen;
-            }
+            sleep(POLL).await;
         };
-        Self { node, keys, data }
+        Self { node, keys, applied: None, data }
     }
 
     /// A node's configuration, with a free port for clients.
-    pub(crate) async fn config(
+    pub(crate) fn config(
         data: &Path,
         keys: &NodeKeys,
         peer_listen: SocketAddr,
@@ -96,7 +100,7 @@ impl TestNode {
             otlp: None,
             data: data.to_owned(),
             node_id: keys.node_id,
-            listen: free_address().await,
+            listen: free_address(),
             peer_listen,
             advertise: None,
             tls_certificate: None,
@@ -107,7 +111,7 @@ impl TestNode {
             peers,
             found_cluster: true,
             rejoin: false,
-            peer_latency: roost_cluster::Timing::default(),
+            peer_latency: Timing::new(peer_latency()).unwrap(),
             avoid_leading: false,
             keys: None,
             // All sled databases in a process share one lock: one node's checkpoint would block every other test's reads.
@@ -139,11 +143,10 @@ impl TestNode {
 
     /// Waits until the node can serve.
     pub(crate) async fn ready(&self) {
-        let deadline = Instant::now() + PATIENCE;
-        while self.http("GET", "/readyz", None, None).await.0 != 200 {
-            assert!(Instant::now() < deadline, "the node does not become ready");
-            sleep(Duration::from_millis(20)).await;
-        }
+        eventually("the node is ready", async || {
+            self.http("GET", "/readyz", None, None).await.0 == 200
+        })
+        .await;
     }
 
     /// Stops the node; what it leaves goes into [`TestNode::start_on`].
@@ -225,7 +228,7 @@ impl TestNode {
         let verb = reqwest::Method::from_bytes(method.as_bytes()).unwrap();
         // Reading the system's certificates takes longer than the request.
         let client = reqwest::Client::builder().tls_built_in_root_certs(false).build().unwrap();
-        let mut request = client.request(verb, url).timeout(PATIENCE);
+        let mut request = client.request(verb, url).timeout(DEADLINE);
         if let Some(token) = token {
             request = request.bearer_auth(token);
         }
@@ -237,6 +240,7 @@ impl TestNode {
         let text = response.text().await.unwrap();
         let answer = serde_json::from_str(&text).unwrap_or(Value::String(text));
         described::check(method, path, body.as_ref(), status, &answer);
+        self.applied.clone().unwrap_or_default().observe(&answer);
         (status, answer)
     }
 
@@ -260,7 +264,7 @@ impl TestNode {
     /// A WebSocket with JSON.
     pub(crate) async fn websocket(&self) -> JsonClient {
         let (socket, _) = connect_async(self.handshake(&[])).await.unwrap();
-        JsonClient::over(socket)
+        JsonClient { applied: self.applied.clone().unwrap_or_default(), ..JsonClient::over(socket) }
     }
 
     /// A connected client.
@@ -273,7 +277,7 @@ impl TestNode {
 
     /// A QUIC connection with the protocol's ALPN.
     pub(crate) async fn quic(&self) -> quinn::Connection {
-        timeout(PATIENCE, self.connecting(&Self::endpoint(&self.keys))).await.unwrap().unwrap()
+        timeout(DEADLINE, self.connecting(&Self::endpoint(&self.keys))).await.unwrap().unwrap()
     }
 
     /// The same from an endpoint that others share, not waited for.
@@ -299,32 +303,6 @@ impl TestNode {
     }
 }
 
-/// Waits for a condition.
-pub(crate) async fn eventually(what: &str, condition: impl AsyncFnMut() -> bool) {
-    within(2 * PATIENCE, what, condition).await;
-}
-
-/// The same with another timeout.
-pub(crate) async fn within(limit: Duration, what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + limit;
-    while !condition().await {
-        assert!(Instant::now() < deadline, "in vain: {what}");
-        sleep(Duration::from_millis(20)).await;
-    }
-}
-
-/// An address that nobody listens on and no other test gets, below the ports that the system gives to connections.
-pub(crate) async fn free_address() -> SocketAddr {
-    static TAKEN: AtomicU32 = AtomicU32::new(0);
-    loop {
-        let place = (std::process::id() % 8_000 + TAKEN.fetch_add(1, Ordering::Relaxed)) % 8_000;
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 12_000 + place as u16));
-        if TcpListener::bind(address).await.is_ok() {
-            return address;
-        }
-    }
-}
-
 /// A client that speaks JSON over a WebSocket.
 pub(crate) struct JsonClient {
     pub(crate) socket: WebSocketStream<MaybeTlsStream<TcpStream>>,
@@ -332,11 +310,12 @@ pub(crate) struct JsonClient {
     pushed: Vec<Value>,
     /// Answers that came before those that were waited for.
     early: HashMap<u64, Value>,
+    applied: Applied,
 }
 
 impl JsonClient {
     pub(crate) fn over(socket: WebSocketStream<MaybeTlsStream<TcpStream>>) -> Self {
-        Self { socket, pushed: Vec::new(), early: HashMap::new() }
+        Self { socket, pushed: Vec::new(), early: HashMap::new(), applied: Applied::default() }
     }
 
     pub(crate) async fn send(&mut self, message: Message) {
@@ -346,9 +325,13 @@ impl JsonClient {
     /// The next envelope; none at the end.
     pub(crate) async fn next(&mut self) -> Option<Value> {
         loop {
-            let message = timeout(PATIENCE, self.socket.next()).await.expect("an envelope in time");
+            let message = timeout(DEADLINE, self.socket.next()).await.expect("an envelope in time");
             match message {
-                Some(Ok(Message::Text(text))) => return Some(serde_json::from_str(&text).unwrap()),
+                Some(Ok(Message::Text(text))) => {
+                    let envelope = serde_json::from_str(&text).unwrap();
+                    self.applied.observe(&envelope);
+                    return Some(envelope);
+                }
                 Some(Ok(Message::Close(_)) | Err(_)) | None => return None,
                 Some(Ok(_)) => {}
             }
@@ -356,7 +339,8 @@ impl JsonClient {
     }
 
     /// Sends a request without waiting for its answer.
-    pub(crate) async fn request(&mut self, id: u64, operation: &str, fields: Value) {
+    pub(crate) async fn request(&mut self, id: u64, operation: &str, mut fields: Value) {
+        self.applied.add_to(operation, &mut fields);
         let request = json!({ "id": id, operation: fields });
         self.send(Message::text(request.to_string())).await;
     }
@@ -424,7 +408,7 @@ impl JsonClient {
     pub(crate) async fn end(&mut self) -> (String, u16) {
         let mut code = String::new();
         loop {
-            let message = timeout(PATIENCE, self.socket.next()).await.expect("the end in time");
+            let message = timeout(DEADLINE, self.socket.next()).await.expect("the end in time");
             match message.expect("a close frame before the end").expect("a close frame") {
                 Message::Text(text) => {
                     let envelope: Value = serde_json::from_str(&text).unwrap();

@@ -6,12 +6,12 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
-use crate::support::{NEVER, PATIENCE, TestNode, code};
+use crate::support::{DEADLINE, NEVER, TestNode, code, eventually};
 
 /// More questions than the system keeps answers to.
 const MANY_REQUESTS: usize = 2_000;
@@ -50,7 +50,7 @@ impl RawClient {
     async fn head(&mut self) -> String {
         let mut head = Vec::new();
         while !head.ends_with(b"\r\n\r\n") {
-            match timeout(PATIENCE, self.0.read_u8()).await.expect("an answer in time") {
+            match timeout(DEADLINE, self.0.read_u8()).await.expect("an answer in time") {
                 Ok(byte) => head.push(byte),
                 Err(_) => break,
             }
@@ -62,7 +62,7 @@ impl RawClient {
     async fn end(&mut self) {
         let mut rest = Vec::new();
         // An end is one, whether in order or not.
-        let _ = timeout(PATIENCE, self.0.read_to_end(&mut rest)).await.expect("the end in time");
+        let _ = timeout(DEADLINE, self.0.read_to_end(&mut rest)).await.expect("the end in time");
     }
 }
 
@@ -86,10 +86,10 @@ async fn clients_that_read_no_answer_keep_nobody_out() {
     let mut alice = node.client("alice", "phone").await;
     assert!(alice.ask(2, "ping", json!({})).await.get("ok").is_some());
 
-    let deadline = Instant::now() + PATIENCE;
-    while node.http("GET", "/openapi.json", None, None).await.0 != 200 {
-        assert!(Instant::now() < deadline, "the places are not given back");
-    }
+    eventually("the connections are released", async || {
+        node.http("GET", "/openapi.json", None, None).await.0 == 200
+    })
+    .await;
     assert!(node.metric("roost_slow_clients_total").await >= 1.0);
     node.node.shutdown().await;
 }
@@ -137,7 +137,7 @@ async fn an_idle_connection_stays_until_another_client_needs_its_place() {
             }
         }
     };
-    let mut idle = timeout(PATIENCE, placed).await.unwrap();
+    let mut idle = timeout(DEADLINE, placed).await.unwrap();
     let mut body = vec![0; r#"{"status":"ok"}"#.len()];
     idle.0.read_exact(&mut body).await.unwrap();
     for _ in 0..3 {

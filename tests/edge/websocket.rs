@@ -1,6 +1,6 @@
 //! The protocol over a WebSocket, against a node: what works, and what is refused how.
 
-use crate::support::{PATIENCE, TestNode, bodies, code, seqs};
+use crate::support::{DEADLINE, TestNode, bodies, code, seqs};
 use futures_util::StreamExt as _;
 use roost_protocol::limits::{MAX_BODY_BYTES, MAX_FRAME_BYTES, MAX_WINDOW};
 use serde_json::{Value, json};
@@ -252,7 +252,7 @@ async fn a_client_that_says_goodbye_is_answered() {
     let goodbye = CloseFrame { code: 1001.into(), reason: "the tab was closed".into() };
     alice.send(Message::Close(Some(goodbye))).await;
     let answer = loop {
-        match timeout(PATIENCE, alice.socket.next()).await.expect("the end in time") {
+        match timeout(DEADLINE, alice.socket.next()).await.expect("the end in time") {
             Some(Ok(Message::Close(answer))) => break answer,
             Some(Ok(_)) => {}
             Some(Err(_)) | None => panic!("the connection ended without a close frame"),

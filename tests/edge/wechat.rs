@@ -14,7 +14,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::bots::{ask, upgraded};
 use crate::cluster::Cluster;
-use crate::support::{PATIENCE, TestNode, code, eventually};
+use crate::support::{DEADLINE, TestNode, code, eventually};
 
 const FOLLOWER: &str = "/v1/wechat/shop/followers/o1";
 const OWN_USER: &str = "wx-shop-o1";
@@ -69,7 +69,7 @@ async fn call_once(node: &TestNode, created_s: u64, fields: &str) -> reqwest::St
     let body = format!(
         "<xml><FromUserName>o1</FromUserName><CreateTime>{created_s}</CreateTime>{fields}</xml>"
     );
-    let client = reqwest::Client::builder().tls_built_in_root_certs(false).timeout(PATIENCE);
+    let client = reqwest::Client::builder().tls_built_in_root_certs(false).timeout(DEADLINE);
     client.build().unwrap().post(url).body(body).send().await.unwrap().status()
 }
 

@@ -33,7 +33,7 @@ struct Firewall {
 
 impl Firewall {
     async fn before(node: SocketAddr) -> Self {
-        let address = free_address().await;
+        let address = free_address();
         let (tcp, connections) = (TcpListener::bind(address).await.unwrap(), Arc::default());
         let counted: Arc<AtomicUsize> = Arc::clone(&connections);
         tokio::spawn(async move {

@@ -42,7 +42,7 @@ fn skew(cluster: &mut Cluster, ahead_s: i64) {
 #[test]
 #[ignore = "needs Debian's libfaketime: just clocks"]
 fn lifetimes_and_tokens_end_by_the_clusters_time() {
-    let mut cluster = Cluster::start(3, &[]);
+    let mut cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(None);
     let group = json!({ "kind": "group", "key": "codes", "members": ["ann", "bob"] });
     let group = cluster.administer(0, "POST", "/v1/conversations", &group);
     let messages =

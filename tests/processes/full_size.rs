@@ -59,7 +59,8 @@ fn real(name: &str, messages: u64, queues: usize) -> Part {
 
 fn survives(parts: &[Part]) {
     // Little memory, so that most messages are read from checkpoints.
-    let mut cluster = Cluster::start(3, &["--memory", "256MiB"]);
+    let mut cluster =
+        Cluster::stopped(3, &["--memory", "256MiB"]).with_default_timeouts().launch(None);
     let mut stored = 0;
     for part in parts {
         // Each message from every node here.

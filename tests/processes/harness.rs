@@ -5,7 +5,6 @@
 //! sleeps for a fixed time and hopes.
 
 mod layout;
-mod turn;
 
 use std::fs;
 use std::net::SocketAddr;
@@ -20,13 +19,14 @@ use roost_client::protocol::{Item, ItemContent};
 use roost_client::protocol::{Operation, Target};
 use roost_client::{Calls as _, ClientError, ConnectOptions, Connection, Endpoint, Pushes, Trust};
 pub(crate) use roost_launcher::{DEADLINE, eventually};
-use roost_launcher::{Launcher, POLL, Process, Signal, log_tail};
+use roost_launcher::{
+    Launcher, Load, POLL, Process, Signal, log_tail, long_timeouts, peer_listen, take_turn,
+};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use self::layout::free_addresses;
-pub(crate) use self::turn::Turn;
 
 /// A cluster of `roost serve` processes.
 pub(crate) struct Cluster {
@@ -36,7 +36,7 @@ pub(crate) struct Cluster {
     admin: String,
     http: reqwest::Client,
     runtime: Runtime,
-    _turn: Turn,
+    has_long_timeouts: bool,
 }
 
 struct Node {
@@ -62,15 +62,15 @@ impl Cluster {
 
     /// Folder and addresses for nodes that do not run yet, so that a test can give them data.
     pub(crate) fn stopped(count: usize, settings: &[&str]) -> Self {
-        let turn = Turn::shared();
+        take_turn(Load::Heavy);
         Self {
             nodes: free_addresses(count),
             folder: TempDir::new().unwrap(),
             settings: settings.iter().map(|&word| word.to_owned()).collect(),
             admin: String::new(),
-            http: reqwest::Client::builder().timeout(Duration::from_secs(5)).build().unwrap(),
+            http: reqwest::Client::builder().timeout(DEADLINE / 2).build().unwrap(),
             runtime: Runtime::new().unwrap(),
-            _turn: turn,
+            has_long_timeouts: true,
         }
     }
 
@@ -145,8 +145,14 @@ impl Cluster {
         let (program, own_keys) =
             (self.nodes[node].program.as_deref(), self.data(node).join("keys"));
         let Node { client, peer, .. } = self.nodes[node];
-        let mut launcher =
-            Launcher::serve(program.map_or_else(roost, roost_launcher::command), client, peer);
+        let mut launcher = Launcher::serve(
+            program.map_or_else(roost, roost_launcher::command),
+            client,
+            peer_listen(peer),
+        );
+        if self.has_long_timeouts {
+            long_timeouts(&mut launcher.command);
+        }
         launcher
             .command
             .arg("--data")
@@ -327,6 +333,7 @@ impl Sender {
     pub(crate) fn new(cluster: &Cluster, user: &str) -> Self {
         let mut options = cluster.options(0, user, "sender");
         options.window = Some(0);
+        // These only make it try the next node.
         options.connect_timeout = Duration::from_secs(2);
         options.call_timeout = Duration::from_secs(5);
         let at = |node| {

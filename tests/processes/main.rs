@@ -34,7 +34,6 @@ mod otlp;
 mod slow_links;
 mod told;
 mod manual;
-mod narrow_link;
 mod nginx;
 mod acme;
 mod providers;

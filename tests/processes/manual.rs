@@ -8,10 +8,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use roost_launcher::{Process, free_ports};
+use roost_launcher::{Load, Process, free_ports, long_timeouts, take_turn};
 use tempfile::TempDir;
 
-use crate::harness::{Ends, Turn, eventually, roost, said};
+use crate::harness::{Ends, eventually, roost, said};
 
 const PAGE: &str = concat!(
     include_str!("../../docs/operations/start.md"),
@@ -39,20 +39,13 @@ struct Machines {
     client_port: u16,
     peer_port: u16,
     nodes: Mutex<Vec<(usize, Process)>>,
-    _turn: Turn,
 }
 
 impl Machines {
     fn new() -> Self {
-        let turn = Turn::alone();
+        take_turn(Load::Exclusive);
         let (client_port, peer_port) = (free_ports(1), free_ports(1));
-        Self {
-            folder: TempDir::new().unwrap(),
-            client_port,
-            peer_port,
-            nodes: Mutex::default(),
-            _turn: turn,
-        }
+        Self { folder: TempDir::new().unwrap(), client_port, peer_port, nodes: Mutex::default() }
     }
 
     fn path(&self, machine: usize, name: &str) -> PathBuf {
@@ -82,7 +75,7 @@ impl Machines {
             shell.env("ROOST_LISTEN", format!("127.0.0.{host}:{}", self.client_port));
             shell.env("ROOST_PEER_LISTEN", format!("127.0.0.{host}:{}", self.peer_port));
         }
-        shell.arg("-c").arg(text).current_dir(home);
+        long_timeouts(&mut shell).arg("-c").arg(text).current_dir(home);
         shell
     }
 

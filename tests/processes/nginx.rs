@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::{Command, Stdio};
 
 use reqwest::{RequestBuilder, Url};
-use roost_launcher::{Process, free_ports, loopback};
+use roost_launcher::{Process, free_address};
 use tempfile::TempDir;
 
 use crate::files;
@@ -24,7 +24,7 @@ impl Nginx {
     /// Starts it as the page says, but without TLS and on a free port.
     fn start(node: SocketAddr, change: impl Fn(&str) -> String) -> Self {
         let folder = TempDir::new().unwrap();
-        let address = loopback(free_ports(1));
+        let address = free_address();
         let (_, page) = PAGE.split_once("```nginx\n").expect("the page has lines for nginx");
         let lines = page.split("\n```").next().unwrap().lines();
         let lines: Vec<_> = lines.filter(|line| !line.contains("ssl_certificate")).collect();

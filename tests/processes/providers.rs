@@ -92,7 +92,7 @@ fn clients_wait_out_an_outage_and_then_have_user_rights() {
     let provider = Provider::start();
     provider.is_down.store(true, Ordering::Relaxed);
     // Nothing listens at the key set's own address: only the proxy leads there.
-    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let closed = roost_launcher::free_address();
     let jwks = format!("http://{closed}/jwks");
     let settings =
         ["--token-jwks", &jwks, "--token-issuers", ISSUER, "--outbound-proxy", &provider.url];

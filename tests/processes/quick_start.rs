@@ -10,10 +10,10 @@ use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Command;
 
-use roost_launcher::{Process, Signal, free_ports};
+use roost_launcher::{Load, Process, Signal, free_ports, take_turn};
 use tempfile::TempDir;
 
-use crate::harness::{Turn, eventually, roost};
+use crate::harness::{eventually, roost};
 use crate::programs::succeeds;
 
 const README: &str = include_str!("../../README.md");
@@ -36,16 +36,15 @@ struct Reader {
     /// What stands for the default port.
     port: u16,
     running: Vec<Process>,
-    _turn: Turn,
 }
 
 impl Reader {
     fn new() -> Self {
-        let turn = Turn::alone();
+        take_turn(Load::Exclusive);
         let clone = TempDir::new().unwrap();
         fs::create_dir_all(clone.path().join("target/release")).unwrap();
         symlink(roost().get_program(), clone.path().join(BINARY)).unwrap();
-        Self { clone, port: free_ports(PORTS), running: Vec::new(), _turn: turn }
+        Self { clone, port: free_ports(PORTS), running: Vec::new() }
     }
 
     fn shell(&self, line: &str) -> Command {

@@ -4,6 +4,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
 use serde_json::Value;
 
 use crate::harness::{Cluster, Sender, eventually};
@@ -97,8 +99,9 @@ fn systemd_is_told_of_a_stop_only_when_the_process_ends() {
     let mut cluster = Cluster::start(3, &[]);
     let mut alice = Sender::new(&cluster, "alice");
     let hurt = (cluster.leader() + 1) % 3;
+    let mut rng = StdRng::seed_from_u64(1);
     for _ in 0..20 {
-        let noise: String = (0..BODY_BYTES).map(|_| rand::random_range('a'..='z')).collect();
+        let noise: String = (0..BODY_BYTES).map(|_| rng.random_range('a'..='z')).collect();
         alice.send(&cluster, "bob", &noise);
     }
     alice.send(&cluster, "bob", "the last one is short");

@@ -9,6 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use flate2::read::GzDecoder;
+use roost_launcher::{Signal, signal};
 
 use crate::harness::{Cluster, said};
 use crate::trace::{self, Shape};
@@ -31,7 +32,7 @@ const REAL_LINES: usize = 60_000;
 fn a_made_up_trace_arrives_whole_while_nodes_are_killed() {
     let text = trace::generate(&Shape { days: 6, messages_per_day: 1_500, users: 60 });
     let messages = trace::messages(&text);
-    let cluster = Cluster::start(3, &[]);
+    let cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(None);
     let file = cluster.folder().join("trace.tsv");
     fs::write(&file, text).unwrap();
     let speed = (trace::MINUTES * 60 / AT_LEAST.as_secs()).to_string();
@@ -46,7 +47,7 @@ fn the_real_trace_arrives_whole_while_nodes_are_killed() {
     let lines = BufReader::new(GzDecoder::new(packed)).lines().take(REAL_LINES);
     let text: String = lines.map(|line| line.unwrap() + "\n").collect();
     let messages = trace::messages(&text);
-    let cluster = Cluster::start(3, &[]);
+    let cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(None);
     let file = cluster.folder().join("trace.tsv");
     fs::write(&file, text).unwrap();
     replay_under_kills(cluster, &file, messages, &[]);
@@ -83,7 +84,7 @@ fn kill_until_done(cluster: &mut Cluster, replay: &mut Child) -> Vec<String> {
             thread::sleep(Duration::from_millis(20));
         }
         if began.elapsed() > REPLAY_DEADLINE {
-            replay.kill().unwrap();
+            signal(replay.id(), Signal::KILL).unwrap();
             panic!("the replay did not end; killed: {}", kills.join(", "));
         }
         kills.push(kill(cluster, kills.len()));

@@ -4,11 +4,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rand::SeedableRng as _;
 use rand::distr::{Alphanumeric, SampleString as _};
+use rand::rngs::StdRng;
+use roost_launcher::NarrowLink;
 use serde_json::Value;
 
 use crate::harness::{Cluster, Ends, Sender, eventually, roost, said};
-use crate::narrow_link::NarrowLink;
 
 const BODY_BYTES: usize = 60 * 1024;
 /// How long a transfer may take.
@@ -16,13 +18,13 @@ const TRANSFER: Duration = Duration::from_secs(600);
 
 /// Three nodes that do not run yet.
 fn sites(link: &NarrowLink, settings: &[&str]) -> Cluster {
-    let mut cluster = Cluster::stopped(3, settings);
+    let mut cluster = Cluster::stopped(3, settings).with_default_timeouts();
     (0..3).for_each(|node| put_behind(&mut cluster, node, link));
     cluster
 }
 
 fn put_behind(cluster: &mut Cluster, node: usize, link: &NarrowLink) {
-    let relay = cluster.run(link.to(cluster.peer_address(node)));
+    let relay = link.to(cluster.peer_address(node));
     cluster.reach_at(node, relay);
 }
 
@@ -48,8 +50,9 @@ fn transfer(cluster: &Cluster, what: &str, mut is_done: impl FnMut() -> bool) {
 
 /// With a store of at least so many MiB.
 fn catch_up_join_and_back_up(mebibytes: usize) {
-    let link = NarrowLink::new();
+    let link = NarrowLink::default();
     let settings = ["--peer-latency=100ms", "--log-keep-entries=5", "--dirty-bytes=16MiB"];
+    let mut rng = StdRng::seed_from_u64(1);
     let mut cluster = sites(&link, &settings).launch(None);
     let leader = cluster.leader();
     let away = if leader == 2 { 1 } else { 2 };
@@ -58,7 +61,7 @@ fn catch_up_join_and_back_up(mebibytes: usize) {
     cluster.kill(away);
     let (mut alice, mut bytes) = (Sender::new(&cluster, "alice"), 0);
     while bytes < mebibytes << 20 || of(&cluster, leader, "purged") <= held {
-        alice.send(&cluster, "bob", &Alphanumeric.sample_string(&mut rand::rng(), BODY_BYTES));
+        alice.send(&cluster, "bob", &Alphanumeric.sample_string(&mut rng, BODY_BYTES));
         bytes += BODY_BYTES;
     }
     eprintln!("{} MiB of messages", bytes >> 20);
@@ -79,9 +82,9 @@ fn catch_up_join_and_back_up(mebibytes: usize) {
         transfer(&cluster, "the snapshot", || of(&cluster, away, "applied") >= stored);
 
         // Commands come from a site of their own.
-        let office = NarrowLink::new();
+        let office = NarrowLink::default();
         narrow(&office);
-        let remote = cluster.run(office.to(cluster.address(leader))).to_string();
+        let remote = office.to(cluster.address(leader)).to_string();
         let new = join(&mut cluster, &link, leader, &remote);
         transfer(&cluster, "the join", || {
             cluster.status(new).is_some_and(|status| status["nodes"]["4"]["voter"] == true)
@@ -127,7 +130,7 @@ fn long_transfers_cross_a_narrow_link() {
 
 #[test]
 fn a_cluster_that_cannot_elect_a_leader_names_the_latency_with_which_it_can() {
-    let link = NarrowLink::new();
+    let link = NarrowLink::default();
     link.set(Duration::from_millis(400), 20);
     let mut cluster = sites(&link, &[]);
     (0..3).for_each(|node| cluster.restart(node));
@@ -157,7 +160,7 @@ fn a_cluster_that_cannot_elect_a_leader_names_the_latency_with_which_it_can() {
 
 #[test]
 fn nodes_that_disagree_say_so_and_a_founder_that_avoids_leading_hands_over() {
-    let mut cluster = Cluster::stopped(3, &[]);
+    let mut cluster = Cluster::stopped(3, &[]).with_default_timeouts();
     (1..3).for_each(|node| cluster.restart(node));
     cluster.set("--peer-latency=300ms");
     cluster.set("--avoid-leading=true");

@@ -80,7 +80,7 @@ async fn bobs_messages(options: &roost_client::ConnectOptions) -> Vec<String> {
 #[ignore = "needs a release's program, which ROOST_RELEASED names"]
 fn nodes_of_a_release_are_upgraded_while_people_talk() {
     let old = released();
-    let mut cluster = Cluster::start_program(Some(&old), 3, &[]);
+    let mut cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(Some(&old));
     let mut alice = Sender::new(&cluster, "alice");
     let (goes_on, sent) = (AtomicBool::new(true), AtomicUsize::new(0));
     let runtime = Runtime::new().unwrap();
@@ -210,7 +210,7 @@ fn file(number: usize) -> Vec<u8> {
 #[ignore = "needs the program of 40f098e or a later release, which ROOST_RELEASED names"]
 fn voters_and_a_replica_are_upgraded_under_uploads() {
     let old = released();
-    let mut cluster = Cluster::start_program(Some(&old), 3, &[]);
+    let mut cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(Some(&old));
     let mut backend = Backend::new(&cluster);
     // The builds would store this group differently if either had the simulation's small thresholds.
     let create =

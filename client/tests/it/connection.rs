@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use crate::support::{Cluster, Fault, Node, PATIENCE, eventually};
+use crate::support::{Cluster, Fault, Node};
 use roost_client::protocol::request::{History, SendMessage};
 use roost_client::protocol::{Body, CloseCode, ErrorCode, Push, Target};
 use roost_client::{Calls, ClientError, ConnectOptions, Connection, Transport, Trust};
+use roost_launcher::DEADLINE;
+use roost_launcher::nonblocking::eventually;
 
 const TRANSPORTS: [Transport; 3] =
     [Transport::Quic, Transport::WebSocketJson, Transport::WebSocketMessagePack];
@@ -189,7 +191,7 @@ async fn websocket_pings_are_answered_on_an_idle_connection() {
     let node = Node::start(1, &cluster).await;
     let opened = Connection::open(&options(&node, Transport::WebSocketJson)).await.unwrap();
     let pongs = node.pongs.clone();
-    eventually("a pong", || pongs.load(std::sync::atomic::Ordering::Relaxed) > 0).await;
+    eventually("a pong", async || pongs.load(std::sync::atomic::Ordering::Relaxed) > 0).await;
     drop(opened);
 }
 
@@ -201,7 +203,7 @@ async fn a_silent_node_ends_the_connection_after_the_idle_time() {
         let mut options = options(&node, transport);
         options.idle_timeout = Duration::from_millis(200);
         let (connection, _pushes) = Connection::open(&options).await.unwrap();
-        let reason = tokio::time::timeout(PATIENCE, connection.closed()).await.unwrap();
+        let reason = tokio::time::timeout(DEADLINE, connection.closed()).await.unwrap();
         assert!(reason.reconnect, "{transport:?}: {reason}");
     }
 }
@@ -228,7 +230,7 @@ async fn what_was_submitted_arrives_though_the_connection_is_dropped_at_once() {
         let operation = roost_client::Ask::into_operation(message("c-1", "hi"));
         let pending = connection.submit(&operation).await.unwrap();
         drop((pending, connection, pushes));
-        eventually("the message", || cluster.bodies() == ["hi"]).await;
+        eventually("the message", async || cluster.bodies() == ["hi"]).await;
     }
 }
 

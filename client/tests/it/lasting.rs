@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::support::{Cluster, Fault, Node, PATIENCE, eventually};
+use crate::support::{Cluster, Fault, Node};
 use roost_client::protocol::reply::{OnlineDevice, PresencePush};
 use roost_client::protocol::request::SendMessage;
 use roost_client::protocol::{CloseCode, DeviceKind, ErrorCode, Target, Token};
@@ -12,6 +12,8 @@ use roost_client::{
     AutoAck, Calls, Client, ClientError, ClientOptions, Delivery, FetchedToken, Items, Link,
     Notice, TokenSource, Transport,
 };
+use roost_launcher::DEADLINE;
+use roost_launcher::nonblocking::eventually;
 
 const TRANSPORTS: [Transport; 3] =
     [Transport::Quic, Transport::WebSocketJson, Transport::WebSocketMessagePack];
@@ -22,10 +24,10 @@ fn options(nodes: &[Node], transport: Transport) -> ClientOptions {
     let trust = roost_client::Trust::Insecure;
     let mut options = ClientOptions::new(endpoints, trust, "good", "phone");
     options.transport = transport;
-    options.connect_timeout = Duration::from_millis(500);
+    options.connect_timeout = DEADLINE;
     options.probe_after = Duration::from_millis(100);
     options.idle_probe_after = Duration::from_millis(100);
-    options.probe_timeout = Duration::from_millis(100);
+    options.probe_timeout = DEADLINE;
     options.max_backoff = Duration::from_millis(100);
     options.auto_ack = Some(AutoAck { items: 8, delay: Duration::from_millis(20) });
     options
@@ -50,7 +52,7 @@ async fn nodes(count: u64, cluster: &Arc<Cluster>) -> Vec<Node> {
 }
 
 async fn next_seq(items: &mut Items) -> u64 {
-    match tokio::time::timeout(PATIENCE, items.next()).await.expect("an item in time") {
+    match tokio::time::timeout(DEADLINE, items.next()).await.expect("an item in time") {
         Some(Delivery::Item(item)) => item.seq,
         other => panic!("{other:?}"),
     }
@@ -133,7 +135,9 @@ async fn a_silent_node_is_left_for_the_next() {
         let cluster = Cluster::new();
         let nodes = nodes(2, &cluster).await;
         cluster.fault(1, Fault::Silent);
-        let (client, mut items) = Client::connect(options(&nodes, transport)).await.unwrap();
+        let mut options = options(&nodes, transport);
+        options.probe_timeout = Duration::from_millis(100);
+        let (client, mut items) = Client::connect(options).await.unwrap();
         cluster.append("c-1", "hi".into());
         assert_eq!(next_seq(&mut items).await, 1, "{transport:?}");
         assert!(client.send(message(1)).await.is_ok());
@@ -148,8 +152,8 @@ async fn a_node_that_says_nothing_is_not_waited_for_while_there_are_others() {
     let mut options = options(&nodes, Transport::Quic);
     let address = dead.local_addr().unwrap().to_string();
     options.endpoints.insert(0, address.parse().unwrap());
-    options.connect_timeout = 2 * PATIENCE;
-    options.call_timeout = PATIENCE;
+    options.connect_timeout = 2 * DEADLINE;
+    options.call_timeout = DEADLINE;
     let (client, _items) = Client::connect(options).await.unwrap();
     assert!(client.send(message(1)).await.is_ok());
 }
@@ -181,7 +185,7 @@ async fn only_what_was_consumed_is_acknowledged() {
     for seq in 1..=60 {
         assert_eq!(next_seq(&mut items).await, seq);
     }
-    eventually("the cursor at 59", || cluster.with(|state| state.cursor) == 59).await;
+    eventually("the cursor at 59", async || cluster.with(|state| state.cursor) == 59).await;
     client.ping().await.unwrap();
     assert_eq!(cluster.with(|state| state.cursor), 59);
     assert_eq!(next_seq(&mut items).await, 61);
@@ -200,7 +204,7 @@ async fn an_acknowledgement_that_was_lost_is_repeated_though_the_consumer_rests(
             cluster.append(&format!("c-{seq}"), "hi".into());
             assert_eq!(next_seq(&mut items).await, seq);
         }
-        eventually("the cursor at 1", || cluster.with(|state| state.cursor) == 1).await;
+        eventually("the cursor at 1", async || cluster.with(|state| state.cursor) == 1).await;
         assert!(cluster.with(|state| state.connects.len()) > 1, "{transport:?}");
     }
 }
@@ -238,7 +242,7 @@ async fn a_trimmed_queue_is_told_before_its_items() {
     let mut options = options(&nodes, Transport::Quic);
     options.after = Some(2);
     let (_client, mut items) = Client::connect(options).await.unwrap();
-    let first = tokio::time::timeout(PATIENCE, items.next()).await.unwrap();
+    let first = tokio::time::timeout(DEADLINE, items.next()).await.unwrap();
     assert_eq!(first, Some(Delivery::Skipped { after: 2, head: 6 }));
     assert_eq!(next_seq(&mut items).await, 6);
 }
@@ -258,7 +262,7 @@ async fn after_a_restore_all_that_the_queue_holds_comes_anew_and_then_what_is_ne
         cluster.restore(6);
         cluster.append("c-11", "after".into());
         drop(nodes.remove(0));
-        let told = tokio::time::timeout(PATIENCE, items.next()).await.unwrap();
+        let told = tokio::time::timeout(DEADLINE, items.next()).await.unwrap();
         assert_eq!(told, Some(Delivery::Skipped { after: 10, head: 1 }), "{transport:?}");
         assert!(matches!(&*client.link().borrow(), Link::Up(up) if up.restored));
         for seq in 1..=7 {
@@ -287,7 +291,7 @@ async fn a_position_of_an_earlier_run_goes_with_its_mark() {
     client.close().await;
     cluster.restore(4);
     let (_client, mut items) = Client::connect(later).await.unwrap();
-    let told = tokio::time::timeout(PATIENCE, items.next()).await.unwrap();
+    let told = tokio::time::timeout(DEADLINE, items.next()).await.unwrap();
     assert_eq!(told, Some(Delivery::Skipped { after: 4, head: 1 }));
     assert_eq!(next_seq(&mut items).await, 1);
 }
@@ -298,7 +302,7 @@ async fn a_replaced_device_does_not_come_back() {
     let nodes = nodes(2, &cluster).await;
     cluster.fault(1, Fault::Close(CloseCode::Replaced));
     let (client, mut items) = Client::connect(options(&nodes, Transport::Quic)).await.unwrap();
-    assert_eq!(tokio::time::timeout(PATIENCE, items.next()).await.unwrap(), None);
+    assert_eq!(tokio::time::timeout(DEADLINE, items.next()).await.unwrap(), None);
     let error = client.send(message(1)).await.unwrap_err();
     let ClientError::Closed(reason) = error else { panic!("{error}") };
     assert_eq!(reason.code, Some(CloseCode::Replaced));
@@ -399,7 +403,7 @@ async fn who_left_while_the_client_changed_nodes_is_told_by_the_next_one() {
 
         cluster.with(|state| state.online = [("bob".into(), vec![])].into());
         drop(nodes.remove(0));
-        let notice = tokio::time::timeout(PATIENCE, notices.next()).await.expect("news in time");
+        let notice = tokio::time::timeout(DEADLINE, notices.next()).await.expect("news in time");
         let (user, device, kind) = ("bob".into(), "phone".into(), DeviceKind::App);
         let gone = PresencePush { user, device, kind, online: false };
         assert_eq!(notice, Some(Notice::Presence(gone)), "{transport:?}");

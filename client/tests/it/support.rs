@@ -5,12 +5,12 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::{SinkExt as _, StreamExt as _};
 use parking_lot::Mutex;
 use roost_client::{Endpoint, Presence, Transport, Trust};
+use roost_launcher::free_address;
 use roost_protocol::frame::FrameDecoder;
 use roost_protocol::limits::{Limits, window_size};
 use roost_protocol::reply::{Acked, Closing, Connected, ItemsPush, Page, Pong, Sent};
@@ -25,18 +25,6 @@ use tokio_tungstenite::tungstenite::handshake::server::{
 };
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::{self, http::HeaderValue};
-
-/// How long a condition may take to come true.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
-
-/// Waits until `condition` holds.
-pub(crate) async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = tokio::time::Instant::now() + PATIENCE;
-    while !condition() {
-        assert!(tokio::time::Instant::now() < deadline, "not in time: {what}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
-}
 
 /// What a node does wrong, or says instead of serving.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -180,7 +168,7 @@ impl Node {
         let pongs = Arc::new(AtomicU64::new(0));
         let (endpoint, authority) = quic_endpoint();
         let quic = endpoint.local_addr().unwrap();
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listener = tokio::net::TcpListener::bind(free_address()).await.unwrap();
         let websocket = listener.local_addr().unwrap();
         let tasks = vec![
             tokio::spawn(serve_websocket(id, cluster.clone(), listener, pongs.clone())),
@@ -214,7 +202,7 @@ fn quic_endpoint() -> (quinn::Endpoint, Arc<[u8]>) {
     tls.alpn_protocols = vec![roost_protocol::ALPN.to_vec()];
     let crypto = quinn::crypto::rustls::QuicServerConfig::try_from(tls).unwrap();
     let config = quinn::ServerConfig::with_crypto(Arc::new(crypto));
-    let endpoint = quinn::Endpoint::server(config, "127.0.0.1:0".parse().unwrap()).unwrap();
+    let endpoint = quinn::Endpoint::server(config, free_address()).unwrap();
     (endpoint, signed.cert.pem().into_bytes().into())
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -13,6 +12,8 @@ use roost_cluster::{
     ClaimTime, Cluster, ClusterOptions, DiskUsage, Founding, Link, NodeId, Observer, OnlineUser,
     PeerTls, Timing,
 };
+pub(crate) use roost_launcher::nonblocking::eventually;
+use roost_launcher::{DEADLINE, Load, free_address, peer_latency, peer_listen, take_turn};
 use roost_storage::command::{Attempt, Command, Effect, Target};
 use roost_storage::engine::Engine as _;
 use roost_storage::engine::memory::MemoryEngine;
@@ -98,12 +99,13 @@ pub(crate) struct Town {
 
 impl Town {
     pub(crate) fn new(nodes: u64) -> Self {
+        take_turn(Load::Light);
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(vec![]).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let ca = params.self_signed(&key).unwrap();
         let issuer = Issuer::new(params, key);
-        let peers = (1..=nodes).map(|id| (id, free_addr().to_string())).collect();
+        let peers = (1..=nodes).map(|id| (id, free_address().to_string())).collect();
         Self { ca, issuer, peers, leader: None }
     }
 
@@ -136,7 +138,7 @@ impl Town {
         let options = ClusterOptions {
             node_id: id,
             shard: ShardId(0),
-            peer_listen: self.peers[&id].parse().unwrap(),
+            peer_listen: self.listen_address(id),
             peer_addr: self.peers[&id].clone(),
             client_addr: format!("client-{id}"),
             peers: self.peers.clone(),
@@ -153,7 +155,7 @@ impl Town {
                     DiskUsage { store: usage.store.max(store.tier_stats().cold_bytes), ..usage }
                 }
             })),
-            timing: Timing::default(),
+            timing: Timing::new(peer_latency()).unwrap(),
             avoid_leading: self.leader.is_some_and(|leader| leader != id),
             tls: self.tls(id),
         };
@@ -167,6 +169,10 @@ impl Town {
         (cluster.await.unwrap(), seen)
     }
 
+    fn listen_address(&self, id: NodeId) -> SocketAddr {
+        peer_listen(self.peers[&id].parse().unwrap())
+    }
+
     /// Starts nodes 1, 2 and 3.
     pub(crate) async fn start_three(&self, places: &[Place; 3]) -> [(Cluster, Arc<Seen>); 3] {
         [
@@ -178,7 +184,8 @@ impl Town {
 
     /// Waits until the port of a node that was shut down is free again: its tasks end on their own.
     pub(crate) async fn freed(&self, id: NodeId) {
-        until("the port is free", || TcpListener::bind(&self.peers[&id]).is_ok()).await;
+        eventually("the port is free", async || TcpListener::bind(self.listen_address(id)).is_ok())
+            .await;
     }
 }
 
@@ -187,20 +194,8 @@ fn rand_u64() -> u64 {
     std::collections::hash_map::RandomState::new().build_hasher().finish()
 }
 
-/// An address that no other test gets, below the ports that the system gives to connections.
-pub(crate) fn free_addr() -> SocketAddr {
-    static TAKEN: AtomicU32 = AtomicU32::new(0);
-    loop {
-        let place = (std::process::id() % 8_000 + TAKEN.fetch_add(1, Ordering::Relaxed)) % 8_000;
-        let address = SocketAddr::from(([127, 0, 0, 1], 12_000 + place as u16));
-        if TcpListener::bind(address).is_ok() {
-            return address;
-        }
-    }
-}
-
 pub(crate) fn soon() -> Instant {
-    Instant::now() + Duration::from_secs(20)
+    Instant::now() + DEADLINE
 }
 
 pub(crate) fn user(name: &str) -> UserId {
@@ -216,14 +211,5 @@ pub(crate) fn send(from: &str, to: &str, client_id: &str) -> Command {
         body: bytes::Bytes::from(format!("{client_id} from {from}")),
         content_type: None,
         ttl_ms: None,
-    }
-}
-
-/// Waits until a condition holds.
-pub(crate) async fn until(what: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = soon();
-    while !condition() {
-        assert!(Instant::now() < deadline, "never happened: {what}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }

@@ -13,7 +13,7 @@ use roost_storage::files::{Attachment, FileId, FileRef, Files, Upload};
 use roost_storage::model::Extras;
 use roost_storage::version;
 
-use crate::common::{Place, Town, soon, until, user};
+use crate::common::{Place, Town, eventually, soon, user};
 
 /// Each byte is a part.
 const CONTENT: &[u8] = b"abc";
@@ -60,7 +60,10 @@ impl ObjectStore for MemoryBucket {
 /// Three nodes with a bucket.
 async fn start(town: &Town, places: &[Place; 3]) -> ([Cluster; 3], Arc<MemoryBucket>) {
     let nodes = town.start_three(places).await.map(|(node, _)| node);
-    until("the newest version is active", || nodes[0].store().rules() == version::NEWEST).await;
+    eventually("the newest version is active", async || {
+        nodes[0].store().rules() == version::NEWEST
+    })
+    .await;
     let bucket = Arc::new(MemoryBucket::default());
     for node in &nodes {
         node.use_object_store(bucket.clone());
@@ -109,11 +112,12 @@ async fn a_refused_file_holds_up_no_other_and_is_verified_again() {
     *bucket.refused.lock() = Some(last);
     send_file(&nodes[0], refused).await;
     send_file(&nodes[0], other).await;
-    until("the other file moves", || stage(&nodes[0], other) == Some(Stage::Moved)).await;
+    eventually("the other file moves", async || stage(&nodes[0], other) == Some(Stage::Moved))
+        .await;
     assert_eq!(stage(&nodes[0], refused), Some(Stage::Copying));
 
     assert!(bucket.objects.lock().remove(&second).is_some());
     *bucket.refused.lock() = None;
-    until("it moves", || stage(&nodes[0], refused) == Some(Stage::Moved)).await;
+    eventually("it moves", async || stage(&nodes[0], refused) == Some(Stage::Moved)).await;
     assert_eq!(nodes[0].check_bucket(None, true).await.unwrap().lost, []);
 }

@@ -9,14 +9,17 @@ use roost_storage::limits::MESSAGE_SEGMENT_BYTES;
 use roost_storage::model::{ConversationId, ConversationKind, Retention};
 use roost_storage::version;
 
-use crate::common::{DISK_BYTES, Place, Town, send, soon, until, user};
+use crate::common::{DISK_BYTES, Place, Town, eventually, send, soon, user};
 
 const MESSAGES: u64 = 25;
 
 /// Three nodes, led by the first, with eviction enabled and messages that are nearly all of their stores.
 async fn filled(town: &Town, places: &[Place; 3]) -> [Cluster; 3] {
     let nodes = town.start_three(places).await.map(|(node, _)| node);
-    until("the newest version is active", || nodes[0].store().rules() == version::NEWEST).await;
+    eventually("the newest version is active", async || {
+        nodes[0].store().rules() == version::NEWEST
+    })
+    .await;
     nodes[0].change_nodes(NodeChange::Lead { node: 1 }, soon()).await.unwrap();
     for n in 0..MESSAGES {
         let mut message = send("alice", "bob", &n.to_string());
@@ -25,7 +28,10 @@ async fn filled(town: &Town, places: &[Place; 3]) -> [Cluster; 3] {
             *body = vec![b'x'; MESSAGE_SEGMENT_BYTES].into();
         }
         let stamped_ms = nodes[0].store().now_ms();
-        until("the next message gets a time of its own", || nodes[0].unix_ms() > stamped_ms).await;
+        eventually("the next message gets a time of its own", async || {
+            nodes[0].unix_ms() > stamped_ms
+        })
+        .await;
         nodes[0].submit(message, soon()).await.unwrap();
     }
     set(&nodes[0], None).await;
@@ -52,12 +58,13 @@ async fn state(node: &Cluster) -> (Eviction, u64) {
 }
 
 async fn blocked(node: &Cluster, why: EvictionBlocked) {
-    until(&format!("{why:?}"), || node.status().eviction_blocked == Some(why)).await;
+    eventually(&format!("{why:?}"), async || node.status().eviction_blocked == Some(why)).await;
 }
 
 async fn recovered(node: &Cluster) {
     let eviction = || node.store().view(|view| view.eviction()).unwrap();
-    until("a round is over", || eviction().rounds > 0 && eviction().waiting.is_none()).await;
+    eventually("a round is over", async || eviction().rounds > 0 && eviction().waiting.is_none())
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -73,8 +80,8 @@ async fn what_is_needed_is_evicted_once_the_minimum_age_allows_it() {
     set(&nodes[0], Some(0)).await;
     for node in &nodes {
         recovered(node).await;
-        let is_back = || node.status().room.is_some_and(|room| !room.is_scarce());
-        until("the space is back", is_back).await;
+        let is_back = async || node.status().room.is_some_and(|room| !room.is_scarce());
+        eventually("the space is back", is_back).await;
     }
     let (eviction, left) = state(&nodes[2]).await;
     assert_eq!((eviction.rounds, left), (1, MESSAGES - forecast.messages));
@@ -129,7 +136,8 @@ async fn messages_are_evicted_before_the_queues_of_many_users_are_trimmed() {
     const MEMBERS: u64 = 6_000;
     let (town, place) = (Town::new(1), Place::new(1));
     let (node, _) = town.start(1, &place).await;
-    until("the newest version is active", || node.store().rules() == version::NEWEST).await;
+    eventually("the newest version is active", async || node.store().rules() == version::NEWEST)
+        .await;
     let id: ConversationId = "c-0-1".parse().unwrap();
     let create = Command::CreateConversation {
         owner: user("ann"),
@@ -157,18 +165,20 @@ async fn messages_are_evicted_before_the_queues_of_many_users_are_trimmed() {
         node.submit(command, soon()).await.unwrap();
     }
     let stamped_ms = node.store().now_ms();
-    until("the posts are old", || node.unix_ms() > stamped_ms).await;
+    eventually("the posts are old", async || node.unix_ms() > stamped_ms).await;
     set(&node, None).await;
     let step = EvictStep::Begin { before_ms: u64::MAX, node: 2, held: 0 };
     let began = node.submit(Command::Evict { version: 1, step }, soon()).await.unwrap().index;
 
     let is_trimmed = |member| node.store().queue_bounds(member).unwrap().head > 1;
-    until("the first queue is trimmed", || is_trimmed(&members[0])).await;
+    eventually("the first queue is trimmed", async || is_trimmed(&members[0])).await;
     // A queue changes during its entry, and the counts only at the entry's end.
     node.read_barrier(soon()).await.unwrap();
     assert_eq!(node.store().counts().messages, 1);
-    until("the round is over", || !node.store().view(|view| view.eviction()).unwrap().is_running())
-        .await;
+    eventually("the round is over", async || {
+        !node.store().view(|view| view.eviction()).unwrap().is_running()
+    })
+    .await;
     assert!(members.iter().all(is_trimmed));
     assert!(node.applied() - began < MEMBERS / 10, "{} entries", node.applied() - began);
 }

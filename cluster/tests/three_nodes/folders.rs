@@ -7,27 +7,27 @@ use roost_cluster::DIVERGED;
 use roost_storage::command::Command;
 use roost_storage::fs::sim::CrashPolicy;
 
-use crate::common::{Place, Town, send, soon, until};
+use crate::common::{Place, Town, eventually, send, soon};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_leader_refuses_a_copy_that_was_made_while_the_node_ran() {
     let (town, places) = (Town::new(3), Place::three());
     let nodes = town.start_three(&places).await.map(|(node, _)| node);
-    until("all are ready", || nodes.iter().all(|node| node.is_ready())).await;
+    eventually("all are ready", async || nodes.iter().all(|node| node.is_ready())).await;
     let at = usize::from(nodes[0].status().role == "leader");
     let (id, node, place) = (at as u64 + 1, &nodes[at], &places[at]);
     let (engine, disk) = (Arc::new(place.engine.crash(0)), place.disk.crash(CrashPolicy::KeepAll));
     let copy = Place { disk, engine, ..Place::new(place.store_id) };
 
     let index = node.submit(send("alice", "bob", "later"), soon()).await.unwrap().index;
-    until("the leader knows that it has the entry", || {
+    eventually("the leader knows that it has the entry", async || {
         nodes.iter().any(|it| it.status().nodes[&id].matched.is_some_and(|at| at.index >= index))
     })
     .await;
     node.shutdown(Duration::ZERO).await;
     town.freed(id).await;
     let (older, _) = town.start(id, &copy).await;
-    until("it stops", || older.outdated().is_some() && older.fault().is_some()).await;
+    eventually("it stops", async || older.outdated().is_some() && older.fault().is_some()).await;
     assert!(nodes.iter().any(|node| node.status().outdated == [id]));
 }
 
@@ -35,12 +35,12 @@ async fn the_leader_refuses_a_copy_that_was_made_while_the_node_ran() {
 async fn a_state_that_the_majority_contradicts_counts_as_damage() {
     let town = Town::new(3);
     let nodes = town.start_three(&Place::three()).await.map(|(node, _)| node);
-    until("all are ready", || nodes.iter().all(|node| node.is_ready())).await;
+    eventually("all are ready", async || nodes.iter().all(|node| node.is_ready())).await;
     let odd = &nodes[usize::from(nodes[0].status().role == "leader")];
     let retired = odd.submit(Command::RetireNode { node: 9 }, soon()).await.unwrap();
     odd.wait_applied(retired.index, soon()).await.unwrap();
     // As when an engine loses something without a word.
     odd.store().forget_retired_nodes();
-    until("it stops", || odd.fault().is_some()).await;
+    eventually("it stops", async || odd.fault().is_some()).await;
     assert!(odd.store().damage().is_some_and(|damage| damage.contains(DIVERGED)));
 }

@@ -11,11 +11,12 @@ use roost_cluster::{
     Cluster, Link, LinkConnection, NodeChange, NodeChangeError, NodeChanged, NodeId, PeerServer,
     TransportError,
 };
+use roost_launcher::free_address;
 use roost_storage::command::{Actor, Attempt, Command, Reply};
 use roost_storage::model::{ConversationId, ConversationKind, Retention};
 use roost_storage::version;
 
-use crate::common::{Place, Town, send, soon, until, user};
+use crate::common::{Place, Town, eventually, send, soon, user};
 
 /// Nodes that call each other directly.
 #[derive(Default)]
@@ -82,7 +83,9 @@ impl LinkConnection for Connection {
         let is_unanswered =
             || request.starts_with(&FORWARD) && *self.net.unanswered.lock() == Some(from);
         if is_unanswered() {
-            until("the response is given up", || !is_unanswered()).await;
+            while is_unanswered() {
+                tokio::time::sleep(roost_launcher::POLL).await;
+            }
             return Err(TransportError::Lost("no response".to_owned()));
         }
         answer.map(Bytes::from).map_err(TransportError::Lost)
@@ -101,7 +104,7 @@ impl LinkConnection for Connection {
 async fn start(town: &Town, net: &Arc<Net>, id: NodeId, store_id: u64) -> Cluster {
     let link = Arc::new(End(net.clone(), id));
     let (node, _) = town.start_on(id, &Place::new(store_id), Some(link)).await;
-    until("it listens", || net.servers.lock().contains_key(&id)).await;
+    eventually("it listens", async || net.servers.lock().contains_key(&id)).await;
     node
 }
 
@@ -136,18 +139,21 @@ async fn a_join_whose_leader_was_lost_before_it_committed_completes_at_the_next_
     let (mut town, net) = (Town::new(3), Arc::new(Net::default()));
     let [one, two, _three] = three(&town, &net).await;
     change(&one, NodeChange::Lead { node: 1 }).await.unwrap();
-    town.peers.insert(4, "127.0.0.1:4".to_owned());
+    town.peers.insert(4, free_address().to_string());
     let four = start(&town, &net, 4, 4).await;
     let add = NodeChange::Add { node: 4, peer_addr: town.peers[&4].clone() };
 
     *net.trap.lock() = Some((4, vec![(1, 2), (1, 3)]));
-    let has_entries = until("it is a learner", || four.status().nodes.contains_key(&4));
+    let has_entries = eventually("it is a learner", async || four.status().nodes.contains_key(&4));
     tokio::select! {
         ended = one.change_nodes(add.clone(), soon()) => panic!("without a majority: {ended:?}"),
         () = has_entries => {}
     }
     one.shutdown(Duration::ZERO).await;
-    until("another node leads", || two.status().leader.is_some_and(|leader| leader != 1)).await;
+    eventually("another node leads", async || {
+        two.status().leader.is_some_and(|leader| leader != 1)
+    })
+    .await;
     assert!(!two.status().nodes.contains_key(&4));
 
     change(&two, add).await.unwrap();
@@ -161,7 +167,7 @@ async fn a_node_of_another_cluster_is_not_added_and_stops_nobody() {
     let (town, net) = (Town::new(3), Arc::new(Net::default()));
     let nodes = three(&town, &net).await;
     let mut other = Town::new(0);
-    other.peers.insert(4, "127.0.0.1:4".to_owned());
+    other.peers.insert(4, free_address().to_string());
     let alone = start(&other, &net, 4, 4).await;
     alone.submit(send("carol", "dave", "m"), soon()).await.unwrap();
     let add = NodeChange::Add { node: 4, peer_addr: other.peers[&4].clone() };
@@ -195,14 +201,15 @@ async fn a_removed_node_without_a_log_hears_it_from_any_configured_peer() {
     // The first node would form a cluster, and the first peer that it asks is down.
     two.shutdown(Duration::ZERO).await;
     let wiped = start(&town, &net, 1, 99).await;
-    until("it knows that it was removed", || wiped.removed().is_some()).await;
+    eventually("it knows that it was removed", async || wiped.removed().is_some()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_batch_that_is_forwarded_again_undoes_no_removal_at_the_same_leader_or_the_next() {
     let (town, net) = (Town::new(3), Arc::default());
     let [one, _two, three] = three(&town, &net).await;
-    until("the newest version is active", || three.store().rules() == version::NEWEST).await;
+    eventually("the newest version is active", async || three.store().rules() == version::NEWEST)
+        .await;
     let create = Command::CreateConversation {
         owner: user("ann"),
         kind: ConversationKind::Group,
@@ -225,7 +232,7 @@ async fn a_batch_that_is_forwarded_again_undoes_no_removal_at_the_same_leader_or
             members: members.clone(),
         };
         let adding = three.submit(add, soon());
-        until("she is a member", || count() == 2).await;
+        eventually("she is a member", async || count() == 2).await;
         one.submit(Command::RemoveMembers { actor, conversation, members }, soon()).await.unwrap();
         change(&one, NodeChange::Lead { node: next_leader }).await.unwrap();
         *net.unanswered.lock() = None;

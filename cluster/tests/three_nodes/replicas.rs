@@ -9,7 +9,7 @@ use roost_storage::model::ConversationId;
 use roost_storage::store::Thresholds;
 use roost_storage::version;
 
-use crate::common::{Place, Town, send, soon, until, user};
+use crate::common::{Place, Town, eventually, send, soon, user};
 use crate::membership::{End, Net, change};
 
 /// Nodes on a network that can be cut. The first ones are voters, and node 1 leads.
@@ -30,8 +30,10 @@ impl Site {
         for id in 1..=voters {
             site.start(id, Place::new(id * 10)).await;
         }
-        until("the newest version is active", || site.node(1).store().rules() == version::NEWEST)
-            .await;
+        eventually("the newest version is active", async || {
+            site.node(1).store().rules() == version::NEWEST
+        })
+        .await;
         change(site.node(1), NodeChange::Lead { node: 1 }).await.unwrap();
         site
     }
@@ -41,10 +43,10 @@ impl Site {
     }
 
     async fn start(&mut self, id: NodeId, place: Place) {
-        self.town.peers.entry(id).or_insert_with(|| format!("127.0.0.1:{id}"));
+        self.town.peers.entry(id).or_insert_with(|| roost_launcher::free_address().to_string());
         let link = Arc::new(End(self.net.clone(), id));
         let (node, _) = self.town.start_on(id, &place, Some(link)).await;
-        until("it listens", || self.net.servers.lock().contains_key(&id)).await;
+        eventually("it listens", async || self.net.servers.lock().contains_key(&id)).await;
         self.nodes.push((node, place));
     }
 
@@ -58,7 +60,7 @@ impl Site {
 
     async fn add_replica(&mut self) -> NodeId {
         let node = self.join(Place::new(7), None).await.unwrap();
-        until("it knows its role", || self.node(node).status().role == "replica").await;
+        eventually("it knows its role", async || self.node(node).status().role == "replica").await;
         node
     }
 
@@ -123,12 +125,16 @@ async fn a_replica_that_misses_the_leader_or_all_voters_is_not_ready_and_is_not_
     let refused = change(site.node(2), NodeChange::Promote { node: alone }).await.unwrap_err();
     assert!(refused.contains("does not respond"), "{refused}");
     site.write(2, "m").await;
-    until("it has no leader", || site.node(behind).unfit() == Some(Unfit::CutOff)).await;
-    until("it is cut off", || site.node(alone).unfit() == Some(Unfit::CutOff)).await;
+    eventually("it has no leader", async || site.node(behind).unfit() == Some(Unfit::CutOff)).await;
+    eventually("it is cut off", async || site.node(alone).unfit() == Some(Unfit::CutOff)).await;
     assert!(!site.node(behind).is_ready() && !site.node(alone).is_ready());
-    until("nothing waits for them", || site.node(1).awaited_members() == [1, 2, 3].into()).await;
+    eventually("nothing waits for them", async || {
+        site.node(1).awaited_members() == [1, 2, 3].into()
+    })
+    .await;
     site.net.cut.lock().clear();
-    until("they serve", || site.node(behind).is_ready() && site.node(alone).is_ready()).await;
+    eventually("they serve", async || site.node(behind).is_ready() && site.node(alone).is_ready())
+        .await;
     assert_eq!(site.voters(alone).await, [1, 2, 3]);
 }
 
@@ -138,12 +144,12 @@ async fn a_leader_and_a_follower_in_a_minority_stop_serving_until_they_have_caug
     site.net.cut.lock().extend([1, 2].into_iter().flat_map(|few| [(few, 3), (few, 4), (few, 5)]));
     site.write(3, "m").await;
     for id in [1, 2] {
-        until("it is cut off", || site.node(id).unfit() == Some(Unfit::CutOff)).await;
+        eventually("it is cut off", async || site.node(id).unfit() == Some(Unfit::CutOff)).await;
     }
-    until("the majority serves", || (3..=5).all(|id| site.node(id).is_ready())).await;
+    eventually("the majority serves", async || (3..=5).all(|id| site.node(id).is_ready())).await;
     site.net.cut.lock().clear();
     for id in [1, 2] {
-        until("it serves", || site.node(id).unfit().is_none()).await;
+        eventually("it serves", async || site.node(id).unfit().is_none()).await;
         assert_eq!(site.node(id).store().counts().messages, 1);
     }
 }
@@ -152,7 +158,7 @@ async fn a_leader_and_a_follower_in_a_minority_stop_serving_until_they_have_caug
 async fn a_full_replica_stops_no_send_and_evicts_nothing() {
     let mut site = Site::new(1).await;
     site.nodes[0].1.space.lock().store = 1_000_000;
-    until("it has measured that", || {
+    eventually("it has measured that", async || {
         site.node(1).status().room.is_some_and(|it| it.used == 1_000_000)
     })
     .await;
@@ -162,10 +168,10 @@ async fn a_full_replica_stops_no_send_and_evicts_nothing() {
     let space = place.space.clone();
     (space.lock().store, space.lock().limit) = (850_000, 1_000_000);
     site.join(place, None).await.unwrap();
-    until("it knows its role", || site.node(2).status().role == "replica").await;
+    eventually("it knows its role", async || site.node(2).status().role == "replica").await;
     space.lock().store = 1_000_000;
-    until("it is full", || site.node(2).unfit() == Some(Unfit::DiskFull)).await;
-    until("the leader knows", || !site.node(1).awaited_members().contains(&2)).await;
+    eventually("it is full", async || site.node(2).unfit() == Some(Unfit::DiskFull)).await;
+    eventually("the leader knows", async || !site.node(1).awaited_members().contains(&2)).await;
 
     site.write(1, "m").await;
     let refused = change(site.node(1), NodeChange::Promote { node: 2 }).await.unwrap_err();
@@ -174,7 +180,7 @@ async fn a_full_replica_stops_no_send_and_evicts_nothing() {
     assert_eq!(site.node(2).would_evict(0).await.unwrap(), Ok(None));
     assert_eq!(site.node(2).status().eviction_blocked, None, "it did not try to evict");
     space.lock().limit = u64::MAX;
-    until("it serves", || site.node(2).is_ready()).await;
+    eventually("it serves", async || site.node(2).is_ready()).await;
     assert_eq!(site.node(2).store().counts().messages, 1);
 }
 
@@ -199,7 +205,7 @@ async fn nodes_with_different_thresholds_refuse_each_other() {
     for (own, other) in [(small, shipped), (shipped, small)] {
         let mut site = Site { town: Town::new(1), net: Arc::default(), nodes: Vec::new() };
         site.start(1, place(own)).await;
-        until("it is ready", || site.node(1).is_ready()).await;
+        eventually("it is ready", async || site.node(1).is_ready()).await;
         let refused = site.join(place(other), None).await.unwrap_err();
         assert!(refused.contains("different thresholds"), "{refused}");
         let same = site.join(place(own), None).await.unwrap();
@@ -222,16 +228,16 @@ async fn a_full_replica_serves_again_once_what_filled_it_is_deleted() {
         node.read_barrier(soon()).await.unwrap();
         node.store().checkpoint().unwrap();
     }
-    until("it has measured that", || {
+    eventually("it has measured that", async || {
         site.node(1).status().room.is_some_and(|it| it.used > 1_000_000)
     })
     .await;
     site.nodes[1].1.space.lock().limit = 1_000_000;
-    until("it is full", || site.node(2).unfit() == Some(Unfit::DiskFull)).await;
-    until("the leader knows", || !site.node(1).awaited_members().contains(&2)).await;
+    eventually("it is full", async || site.node(2).unfit() == Some(Unfit::DiskFull)).await;
+    eventually("the leader knows", async || !site.node(1).awaited_members().contains(&2)).await;
 
     let conversation = ConversationId::direct(&user("alice"), &user("bob"));
     site.node(1).submit(Command::DeleteConversation { conversation }, soon()).await.unwrap();
-    until("it has caught up", || site.node(2).store().counts().messages <= 1).await;
-    until("it serves", || site.node(2).is_ready()).await;
+    eventually("it has caught up", async || site.node(2).store().counts().messages <= 1).await;
+    eventually("it serves", async || site.node(2).is_ready()).await;
 }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -10,15 +9,15 @@ use openraft::EntryPayload;
 use openraft::entry::RaftEntry as _;
 use openraft::raft::{AppendEntriesRequest, VoteRequest};
 use parking_lot::Mutex;
+use roost_launcher::DEADLINE;
+use roost_launcher::nonblocking::eventually;
 use roost_raft::types::{Entry, LogId, Membership, NodeId, Vote, log_id};
 use roost_raft::wire::{MAX_MESSAGE_BYTES, Reply, Request, encode_request};
 use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, TransportError};
 use roost_storage::codec;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::model::LogPosition;
-use tokio::time::{Instant, sleep};
-
-const SOON: Duration = Duration::from_secs(60);
+use tokio::time::Instant;
 
 /// The replicas that can be reached.
 #[derive(Default)]
@@ -73,11 +72,13 @@ async fn with_log(id: NodeId, net: &Arc<Net>, entries: Vec<Entry>) -> Replica {
 }
 
 async fn commits_after_term(replica: &Replica, term: u64) {
-    let deadline = Instant::now() + SOON;
-    while replica.status().term <= term || replica.propose(Vec::new(), deadline).await.is_err() {
-        assert!(Instant::now() < deadline, "{:?}", replica.status());
-        sleep(Duration::from_millis(20)).await;
-    }
+    let deadline = Instant::now() + DEADLINE;
+    eventually("a later term commits", async || {
+        let commits =
+            replica.status().term > term && replica.propose(Vec::new(), deadline).await.is_ok();
+        commits.then_some(()).ok_or_else(|| replica.status())
+    })
+    .await;
 }
 
 #[tokio::test]

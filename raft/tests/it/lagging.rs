@@ -5,15 +5,16 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
 
 use crate::common::STATE;
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use roost_launcher::nonblocking::eventually;
+use roost_launcher::{DEADLINE, peer_latency};
 use roost_raft::types::NodeId;
 use roost_raft::wire::{Request, decode_request};
-use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, TransportError};
+use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, Timing, TransportError};
 use roost_storage::fs::Disk;
 use roost_storage::fs::sim::SimDisk;
 use tokio::sync::Semaphore;
@@ -21,7 +22,6 @@ use tokio::time::Instant;
 
 /// Entries that stay in the log behind a checkpoint.
 const KEEP_ENTRIES: u64 = 10;
-const SOON: Duration = Duration::from_secs(60);
 /// The follower.
 const LAGGING: NodeId = 3;
 
@@ -130,16 +130,13 @@ impl Cluster {
     /// Appends entries.
     async fn write(&self, entries: u64) {
         for _ in 0..entries {
-            self.leader.propose(Vec::new(), Instant::now() + SOON).await.unwrap();
+            self.leader.propose(Vec::new(), Instant::now() + DEADLINE).await.unwrap();
         }
     }
 
     async fn wait(&self, what: &str, reached: impl Fn() -> bool) {
-        let deadline = Instant::now() + SOON;
-        while !reached() {
-            assert!(Instant::now() < deadline, "{what}: {:?}", self.leader.status());
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        eventually(what, async || reached().then_some(()).ok_or_else(|| self.leader.status()))
+            .await;
     }
 
     async fn caught_up(&self) {
@@ -153,20 +150,22 @@ impl Cluster {
 
 /// The one of them that can propose.
 async fn elected(replicas: [Replica; 2]) -> NodeId {
-    loop {
+    eventually("a leader", async || {
         for (replica, id) in replicas.iter().zip(1..) {
-            if replica.propose(Vec::new(), Instant::now() + SOON).await.is_ok() {
-                return id;
+            if replica.propose(Vec::new(), Instant::now() + DEADLINE).await.is_ok() {
+                return Some(id);
             }
         }
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+        None
+    })
+    .await
 }
 
 async fn replica(id: NodeId, net: Arc<Net>, disk: &SimDisk) -> Replica {
     let options = ReplicaOptions {
         log_keep_entries: KEEP_ENTRIES,
         checkpoint_entries: KEEP_ENTRIES,
+        timing: Timing::new(peer_latency()).unwrap(),
         ..ReplicaOptions::new(id)
     };
     crate::common::replica(disk, options, net).await

@@ -10,6 +10,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use roost_launcher::DEADLINE;
+use roost_launcher::nonblocking::eventually;
 use roost_raft::state_machine::ApplyObserver;
 use roost_raft::types::NodeId;
 use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, Role, TransportError};
@@ -21,10 +23,9 @@ use roost_storage::fs::sim::SimDisk;
 use roost_storage::fs::{Disk, DiskFile, OpenMode};
 use roost_storage::log::{Log, LogOptions};
 use roost_storage::store::{Store, StoreOptions};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 const KEEP_ENTRIES: u64 = 10;
-const SOON: Duration = Duration::from_secs(20);
 /// The follower.
 const LAGGING: NodeId = 3;
 
@@ -159,7 +160,7 @@ impl Cluster {
         cluster.of(1).initialize(members).await.unwrap();
         cluster.write(10 * KEEP_ENTRIES).await;
         let purged = || cluster.of(1).status().purged.min(cluster.of(2).status().purged);
-        wait("the log is purged", || purged() > Some(1)).await;
+        eventually("the log is purged", async || purged() > Some(1)).await;
         cluster
     }
 
@@ -185,7 +186,7 @@ impl Cluster {
 
     /// Has so many entries accepted, by whoever leads.
     async fn write(&self, entries: u64) {
-        let deadline = Instant::now() + SOON;
+        let deadline = Instant::now() + DEADLINE;
         let mut written = 0;
         while written < entries {
             assert!(Instant::now() < deadline, "nobody takes writes any more");
@@ -197,19 +198,11 @@ impl Cluster {
 
     async fn catches_up(&self) {
         let newest = self.of(1).applied().max(self.of(2).applied());
-        wait("it catches up", || self.of(LAGGING).applied() >= newest).await;
+        eventually("it catches up", async || self.of(LAGGING).applied() >= newest).await;
         assert!(self.told.0.load(Ordering::Relaxed) > 0, "nobody heard of the new state");
         for id in 1..=3 {
             assert_ne!(self.of(id).status().role, Role::Stopped, "node {id}");
         }
-    }
-}
-
-async fn wait(what: &str, reached: impl Fn() -> bool) {
-    let deadline = Instant::now() + SOON;
-    while !reached() {
-        assert!(Instant::now() < deadline, "{what}");
-        sleep(Duration::from_millis(5)).await;
     }
 }
 

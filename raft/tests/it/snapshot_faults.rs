@@ -3,12 +3,12 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::common::{Nobody, STATE};
 use async_trait::async_trait;
 use bytes::Bytes;
 use openraft::raft::VoteRequest;
+use roost_launcher::DEADLINE;
 use roost_raft::types::{NodeId, StoredMembership, TypeConfig, Vote};
 use roost_raft::wire::{Reply, Request};
 use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, Role, TransportError};
@@ -19,8 +19,6 @@ use roost_storage::fs::sim::SimDisk;
 use roost_storage::model::LogPosition;
 use roost_storage::store::{Payload, Store, StoreOptions};
 use tokio::time::{Instant, timeout};
-
-const SOON: Duration = Duration::from_secs(20);
 
 #[async_trait]
 impl PeerTransport for Nobody {
@@ -100,7 +98,7 @@ fn vote() -> Request {
 
 async fn assert_stopped(replica: &Replica, reply: Reply, reason: &str) {
     assert!(matches!(&reply, Reply::Failed(why) if why.contains(reason)), "{reply:?}");
-    let why = timeout(SOON, replica.stopped()).await.expect("it stops");
+    let why = timeout(DEADLINE, replica.stopped()).await.expect("it stops");
     assert!(why.contains(reason), "{why}");
     assert_eq!(replica.status().role, Role::Stopped);
     let reply = ask(replica, vote()).await;
@@ -133,7 +131,7 @@ async fn a_fault_that_the_store_meets_on_the_way_to_a_peer_stops_the_node() {
     let replica = replica(&disk).await;
     disk.fail_at(disk.operations() + 1);
     assert!(replica.store().export_snapshot().is_err());
-    let why = timeout(SOON, replica.stopped()).await.expect("it stops");
+    let why = timeout(DEADLINE, replica.stopped()).await.expect("it stops");
     assert!(why.contains("Input/output error"), "{why}");
     assert_eq!(replica.status().role, Role::Stopped);
 }

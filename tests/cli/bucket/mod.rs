@@ -3,11 +3,12 @@
 mod relay;
 
 use std::fs;
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-use roost_launcher::{Process, Signal};
+use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
+use roost_launcher::{Process, Signal, free_ports};
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -43,8 +44,7 @@ impl Server {
         weed.args(["-master.telemetry=false", "-master.electionTimeout=1s", "-master.peers=none"]);
         weed.args(["-s3.port.iceberg=0", "-volume.minFreeSpace=0", "-master.volumeSizeLimitMB=64"]);
         weed.args(["-volume.max=32", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock"]);
-        let listeners = [(); 8].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let ports = listeners.map(|listener| listener.local_addr().unwrap().port());
+        let ports = [(); 8].map(|()| free_ports(1));
         for (part, ports) in ["s3", "master", "volume", "filer"].iter().zip(ports.chunks(2)) {
             weed.arg(format!("-{part}.port={}", ports[0]));
             weed.arg(format!("-{part}.port.grpc={}", ports[1]));
@@ -101,7 +101,8 @@ impl Server {
 
 /// Sends texts that do not compress.
 pub(crate) fn fill(node: &Node, messages: usize, prefix: &str) {
-    let letter = |_| char::from(rand::random_range(b'0'..=b'z'));
+    let mut rng = StdRng::seed_from_u64(1);
+    let letter = |_| char::from(rng.random_range(b'0'..=b'z'));
     let block: String = (0..60_000).map(letter).collect();
     let token = node.lines(&["token", "--admin"]).remove(0);
     for n in 0..messages {

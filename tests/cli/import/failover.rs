@@ -2,9 +2,11 @@
 
 use std::io::Write as _;
 use std::process::Stdio;
-use std::time::Duration;
 
-use roost_launcher::{Launcher, Process, Signal, free_ports, loopback};
+use roost_launcher::{
+    DEADLINE, Launcher, Load, Process, Signal, free_ports, long_timeouts, loopback, peer_listen,
+    take_turn,
+};
 use tempfile::TempDir;
 
 use super::HISTORY;
@@ -12,6 +14,7 @@ use crate::process::{roost, stdout};
 
 #[test]
 fn it_continues_at_another_member() {
+    take_turn(Load::Heavy);
     let (temporary, port) = (TempDir::new().unwrap(), free_ports(7));
     let folder = temporary.path();
     std::fs::create_dir(folder.join("a")).unwrap();
@@ -19,15 +22,15 @@ fn it_continues_at_another_member() {
     let peers = [1, 2, 3].map(|n| format!("{n}={}", loopback(port + 3 + n))).join(",");
     stdout(folder, &["keys", "init", "--out", "keys", "--nodes", &peers]);
     let mut nodes = [1, 2, 3].map(|n| {
-        let mut command =
-            Launcher::serve(roost(folder), loopback(port + n), loopback(port + 3 + n)).command;
-        command.args(
+        let peer = peer_listen(loopback(port + 3 + n));
+        let mut command = Launcher::serve(roost(folder), loopback(port + n), peer).command;
+        long_timeouts(&mut command).args(
             format!("--data {n} --node-id {n} --peers {peers} --keys keys --log off").split(' '),
         );
         Process::start(command.stdout(Stdio::null())).unwrap()
     });
     for (n, node) in (1..).zip(&mut nodes) {
-        node.await_ready(loopback(port + n), Duration::from_secs(180)).unwrap();
+        node.await_ready(loopback(port + n), 3 * DEADLINE).unwrap();
     }
     let mut tool =
         Process::start(roost(folder).args(["import", "--data", "1"]).stdin(Stdio::piped()))

@@ -12,17 +12,17 @@ use serde_json::{Value, json};
 
 use crate::bots::{ask, upgraded};
 use crate::cluster::Cluster;
-use crate::support::{NEVER, TestNode, code, eventually};
+use crate::support::{TestNode, code, eventually};
 
 pub(crate) async fn node() -> TestNode {
-    let node = TestNode::start_with(|options| options.idle_timeout = NEVER).await;
+    let node = TestNode::start().await;
     upgraded(&node).await;
     node
 }
 
 /// Three nodes, and their places: the leader's first.
 pub(crate) async fn cluster() -> (Cluster, [usize; 3]) {
-    let cluster = Cluster::start_with(3, |options| options.idle_timeout = NEVER).await;
+    let cluster = Cluster::start(3).await;
     for place in 0..3 {
         upgraded(cluster.node(place)).await;
     }

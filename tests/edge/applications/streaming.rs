@@ -166,7 +166,7 @@ async fn no_piece_gets_past_the_filter() {
     let url = format!("http://{}/", listener.local_addr().unwrap());
     tokio::spawn(async move { axum::serve(listener, Router::new().route("/", post(judge))).await });
     let id = group(&node, &["ann", "bot"], json!({})).await;
-    node.administer("PUT", "/v1/filter", Some(json!({ "url": url }))).await;
+    node.administer("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
     let mut bot = node.client("bot", "server").await;
     let sent = bot.ask(2, "send", message(&id, json!({ "streaming": true, "body": "sp" }))).await;
     let seq = sent["ok"]["seq"].as_u64().unwrap();

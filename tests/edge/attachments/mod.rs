@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::bots::{ask, upgraded};
 use crate::described;
-use crate::support::{PATIENCE, TestNode, eventually};
+use crate::support::{DEADLINE, TestNode, eventually};
 
 const PART: usize = roost_storage::limits::MAX_PART_BYTES as usize;
 
@@ -29,7 +29,7 @@ fn content(len: usize) -> Vec<u8> {
 fn request(node: &TestNode, user: &str, method: Method, path: &str) -> RequestBuilder {
     let client = reqwest::Client::builder()
         .tls_built_in_root_certs(false)
-        .timeout(PATIENCE)
+        .timeout(DEADLINE)
         .build()
         .unwrap();
     client.request(method, format!("http://{}{path}", node.address())).bearer_auth(node.token(user))

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::case::{Dimension, PAGE};
 use super::world::{World, user};
-use crate::support::{PATIENCE, TestNode, eventually};
+use crate::support::{DEADLINE, TestNode, eventually};
 
 /// The usual size. The store reads notes 64 at a time, so even a short page needs more than that to cost the same.
 fn usual(dimension: Dimension) -> usize {
@@ -31,7 +31,7 @@ fn usual(dimension: Dimension) -> usize {
 pub(super) async fn submit(node: &TestNode, commands: Vec<Command>) -> Option<Reply> {
     let (cluster, mut last) = (node.node.cluster(), None);
     for batch in commands.chunks(1_000) {
-        let pending = batch.iter().map(|it| cluster.submit(it.clone(), Instant::now() + PATIENCE));
+        let pending = batch.iter().map(|it| cluster.submit(it.clone(), Instant::now() + DEADLINE));
         last = try_join_all(pending.collect::<Vec<_>>()).await.unwrap().pop();
     }
     last.map(|committed| committed.reply)

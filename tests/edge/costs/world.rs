@@ -14,7 +14,7 @@ use super::operations::SHARED_POLICIES;
 use crate::bots::{Hook, upgraded};
 use crate::events::until_taken;
 use crate::search::{switch, until_state};
-use crate::support::{JsonClient, NEVER, PATIENCE, TestNode, eventually};
+use crate::support::{DEADLINE, JsonClient, NEVER, TestNode, eventually};
 
 /// Records read by a request right after a change, and by its repetition.
 pub(super) type Cost = [u64; 2];
@@ -81,7 +81,7 @@ impl World {
         let oldest_event = node.administer("GET", "/v1/events", None).await["next"].take();
         // An export may take long, while it makes progress.
         let client =
-            reqwest::Client::builder().tls_built_in_root_certs(false).read_timeout(PATIENCE);
+            reqwest::Client::builder().tls_built_in_root_certs(false).read_timeout(DEADLINE);
         let mut world = Self {
             variables: [("oldest_event", oldest_event), ("url", push.url.clone().into())].into(),
             session: connect(&node, "desk").await.0,

@@ -21,7 +21,7 @@ type Change = fn(&Path);
 async fn restart(node: TestNode, meanwhile: Change) -> TestNode {
     let (data, keys) = node.stop().await;
     meanwhile(&data.path().join(FOLDER));
-    let node = TestNode::start_on(data, keys, free_address().await, BTreeMap::new(), |_| {}).await;
+    let node = TestNode::start_on(data, keys, free_address(), BTreeMap::new(), |_| {}).await;
     node.ready().await;
     node
 }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::applications::{cluster, each, group, history, message, say, with};
 use crate::bots::upgraded;
-use crate::support::{NEVER, PATIENCE, TestNode, eventually, within};
+use crate::support::{DEADLINE, NEVER, TestNode, eventually, within};
 
 pub(crate) async fn switch(node: &TestNode, enabled: bool) {
     node.administer("PUT", "/v1/search/settings", Some(json!({ "enabled": enabled }))).await;
@@ -21,7 +21,7 @@ async fn status(node: &TestNode) -> Value {
 
 pub(crate) async fn until_state(node: &TestNode, state: &str) {
     // The indexer has the lowest priority, so other tests can starve it.
-    within(15 * PATIENCE, state, async || status(node).await["state"] == state).await;
+    within(5 * DEADLINE, state, async || status(node).await["state"] == state).await;
 }
 
 /// A node with a complete index.

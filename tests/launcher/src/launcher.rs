@@ -9,7 +9,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 
 use crate::ports::loopback;
-use crate::process::{DEADLINE, Process, poll};
+use crate::process::Process;
+use crate::wait::{DEADLINE, poll};
 
 /// A command without input, and without this process's `ROOST_` variables.
 pub fn command(program: impl AsRef<OsStr>) -> Command {

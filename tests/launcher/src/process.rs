@@ -1,18 +1,14 @@
-//! Child processes that end with their owner, and waiting with a deadline.
+//! Child processes that end with their owner, and signals that are waited for.
 
 use std::fs::{self, File};
 use std::ops::{Deref, DerefMut};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus};
-use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use rustix::process::{Pid, Signal, kill_process};
 
-/// How long a test waits for anything. A slow machine must pass.
-pub const DEADLINE: Duration = Duration::from_secs(60);
-/// The time between two checks of a condition.
-pub const POLL: Duration = Duration::from_millis(20);
+use crate::wait::{DEADLINE, eventually, poll};
 
 /// A child process, which is killed when this value is dropped.
 pub struct Process(Child);
@@ -36,7 +32,7 @@ impl Process {
     /// Sends a signal unless it has exited, and waits until it has.
     pub fn stop(&mut self, with: Signal) -> anyhow::Result<ExitStatus> {
         if self.try_wait()?.is_none() {
-            signal(self.id(), with)?;
+            send(self.id(), with)?;
         }
         // A benchmark's node may have much to write first.
         poll(5 * DEADLINE, || Ok(self.try_wait()?)).context("the process did not exit")
@@ -65,8 +61,30 @@ impl Drop for Process {
     }
 }
 
-/// Sends a signal to the process with this ID.
+/// Sends a signal to the process with this ID, and waits until all its threads have stopped, continued or exited.
+///
+/// Signals that a process can handle have no certain effect to wait for: send those with [`Process::stop`].
 pub fn signal(process: u32, signal: Signal) -> anyhow::Result<()> {
+    send(process, signal)?;
+    let took_effect = |state| match signal {
+        Signal::STOP => matches!(state, 'T' | 't'),
+        Signal::CONT => state != 'T',
+        Signal::KILL => matches!(state, 'Z' | 'X'),
+        _ => true,
+    };
+    poll(DEADLINE, || Ok(thread_states(process).all(took_effect).then_some(())))
+        .with_context(|| format!("{signal:?} had no effect on process {process}"))
+}
+
+/// The state of each thread, as `ps` shows it; none if the process is gone.
+fn thread_states(process: u32) -> impl Iterator<Item = char> {
+    fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().filter_map(|thread| {
+        let stat = fs::read_to_string(thread.ok()?.path().join("stat")).ok()?;
+        stat.rsplit_once(") ")?.1.chars().next()
+    })
+}
+
+fn send(process: u32, signal: Signal) -> anyhow::Result<()> {
     let pid = Pid::from_raw(process.try_into()?).context("0 is not a process ID")?;
     Ok(kill_process(pid, signal)?)
 }
@@ -77,24 +95,4 @@ pub fn log_tail(log: &Path, count: usize) -> String {
     let text = String::from_utf8_lossy(&bytes);
     let lines: Vec<_> = text.lines().collect();
     lines[lines.len().saturating_sub(count)..].join("\n")
-}
-
-/// Repeats `check` until it returns a value or an error.
-pub(crate) fn poll<T>(
-    timeout: Duration,
-    mut check: impl FnMut() -> anyhow::Result<Option<T>>,
-) -> anyhow::Result<T> {
-    let began = Instant::now();
-    loop {
-        if let Some(value) = check()? {
-            return Ok(value);
-        }
-        ensure!(began.elapsed() < timeout, "timed out after {timeout:?}");
-        std::thread::sleep(POLL);
-    }
-}
-
-/// Repeats `check` until it returns a value, and panics after [`DEADLINE`].
-pub fn eventually<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
-    poll(DEADLINE, || Ok(check())).unwrap_or_else(|why| panic!("{why}: {what}"))
 }

@@ -2,11 +2,17 @@
 
 use std::net::SocketAddr;
 
-use roost_launcher::{free_ports, loopback};
+use roost_launcher::free_address;
 
 use super::{Cluster, Node};
 
 impl Cluster {
+    /// Keeps the shipped timeouts, for a test whose subject they are.
+    pub(crate) fn with_default_timeouts(mut self) -> Self {
+        self.has_long_timeouts = false;
+        self
+    }
+
     /// Nodes that start from now on reach this one through a relay.
     pub(crate) fn reach_at(&mut self, node: usize, relay: SocketAddr) {
         self.nodes[node].relay = Some(relay);
@@ -20,11 +26,10 @@ impl Cluster {
 
 /// Stopped nodes with free addresses.
 pub(super) fn free_addresses(count: usize) -> Vec<Node> {
-    let address = || loopback(free_ports(1));
     (0..count)
         .map(|_| Node {
-            client: address(),
-            peer: address(),
+            client: free_address(),
+            peer: free_address(),
             relay: None,
             program: None,
             process: None,

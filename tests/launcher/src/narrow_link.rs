@@ -1,56 +1,78 @@
 //! A link between two sites: TCP relays on loopback that delay, and share one limited rate in each direction.
 
-use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Arc;
+use std::net::SocketAddr;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::ports::free_address;
 
 const PACKET_BYTES: usize = 16 * 1024;
 /// Packets that one connection may have on the way: TCP's window of 1 MiB.
 const WINDOW: usize = 64;
 
+/// Relays have their own threads, since tests block theirs.
+static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("threads can start"));
+
 /// All connections queue in one buffer for each direction, as in a router.
 #[derive(Clone)]
-pub(crate) struct NarrowLink {
-    /// The round trip, and the bytes a second.
-    quality: Arc<Mutex<(Duration, u32)>>,
+pub struct NarrowLink {
+    /// The delay in each direction, and the bytes a second.
+    quality: Arc<Mutex<([Duration; 2], u32)>>,
     /// When each direction will have sent all that it has queued.
     free_at: [Arc<Mutex<Instant>>; 2],
 }
 
-impl NarrowLink {
+impl Default for NarrowLink {
     /// A link that is fast until it is told otherwise.
-    pub(crate) fn new() -> Self {
+    fn default() -> Self {
+        Self::delaying_requests(Duration::ZERO)
+    }
+}
+
+impl NarrowLink {
+    /// A link that delays only what the connecting side sends.
+    pub(crate) fn delaying_requests(delay: Duration) -> Self {
         let free_at = [(); 2].map(|()| Arc::new(Mutex::new(Instant::now())));
-        Self { quality: Arc::new(Mutex::new((Duration::ZERO, u32::MAX))), free_at }
+        Self { quality: Arc::new(Mutex::new(([delay, Duration::ZERO], u32::MAX))), free_at }
     }
 
-    pub(crate) fn set(&self, round_trip: Duration, megabits: u32) {
-        *self.quality.lock() = (round_trip, megabits * 125_000);
+    pub fn set(&self, round_trip: Duration, megabits: u32) {
+        *self.quality.lock() = ([round_trip / 2; 2], megabits * 125_000);
     }
 
-    /// An address that leads to `target` over this link, for as long as the runtime lives.
-    pub(crate) async fn to(&self, target: SocketAddr) -> SocketAddr {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-        let (address, link) = (listener.local_addr().unwrap(), self.clone());
+    /// An address that leads to `target` over this link, until the program exits.
+    pub fn to(&self, target: SocketAddr) -> SocketAddr {
+        let address = free_address();
+        self.forward(address, target);
+        address
+    }
+
+    pub(crate) fn forward(&self, address: SocketAddr, target: SocketAddr) {
+        let _runtime = RUNTIME.enter();
+        let listener = std::net::TcpListener::bind(address).and_then(|listener| {
+            listener.set_nonblocking(true)?;
+            TcpListener::from_std(listener)
+        });
+        let (listener, link) = (listener.expect("the port is reserved"), self.clone());
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 tokio::spawn(link.clone().relay(near, target));
             }
         });
-        address
     }
 
     async fn relay(self, near: TcpStream, target: SocketAddr) {
         // TCP's handshake.
-        let (round_trip, _) = *self.quality.lock();
-        sleep(round_trip).await;
+        let ([there, back], _) = *self.quality.lock();
+        sleep(there + back).await;
         let Ok(far) = TcpStream::connect(target).await else { return };
         let _ = (near.set_nodelay(true), far.set_nodelay(true));
         let ((from_near, to_near), (from_far, to_far)) = (near.into_split(), far.into_split());
@@ -79,9 +101,9 @@ impl NarrowLink {
 
     /// Queues so many bytes, and says when they arrive.
     fn arrival(&self, direction: usize, bytes: usize) -> Instant {
-        let (round_trip, rate) = *self.quality.lock();
+        let (delays, rate) = *self.quality.lock();
         let mut free_at = self.free_at[direction].lock();
         *free_at = (*free_at).max(Instant::now()) + Duration::from_secs(bytes as u64) / rate;
-        *free_at + round_trip / 2
+        *free_at + delays[direction]
     }
 }
