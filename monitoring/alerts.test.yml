@@ -138,6 +138,27 @@ tests:
               to_do: 'roost status shows why. Free or add space on that node: once it is full, all nodes refuse sends'
   - interval: 30s
     input_series:
+      - {series: 'roost_disk_hung{instance="a"}', values: '1x4'}
+      - {series: 'roost_disk_hung{instance="b"}', values: '0x4'}
+      - {series: 'roost_job_unhealthy{instance="a",name="backups"}', values: '1x4'}
+      - {series: 'roost_job_unhealthy{instance="a",name="scrub"}', values: '0x4'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: RoostDiskHung
+        exp_alerts:
+          - exp_labels: {instance: 'a', severity: 'critical'}
+            exp_annotations:
+              summary: 'The disk of a completes no write'
+              to_do: "Check that disk and the kernel's log, and stop no other node"
+      - eval_time: 2m
+        alertname: RoostJobUnhealthy
+        exp_alerts:
+          - exp_labels: {instance: 'a', name: 'backups', severity: 'warning'}
+            exp_annotations:
+              summary: 'The background job backups of a keeps failing or is overdue'
+              to_do: "roost status shows why, and the node's log has the details"
+  - interval: 30s
+    input_series:
       - {series: 'roost_erasure_overdue{instance="a"}', values: '1x40'}
       - {series: 'roost_erasure_overdue{instance="b"}', values: '0x40'}
     alert_rule_test:

@@ -48,6 +48,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is short of disk space, and eviction cannot help"
           to_do: "roost status shows why. Free or add space on that node: once it is full, all nodes refuse sends"
+      - alert: RoostDiskHung
+        expr: roost_disk_hung > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} completes no write"
+          to_do: "Check that disk and the kernel's log, and stop no other node"
+      - alert: RoostJobUnhealthy
+        expr: roost_job_unhealthy > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The background job {{ $labels.name }} of {{ $labels.instance }} keeps failing or is overdue"
+          to_do: "roost status shows why, and the node's log has the details"
       - alert: RoostErasureOverdue
         expr: roost_erasure_overdue > 0
         for: 15m

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use roost_raft::{ProposeError, Role, host};
+use futures_util::FutureExt as _;
+use roost_raft::jobs::{self, Job};
+use roost_raft::{ProposeError, Role};
 use roost_storage::planted::{self, Bug};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -39,7 +41,10 @@ impl Barrier {
     pub(crate) fn start(read_index: Arc<ReadIndex>) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING);
         let group = read_index.group.clone();
-        host::spawn(run(read_index, waiting));
+        group
+            .jobs()
+            .new_group()
+            .spawn_critical(Job::on_demand("read_barrier"), run(read_index, waiting).boxed());
         Self { group, queue }
     }
 
@@ -78,7 +83,7 @@ async fn run(read_index: Arc<ReadIndex>, mut queue: mpsc::Receiver<Waiting>) {
     let mut waiting = Vec::new();
     loop {
         if waiting.is_empty() {
-            match queue.recv().await {
+            match jobs::idle(queue.recv()).await {
                 Some(first) => waiting.push(first),
                 None => return,
             }
@@ -100,7 +105,7 @@ async fn run(read_index: Arc<ReadIndex>, mut queue: mpsc::Receiver<Waiting>) {
             Err(()) => {
                 let now = Instant::now();
                 waiting.retain(|waiting| waiting.deadline > now && !waiting.reply.is_closed());
-                tokio::time::sleep(RETRY_PAUSE).await;
+                jobs::tick_after(RETRY_PAUSE).await;
             }
         }
     }

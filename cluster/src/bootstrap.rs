@@ -10,7 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use roost_raft::{MemberNode, NodeId, Replica, Role};
+use roost_raft::jobs::{self};
+use roost_raft::{MemberNode, NodeId, Replica};
 use tokio::time::Instant;
 
 use crate::options::{Founding, NodeOptions};
@@ -43,12 +44,9 @@ pub(crate) async fn run(
         }
     };
     if options.founding == Founding::IfNobodyCalls && !replica.is_initialized().await {
-        tokio::time::sleep(transport.scale(LISTEN_FIRST)).await;
+        jobs::tick_after(transport.scale(LISTEN_FIRST)).await;
     }
     while !replica.is_initialized().await {
-        if replica.status().role == Role::Stopped {
-            return;
-        }
         let is_called = is_called.load(Ordering::Relaxed);
         if first == options.node_id && options.founding != Founding::Never && !is_called {
             match members(&options, &transport, &own).await {
@@ -63,7 +61,7 @@ pub(crate) async fn run(
                 },
                 Err(reason) => wait(reason),
             }
-            tokio::time::sleep(FORM_EVERY).await;
+            jobs::tick_after(FORM_EVERY).await;
         } else {
             wait(if first == options.node_id && is_called {
                 "a cluster member contacted this node, which has no data, so it does not bootstrap a \
@@ -77,7 +75,7 @@ pub(crate) async fn run(
                 )
             });
             greet_all(&options, &transport).await;
-            tokio::time::sleep(GREET_EVERY).await;
+            jobs::tick_after(GREET_EVERY).await;
         }
     }
 }

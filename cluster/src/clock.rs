@@ -5,17 +5,17 @@
 //! own wall clock shows. After a start it serves no client until it has that time.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
+use roost_raft::jobs::{self};
 use roost_raft::{NodeId, host};
 use roost_storage::store::Store;
 use roost_storage::version;
 use tokio::time::Instant;
 
-use crate::group::{Group, WeakGroup};
+use crate::group::Group;
 use crate::health::agreement::{ClockTrust, Clocks};
 use crate::wire::{Answer, Call, millis};
 
@@ -108,16 +108,24 @@ impl ClusterClock {
     }
 }
 
-/// Follows each new leader's clock at once, until the node is gone.
-pub(crate) async fn follow_leaders(node: WeakGroup, clock: Arc<ClusterClock>) {
-    while let Some(group) = node.upgrade() {
+/// Logs each new leader, and follows its clock at once.
+pub(crate) async fn follow_leaders(group: &Group, clock: &ClusterClock) {
+    let mut logged = None;
+    loop {
         let known = group.replica.leader();
+        if let Some(leader) = known.filter(|leader| logged.replace(*leader) != known) {
+            let own = if leader == group.node_id { " (this node)" } else { "" };
+            tracing::info!(term = group.replica.status().term, "the leader is node {leader}{own}");
+        }
         clock.follow(group.node_id, known);
         let pause = if clock.is_set() { LINGER } else { RETRY_PAUSE };
         if let Some(leader) = known.filter(|_| !clock.is_known(group.store())) {
-            read_leader(&group, &clock, leader).await;
+            read_leader(group, clock, leader).await;
         }
-        group.replica.wait_leader(|leader| Some(leader) != known, Instant::now() + pause).await;
+        jobs::idle(
+            group.replica.wait_leader(|leader| Some(leader) != known, Instant::now() + pause),
+        )
+        .await;
     }
 }
 

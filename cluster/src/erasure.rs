@@ -4,14 +4,14 @@
 //! [`Observer`] keeps. It begins at half of the deadline, and each wait for other nodes ends before the deadline does.
 
 use std::io;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_raft::host;
+use roost_raft::jobs::{self, Job};
 use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::retention::erasure::{Obstacle, Setting, Stage};
-use tokio::time::sleep;
 
 use crate::barrier::Barrier;
 use crate::clock::ClusterClock;
@@ -69,15 +69,14 @@ struct Attempt {
     has_asked_observer: bool,
 }
 
-/// Runs until the node is gone or has stopped.
-pub(crate) async fn run(node: Weak<Eraser>, observer: Arc<dyn Observer>) {
+pub(crate) fn job() -> Job {
+    Job::every("erasure", POLL).limit_minutes(60)
+}
+
+pub(crate) async fn run(eraser: &Eraser, observer: &Arc<dyn Observer>) {
     let (mut attempt, mut pause) = (Attempt::default(), POLL);
-    loop {
-        sleep(pause).await;
-        let Some(eraser) = node.upgrade() else { return };
-        // A fault has stopped the store, which reports it.
-        let Ok(next) = eraser.step(&mut attempt, &observer).await else { return };
-        pause = next;
+    while jobs::tick_after(pause).await {
+        pause = jobs::report(eraser.step(&mut attempt, observer).await).unwrap_or(POLL);
     }
 }
 

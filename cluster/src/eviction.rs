@@ -6,16 +6,17 @@
 //! ([`garbage_collection`](crate::garbage_collection)).
 
 use std::io;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use roost_raft::host;
+use roost_raft::jobs::{self, Job};
 use roost_storage::command::Command;
 use roost_storage::eviction::{EvictStep, Eviction};
 use roost_storage::files::{FILES_PER_STEP, FileCommand, FileId};
 use roost_storage::store::{EvictionPlan, EvictionSurvey};
 use roost_storage::{Fault, version};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::disk::Disks;
 use crate::disk::shortage::{EvictionBlocked, Gauge, Need};
@@ -61,15 +62,16 @@ struct Progress {
     counts_files_at: Option<Instant>,
 }
 
-/// Looks again and again, until the node is gone or has stopped.
-pub(crate) async fn run(node: Weak<Evictor>) {
+pub(crate) fn job() -> Job {
+    Job::every("eviction", LOOK_EVERY).limit_minutes(30)
+}
+
+pub(crate) async fn run(evictor: &Evictor) {
     let mut progress = Progress::default();
-    loop {
-        sleep(LOOK_EVERY).await;
-        let Some(evictor) = node.upgrade() else { return };
-        // A fault has stopped the store, which says so itself.
-        let Ok(blocked) = progress.look(&evictor).await else { return };
-        evictor.disks.note_blocked(evictor.group.node_id, blocked);
+    while jobs::tick().await {
+        if let Some(blocked) = jobs::report(progress.look(evictor).await) {
+            evictor.disks.note_blocked(evictor.group.node_id, blocked);
+        }
     }
 }
 

@@ -6,11 +6,12 @@
 
 use std::fmt;
 use std::pin::pin;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_raft::Role;
+use roost_raft::jobs::{self, Job};
 use roost_storage::planted::{self, Bug};
 use tokio::time::sleep;
 
@@ -18,6 +19,7 @@ use crate::barrier::ReadIndex;
 use crate::disk::Disks;
 use crate::disk::space::DiskSpace;
 use crate::group::Group;
+use crate::health::hung_disk::Stall;
 use crate::membership::handover::Handover;
 use crate::observer::Observer;
 
@@ -42,6 +44,8 @@ pub enum Unfit {
     CutOff,
     /// It is a replica, and its disk is full.
     DiskFull,
+    /// Its disk completes no write.
+    DiskHung,
 }
 
 impl fmt::Display for Unfit {
@@ -50,6 +54,7 @@ impl fmt::Display for Unfit {
             Self::Behind => "this node is too far behind the leader",
             Self::CutOff => "this node has no leader with a quorum",
             Self::DiskFull => "this replica's disk is full",
+            Self::DiskHung => "this node's disk is hung",
         })
     }
 }
@@ -60,6 +65,7 @@ pub(crate) struct Fitness {
     pub(crate) disks: Arc<Disks>,
     pub(crate) read_index: Arc<ReadIndex>,
     pub(crate) handover: Handover,
+    pub(crate) stall: Stall,
     /// The outcome of the last check.
     pub(crate) verdict: Mutex<Option<Unfit>>,
 }
@@ -76,12 +82,13 @@ fn is_full_replica(group: &Group, disks: &Disks) -> bool {
         && group.replica.is_replica(group.node_id)
 }
 
-/// Checks again and again, until the node is gone or has stopped.
-pub(crate) async fn watch(node: Weak<Fitness>, observer: Arc<dyn Observer>) {
+pub(crate) fn job() -> Job {
+    Job::every("fitness", CHECK_EVERY)
+}
+
+pub(crate) async fn watch(fitness: &Fitness, observer: &Arc<dyn Observer>) {
     let mut pause = CHECK_EVERY;
-    loop {
-        sleep(pause).await;
-        let Some(fitness) = node.upgrade() else { return };
+    while jobs::tick_after(pause).await {
         if fitness.group.replica.is_replica(fitness.group.node_id)
             && fitness.group.replica.status().role == Role::Leader
         {
@@ -89,14 +96,11 @@ pub(crate) async fn watch(node: Weak<Fitness>, observer: Arc<dyn Observer>) {
             drop(fitness.handover.hand_over(fitness.group.deadline(HANDOVER_TIMEOUT)).await);
         }
         let before = *fitness.verdict.lock();
-        let unfit = tokio::select! {
-            biased;
-            _ = fitness.group.replica.stopped() => {
-                // A stopped node refuses clients with its own reason.
-                *fitness.verdict.lock() = None;
-                return;
+        let unfit = match fitness.check(before).await {
+            Some(Unfit::Behind | Unfit::CutOff) if !fitness.stall.time().is_zero() => {
+                Some(Unfit::DiskHung)
             }
-            unfit = fitness.check(before) => unfit,
+            unfit => unfit,
         };
         *fitness.verdict.lock() = unfit;
         match unfit {
@@ -108,7 +112,7 @@ pub(crate) async fn watch(node: Weak<Fitness>, observer: Arc<dyn Observer>) {
             // Each time: a client may have been admitted just as it became unfit.
             observer.turn_away();
         }
-        let is_late = matches!(unfit, Some(Unfit::Behind | Unfit::CutOff));
+        let is_late = unfit.is_some_and(|why| why != Unfit::DiskFull);
         pause = if is_late { RETRY_PAUSE } else { CHECK_EVERY };
     }
 }
@@ -116,7 +120,11 @@ pub(crate) async fn watch(node: Weak<Fitness>, observer: Arc<dyn Observer>) {
 impl Fitness {
     /// Why this node turns clients away, if it does.
     pub(crate) fn unfit(&self) -> Option<Unfit> {
-        self.verdict.lock().filter(|_| !self.group.transport.removal().stops())
+        let verdict =
+            self.group.replica.is_disk_hung().then_some(Unfit::DiskHung).or(*self.verdict.lock());
+        // A stopped node refuses clients with its own reason.
+        verdict
+            .filter(|_| !self.group.transport.removal().stops() && !self.group.jobs().is_stopped())
     }
 
     async fn check(&self, before: Option<Unfit>) -> Option<Unfit> {
@@ -130,6 +138,9 @@ impl Fitness {
         // Without other voters, nothing is committed that this node lacks.
         if self.group.replica.status().voters.iter().all(|voter| *voter == self.group.node_id) {
             return None;
+        }
+        if self.group.replica.is_disk_hung() {
+            return Some(Unfit::DiskHung);
         }
         let max_lag = if before.is_some() { CAUGHT_UP } else { MAX_LAG };
         let mut timeout = pin!(run_for(self.group.timing().scale(max_lag)));

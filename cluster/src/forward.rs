@@ -16,7 +16,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use roost_raft::{NodeId, ProposeError, Timing, host};
+use futures_util::FutureExt as _;
+use roost_raft::jobs::{self, Job};
+use roost_raft::{NodeId, ProposeError, Timing};
 use roost_storage::command::{Command, Outcome};
 use roost_storage::planted::{self, Bug};
 use roost_storage::version;
@@ -64,7 +66,10 @@ impl Forwarder {
     pub(crate) fn start(group: Group, proposer: Proposer, incarnation: u64) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING_COMMANDS);
         let waiting_bytes = Arc::new(AtomicUsize::new(0));
-        host::spawn(run(Route { group, proposer, incarnation }, waiting, waiting_bytes.clone()));
+        // It outlives the replica, to refuse commands with the right error.
+        let jobs = group.jobs().new_group();
+        let run = run(Route { group, proposer, incarnation }, waiting, waiting_bytes.clone());
+        jobs.spawn_critical(Job::on_demand("forwarder"), run.boxed());
         Self { queue, waiting_bytes }
     }
 
@@ -101,7 +106,9 @@ async fn run(
     let mut batches = Batches::of(queue);
     let mut origin = Origin { incarnation: route.incarnation, batch: 0, attempt: 0 };
     let size_of = |waiting: &Waiting| Size::of(&route.group.replica, &waiting.command);
-    while let Some((batch, size)) = batches.next(route.group.replica.has_peers(), size_of).await {
+    while let Some((batch, size)) =
+        jobs::idle(batches.next(route.group.replica.has_peers(), size_of)).await
+    {
         waiting_bytes.fetch_sub(size.bytes, Ordering::Relaxed);
         bring(&route, &mut origin, batch, size.bytes).await;
     }

@@ -4,21 +4,24 @@
 //! The leader looks through all that is stored now and then, and proposes what it finds, so that all nodes delete
 //! the same.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use roost_raft::host;
+use roost_raft::jobs::{self, Job};
 use roost_storage::command::Command;
 use roost_storage::eviction::EvictStep;
 use roost_storage::store::{
     ExpirySearch, FileSearch, ReleaseSearch, StreamSearch, TraceSearch, TrimSearch, View,
 };
 use roost_storage::{Fault, version};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::group::Group;
 use crate::health::clock_check::ClockCheck;
 use crate::legacy;
+use crate::outcome::SubmitError;
 use crate::progress::{Positions, Progress};
 use crate::submit::Submitter;
 
@@ -74,18 +77,18 @@ fn until_empty(found: impl IntoIterator<Item = Command>, is_done: &mut bool) -> 
     found
 }
 
-/// Looks for all of it, until the node is gone.
+/// Starts a job for each search.
 pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
-    let node = || Arc::downgrade(collector);
-    let expired = Search {
+    Search {
         every: expire_every.min(TRIM_EVERY),
         pause: STEP_EVERY,
         found: "deleted expired messages",
         begin: || ExpirySearch::default(),
         step: |view, search, now_ms| view.expired(search, now_ms),
         has_ended: ExpirySearch::has_ended,
-    };
-    let needless = Search {
+    }
+    .start(collector, "message_expiry");
+    Search {
         every: expire_every.min(TRIM_EVERY),
         pause: STEP_EVERY,
         found: "deleted messages that are no longer retained",
@@ -95,73 +98,81 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
         },
         step: |view, search, now_ms| view.needless(search, now_ms),
         has_ended: ReleaseSearch::has_ended,
-    };
-    let overfull = Search {
+    }
+    .start(collector, "retention");
+    Search {
         every: expire_every.min(TRIM_EVERY),
         pause: STEP_EVERY,
         found: "trimmed the oldest queue items",
         begin: || TrimSearch::default(),
         step: |view, search, now_ms| view.overfull(search, now_ms),
         has_ended: TrimSearch::has_ended,
-    };
-    let deleted = Search {
+    }
+    .start(collector, "queue_limits");
+    Search {
         every: expire_every.min(ERASE_EVERY),
         pause: STEP_EVERY,
         found: "removed deleted users from their conversations and relations",
         begin: || false,
         step: |view, is_done, _| Ok(until_empty(view.erasures()?, is_done)),
         has_ended: |is_done| *is_done,
-    };
-    let evicted = Search {
+    }
+    .start(collector, "user_deletion");
+    Search {
         every: expire_every.min(STEP_EVERY),
         pause: URGENT_STEP_EVERY,
         found: "evicted the oldest messages and queue items",
         begin: Sweep::new,
         step: |view, sweep, now_ms| sweep.step(view, now_ms),
         has_ended: |sweep| sweep.has_ended,
-    };
-    host::spawn(run(node(), evicted));
-    let unindexed = Search {
+    }
+    .start(collector, "eviction_sweep");
+    Search {
         every: expire_every.min(ERASE_EVERY),
         pause: STEP_EVERY,
         found: "indexed references to users in data from before the upgrade",
         begin: TraceSearch::default,
         step: |view, search, _| view.unindexed(search),
         has_ended: TraceSearch::has_ended,
-    };
-    let members = Search {
+    }
+    .start(collector, "user_index_migration");
+    Search {
         every: expire_every.min(ERASE_EVERY),
         pause: STEP_EVERY,
         found: "converted large conversations to streams, or removed the members of deleted ones",
         begin: || false,
         step: |view, is_done, _| Ok(until_empty(view.stream_steps(), is_done)),
         has_ended: |is_done| *is_done,
-    };
-    let streams = Search {
+    }
+    .start(collector, "large_conversations");
+    Search {
         every: expire_every.min(TRIM_EVERY),
         pause: STEP_EVERY,
         found: "created streams for large conversations, or deleted events that no queue has",
         begin: StreamSearch::default,
         step: |view, search, _| view.stream_upkeep(search),
         has_ended: StreamSearch::has_ended,
-    };
-    let files = Search {
+    }
+    .start(collector, "stream_cleanup");
+    Search {
         every: expire_every.min(ERASE_EVERY),
         pause: STEP_EVERY,
         found: "deleted files that nothing holds",
         begin: FileSearch::default,
         step: |view, search, now_ms| view.unheld_files(search, now_ms),
         has_ended: FileSearch::has_ended,
-    };
-    let reports = Search {
+    }
+    .start(collector, "file_deletion");
+    Search {
         every: expire_every,
         pause: STEP_EVERY,
         found: "deleted reports that were open for too long",
         begin: || false,
         step: |view, is_done, now_ms| Ok(until_empty(view.expired_reports(now_ms)?, is_done)),
         has_ended: |is_done| *is_done,
-    };
-    let names = Search {
+    }
+    .start(collector, "report_expiry");
+    Search {
         every: expire_every.min(ERASE_EVERY),
         pause: STEP_EVERY,
         found: "indexed the names of users and conversations from before the upgrade",
@@ -170,35 +181,26 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
             Ok(until_empty(view.has_unindexed_names()?.then_some(Command::IndexNames), is_done))
         },
         has_ended: |is_done| *is_done,
-    };
-    let lifetimes = Search {
+    }
+    .start(collector, "name_index_migration");
+    Search {
         every: expire_every.min(ERASE_EVERY),
         pause: STEP_EVERY,
         found: "indexed the lifetimes of messages from before the upgrade",
         begin: || false,
         step: |view, is_done, _| Ok(until_empty(view.expiry_migration_steps()?, is_done)),
         has_ended: |is_done| *is_done,
-    };
-    let garbage = Search {
+    }
+    .start(collector, "expiry_index_migration");
+    Search {
         every: expire_every.min(ERASE_EVERY),
         pause: STEP_EVERY,
         found: "removed the records that deletions had left",
         begin: || false,
         step: |view, is_done, _| Ok(until_empty(view.garbage_step()?, is_done)),
         has_ended: |is_done| *is_done,
-    };
-    host::spawn(run(node(), garbage));
-    host::spawn(run(node(), reports));
-    host::spawn(run(node(), names));
-    host::spawn(run(node(), lifetimes));
-    host::spawn(run(node(), files));
-    host::spawn(run(node(), members));
-    host::spawn(run(node(), streams));
-    host::spawn(run(node(), unindexed));
-    host::spawn(run(node(), expired));
-    host::spawn(run(node(), needless));
-    host::spawn(run(node(), overfull));
-    host::spawn(run(node(), deleted));
+    }
+    .start(collector, "record_cleanup");
 }
 
 /// One pass over all conversations and queues for the running eviction round. A pass that finds nothing finishes it.
@@ -295,17 +297,25 @@ impl Carried for TrimSearch {
     }
 }
 
-/// Searches again and again, until the node is gone.
-async fn run<S: Carried>(node: Weak<Collector>, search: Search<S>) {
-    let (mut rest, mut last) = (search.every, None);
-    loop {
-        sleep(rest).await;
+impl<S: Carried> Search<S> {
+    fn start(self, collector: &Arc<Collector>, name: &str) {
+        let job = Job::every(name, self.every).on_leader();
+        collector
+            .group
+            .jobs()
+            .spawn(job, (collector.clone(), self), |(it, search)| run(it, search).boxed());
+    }
+}
+
+async fn run<S: Carried>(collector: &Collector, search: &Search<S>) {
+    // A new leader begins soon, or frequent elections would postpone a rare search for ever.
+    let (mut rest, mut last) = (search.every.min(TRIM_EVERY), None);
+    while jobs::tick_after(rest).await {
         let began = Instant::now();
-        let Some(mut collector) = node.upgrade() else { return };
         let mut looked = last.take().and_then(S::next).unwrap_or_else(search.begin);
         looked.load(&collector.progress.positions.lock());
         let mut all = 0;
-        while let Some((further, found)) = step(&collector, &search, looked).await {
+        while let Some((further, found)) = step(collector, search, looked).await {
             (looked, all) = (further, all + found);
             let has_ended = (search.has_ended)(&looked);
             if has_ended || began.elapsed() >= RESUMABLE_AFTER {
@@ -317,11 +327,7 @@ async fn run<S: Carried>(node: Weak<Collector>, search: Search<S>) {
             }
             // What was found took its own time.
             if found == 0 {
-                sleep(search.pause.min(search.every)).await;
-            }
-            match node.upgrade() {
-                Some(again) => collector = again,
-                None => return,
+                jobs::tick_after(search.pause.min(search.every)).await;
             }
         }
         if all > 0 {
@@ -341,7 +347,7 @@ async fn step<S: Send + 'static>(
     search: &Search<S>,
     mut looked: S,
 ) -> Option<(S, usize)> {
-    if !collector.group.is_leader() {
+    if !jobs::is_wanted() {
         return None;
     }
     let store = collector.group.store().clone();
@@ -351,8 +357,10 @@ async fn step<S: Send + 'static>(
         let found = store.view(|view| view.pack_entries(take(view, &mut looked, now_ms)?))?;
         Ok::<_, Fault>((looked, found))
     };
-    // A fault has stopped the store, which says so itself.
-    let (looked, found) = host::background(look).await.ok()?;
+    let (looked, found) = match host::background(look).await {
+        Ok(step) => step,
+        Err(why) => return jobs::report(Err(why)),
+    };
     let count = found.iter().map(Vec::len).sum();
     if count > 0
         && collector.group.store().rules() >= version::SETTLED_TIME
@@ -369,10 +377,15 @@ async fn step<S: Send + 'static>(
             .map(|command| collector.submitter.submit(command, deadline))
             .collect();
         for outcome in submitted {
-            outcome.await.ok()?;
+            match outcome.await {
+                Ok(_) => {}
+                // The state has changed since the search.
+                Err(SubmitError::Rejected(_)) => return None,
+                Err(why) => return jobs::report(Err(why)),
+            }
         }
         // Sends come between them.
-        sleep((REST * began.elapsed()).min(LONGEST_PAUSE)).await;
+        jobs::tick_after((REST * began.elapsed()).min(LONGEST_PAUSE)).await;
     }
-    Some((looked, count))
+    jobs::report(Ok::<_, Fault>((looked, count)))
 }

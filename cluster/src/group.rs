@@ -1,8 +1,9 @@
 //! This node as a member of its Raft group: the one handle that most components need.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
+use roost_raft::jobs::Jobs;
 use roost_raft::{MemberNode, NodeId, Replica, Timing, host};
 use roost_storage::Fault;
 use roost_storage::command::Command;
@@ -33,6 +34,11 @@ impl Group {
     /// The deadline of something that begins now, and may take `local` on a local network.
     pub(crate) fn deadline(&self, local: Duration) -> Instant {
         Instant::now() + self.timing().scale(local)
+    }
+
+    /// The jobs that stop with the replica.
+    pub(crate) fn jobs(&self) -> &Jobs {
+        self.replica.jobs()
     }
 
     pub(crate) fn store(&self) -> &Arc<Store> {
@@ -82,20 +88,5 @@ impl Group {
         let deadline = self.deadline(PROPOSE_TIMEOUT);
         let proposed = self.replica.propose(commands, deadline).await;
         proposed.is_ok_and(|proposed| proposed.outcomes.iter().all(Result::is_ok))
-    }
-}
-
-/// A background task's handle to the group. It does not keep the node's files open.
-#[derive(Clone)]
-pub(crate) struct WeakGroup(Weak<Group>);
-
-impl WeakGroup {
-    pub(crate) fn of(owner: &Arc<Group>) -> Self {
-        Self(Arc::downgrade(owner))
-    }
-
-    /// `None` once the owner is gone. It returns a clone, so that waiting tasks do not keep each other running.
-    pub(crate) fn upgrade(&self) -> Option<Group> {
-        self.0.upgrade().as_deref().cloned()
     }
 }

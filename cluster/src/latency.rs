@@ -7,16 +7,18 @@
 mod figures;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roost_raft::{MemberNode, NodeId, Role, host};
-use tokio::time::{Instant, sleep};
+use roost_raft::jobs::{self, Job};
+use roost_raft::{MemberNode, NodeId, Replica, Role, host};
+use tokio::time::Instant;
 
 use self::figures::{Figures, Samples};
-use crate::group::{Group, WeakGroup};
+use crate::group::Group;
 use crate::health::agreement::ClockTrust;
+use crate::transport::Transport;
 use crate::wire::{Answer, Call, Report};
 
 pub use self::figures::{LatencyAdvice, LatencyStatus, PeerLatency};
@@ -52,7 +54,9 @@ impl Latencies {
     /// What this node tells its peers.
     pub(crate) fn report(&self, group: &Group, clock: ClockTrust) -> Report {
         let (status, avoids_leading) = (group.replica.status(), group.replica.avoids_leading());
-        let is_fit = clock != ClockTrust::Contradicted && status.role != Role::Stopped;
+        let is_fit = clock != ClockTrust::Contradicted
+            && status.role != Role::Stopped
+            && !group.replica.is_disk_hung();
         let figures = self.figures.lock();
         let is_reached = |id: &&NodeId| **id == group.node_id || figures.peers.contains_key(id);
         let has_majority =
@@ -79,27 +83,28 @@ impl Latencies {
     }
 }
 
-/// Measures until the node is gone or has stopped.
-pub(crate) async fn run(node: WeakGroup, latencies: Arc<Latencies>) {
+pub(crate) fn job() -> Job {
+    Job::every("latency_probes", PROBE_EVERY)
+}
+
+pub(crate) async fn run(group: &Group, latencies: &Arc<Latencies>) {
     let (mut synced, mut warned) = ((0, 0.0), Warned::default());
     for round in 0.. {
-        sleep(if round < FIRST_PROBES.0 { FIRST_PROBES.1 } else { PROBE_EVERY }).await;
-        let Some(group) = node.upgrade() else { return };
-        if group.replica.status().role == Role::Stopped {
-            return;
-        }
-        let peers = peers(&group);
+        jobs::tick_after(if round < FIRST_PROBES.0 { FIRST_PROBES.1 } else { PROBE_EVERY }).await;
+        let peers = peers(group);
         {
             let mut figures = latencies.figures.lock();
             figures.peers.retain(|peer, _| peers.contains_key(peer));
-            note_syncs(&group, &mut synced, &mut figures.syncs);
+            note_syncs(group, &mut synced, &mut figures.syncs);
         }
         for (peer, member) in peers {
             if latencies.probing.lock().insert(peer) {
-                host::spawn(probe_once(node.clone(), latencies.clone(), peer, member));
+                // A probe may outlast the node, and must not keep its files open.
+                let node = (group.transport.clone(), Arc::downgrade(&group.replica));
+                host::spawn(probe_once(node, latencies.clone(), peer, member));
             }
         }
-        warned.update(latencies.status(&group).advice);
+        warned.update(latencies.status(group).advice);
     }
 }
 
@@ -128,15 +133,13 @@ fn note_syncs(group: &Group, before: &mut (u64, f64), samples: &mut Samples) {
 }
 
 async fn probe_once(
-    node: WeakGroup,
+    (transport, replica): (Transport, Weak<Replica>),
     latencies: Arc<Latencies>,
     peer: NodeId,
     member: Option<MemberNode>,
 ) {
-    // A probe may outlast the node, and must not keep its files open.
-    let Some(transport) = node.upgrade().map(|group| group.transport) else { return };
     let answered = transport.probe(peer, member.as_ref()).await;
-    let Some(group) = node.upgrade() else { return };
+    let Some(replica) = replica.upgrade() else { return };
     latencies.probing.lock().remove(&peer);
     let mut figures = latencies.figures.lock();
     let Some((round_trip, report)) = answered else {
@@ -146,7 +149,7 @@ async fn probe_once(
     let known = figures.peers.entry(peer).or_default();
     known.round_trips.add(round_trip);
     known.report = report;
-    group.replica.note_avoiding(peer, report.is_some_and(|report| report.avoids_leading));
+    replica.note_avoiding(peer, report.is_some_and(|report| report.avoids_leading));
 }
 
 /// Asks a member for its report now.

@@ -95,6 +95,8 @@ pub use outcome::{Committed, Pending, SubmitError};
 pub use presence::{MAX_USERS_PER_CALL, Silent};
 pub use released::{MeasureRoom, REPLICA_RULES, Room};
 pub use repair::{fetch_state, state_part};
+#[doc(hidden)]
+pub use roost_raft::jobs;
 pub use roost_raft::log_store::entry_payload;
 pub use roost_raft::timeline::Step;
 pub use roost_raft::{

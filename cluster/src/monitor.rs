@@ -13,17 +13,18 @@
 //!   clock: what goes for good waits for that.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use roost_raft::{NodeId, ReplicaStatus, host};
+use roost_raft::jobs::{self, Job};
+use roost_raft::{NodeId, ReplicaStatus, TransportError, host};
 use roost_storage::command::Command;
 use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::store::Times;
 use roost_storage::{Gather as _, version};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use crate::clock::{ClusterClock, Reading};
 use crate::disk::Disks;
@@ -68,25 +69,21 @@ pub(crate) struct Monitor {
     pub(crate) formed: AtomicBool,
 }
 
-/// Looks again and again, until the node is gone or has stopped.
-pub(crate) async fn run(node: Weak<Monitor>) {
+pub(crate) fn job() -> Job {
+    Job::every("peer_health", LOOK_EVERY)
+}
+
+pub(crate) async fn run(monitor: &Monitor) {
     let (mut pause, mut quick_looks) = (LOOK_FIRST, QUICK_LOOKS);
     // A store that has had commands is in the middle of an upgrade, if its version is old.
-    if let Some(monitor) = node.upgrade().filter(|monitor| monitor.group.store().now_ms() > 0) {
+    if monitor.group.store().now_ms() > 0 {
         monitor.formed.store(true, Ordering::Relaxed);
     }
     let mut led_since = None;
-    loop {
-        sleep(pause.min(LOOK_SOON)).await;
-        let Some(monitor) = node.upgrade() else { return };
-        let transport = monitor.group.transport.clone();
-        drop(monitor);
+    while jobs::tick_after(pause.min(LOOK_SOON)).await {
         // A call that failed may be the first sign of a lost peer.
-        let _ = timeout(pause.saturating_sub(LOOK_SOON), transport.trouble()).await;
-        let Some(monitor) = node.upgrade() else { return };
-        if monitor.group.replica.status().role == roost_raft::Role::Stopped {
-            return;
-        }
+        let trouble = monitor.group.transport.trouble();
+        let _ = jobs::idle(timeout(pause.saturating_sub(LOOK_SOON), trouble)).await;
         pause = monitor.look().await;
         // Until then, a new cluster refuses what older versions do not know.
         if quick_looks > 0 && monitor.group.store().rules() < version::NEWEST {
@@ -214,9 +211,13 @@ type Answers = BTreeMap<NodeId, Result<Health, String>>;
 async fn ask_all(group: &Group) -> (Answers, BTreeMap<NodeId, i64>, BTreeMap<NodeId, Reading>) {
     let asked = group.peers().map(|(id, member)| async move {
         let call = Call::Health { shard: group.shard };
-        let began = Instant::now();
-        let answer =
-            group.transport.call(id, Some(&member), &call, group.deadline(ANSWER_TIMEOUT)).await;
+        let deadline = group.deadline(ANSWER_TIMEOUT);
+        let ask = || group.transport.call(id, Some(&member), &call, deadline);
+        let (mut began, mut answer) = (Instant::now(), ask().await);
+        // Raft calls that wait for the peer's disk time out, and close the connection that this call shares.
+        if matches!(answer, Err(TransportError::Lost(_))) {
+            (began, answer) = (Instant::now(), ask().await);
+        }
         let health = match answer {
             Ok(Answer::Health(health)) => health,
             Ok(_) => return (id, Err("it does not respond".to_owned()), None),

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_raft::host;
+use roost_raft::jobs::{self, Job};
 use roost_storage::files::FileId;
 use roost_storage::fs::Disk;
 use roost_storage::limits::RECLAIM_MIN_BYTES;
@@ -13,9 +14,8 @@ use roost_storage::model::{ConversationId, ShardId, UserId};
 use roost_storage::retention::erasure::Stage;
 use roost_storage::store::Store;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
-use crate::group::WeakGroup;
 use crate::record_file::RecordFile;
 
 /// How often the store's unreclaimed bytes are read.
@@ -130,17 +130,15 @@ impl Progress {
     }
 }
 
-/// Keeps the file current, until the node is gone.
-pub(crate) async fn run(node: WeakGroup, progress: Arc<Progress>) {
+pub(crate) fn job() -> Job {
+    Job::every("job_progress", POLL)
+}
+
+/// Keeps the file current.
+pub(crate) async fn run(store: &Store, progress: &Arc<Progress>) {
     let mut saved = Instant::now();
-    loop {
-        sleep(POLL).await;
-        let Some(has_changed) =
-            node.upgrade().map(|group| progress.note_unreclaimed(group.store()))
-        else {
-            return;
-        };
-        if has_changed || saved.elapsed() >= SAVE_EVERY {
+    while jobs::tick().await {
+        if progress.note_unreclaimed(store) || saved.elapsed() >= SAVE_EVERY {
             progress.save().await;
             saved = Instant::now();
         }

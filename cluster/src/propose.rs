@@ -10,7 +10,9 @@
 
 use std::ops::Range;
 
-use roost_raft::{NodeId, ProposeError, Proposed, Replica, host};
+use futures_util::FutureExt as _;
+use roost_raft::jobs::{self, Job};
+use roost_raft::{NodeId, ProposeError, Proposed, Replica};
 use roost_storage::command::{Command, Forwarded};
 use roost_storage::version;
 use tokio::sync::{mpsc, oneshot};
@@ -65,7 +67,8 @@ impl Proposer {
     /// Starts the task; `epoch` is what the log calls this process if it leads.
     pub(crate) fn start(replica: Replica, epoch: u64) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING);
-        host::spawn(run(replica, epoch, waiting));
+        let jobs = replica.jobs().new_group();
+        jobs.spawn_critical(Job::on_demand("proposer"), run(replica, epoch, waiting).boxed());
         Self { queue }
     }
 
@@ -95,7 +98,8 @@ impl Proposer {
 async fn run(replica: Replica, epoch: u64, queue: mpsc::Receiver<Queued<Part>>) {
     let mut batches = Batches::of(queue);
     let size_of = |part: &Part| Size { batches: 1, ..Size::of_all(&replica, &part.commands) };
-    while let Some((mut parts, size)) = batches.next(replica.has_peers(), size_of).await {
+    while let Some((mut parts, size)) = jobs::idle(batches.next(replica.has_peers(), size_of)).await
+    {
         // Whoever waited for it has given up: it must not be proposed behind their back.
         parts.retain(|part| !part.reply.is_closed());
         match begin_epoch(&replica, epoch, &parts).await {

@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use roost_raft::{Role, host};
+use roost_raft::host;
+use roost_raft::jobs::{self, Job};
 use tokio::time::{Instant, timeout};
 
-use crate::group::{Group, WeakGroup};
+use crate::group::Group;
 use crate::runs::Runs;
 use crate::wire::Call;
 
@@ -18,20 +19,20 @@ const STEP_EVERY: Duration = Duration::from_secs(5);
 /// How long a peer may take to hear of a step.
 const TELL_TIMEOUT: Duration = Duration::from_millis(500);
 
+pub(crate) fn job() -> Job {
+    Job::every("run_record", LOOK_EVERY)
+}
+
 /// Keeps the record and tells the peers; stops this node once it learns that it is outdated.
-pub(crate) async fn run(node: WeakGroup, runs: Arc<Runs>) {
+pub(crate) async fn run(group: &Group, runs: &Arc<Runs>) {
     let (mut stepped, mut stepped_at) = (None, Instant::now());
     loop {
-        let Some(group) = node.upgrade() else { return };
         runs.attach(&group.replica);
         if let Some(reason) = runs.outdated() {
             tracing::error!("this node is stopping: {reason}");
             return group.replica.stop(reason).await;
         }
         let status = group.replica.status();
-        if status.role == Role::Stopped {
-            return;
-        }
         runs.note_acknowledged(&status);
         let (term, last_log) = *stepped.get_or_insert((status.term, status.last_log));
         let has_grown = last_log != status.last_log && stepped_at.elapsed() >= STEP_EVERY;
@@ -46,9 +47,8 @@ pub(crate) async fn run(node: WeakGroup, runs: Arc<Runs>) {
                 host::spawn(tell(group.clone(), runs.clone()));
             }
         }
-        drop(group);
         // It looks whether anything was noted or not.
-        let _ = timeout(LOOK_EVERY, runs.changed()).await;
+        let _ = jobs::idle(timeout(LOOK_EVERY, runs.changed())).await;
     }
 }
 

@@ -1,16 +1,16 @@
 //! A slow, steady reading of all that this node has stored. What changed on its disk by itself stops the node, which then
 //! takes a peer's state, before somebody needs what was damaged.
 
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use roost_raft::host;
+use roost_raft::jobs::{self, Job};
 use roost_storage::Fault;
 use roost_storage::store::Scrub;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::files::fill::{self, Filler};
-use crate::group::WeakGroup;
+use crate::group::Group;
 use crate::progress::{Progress, ScrubPosition};
 
 /// The pause after a start.
@@ -22,9 +22,12 @@ const REST: u32 = 9;
 /// And this long at least, which makes some 20 MiB a second at most.
 const LEAST_REST: Duration = Duration::from_millis(50);
 
-/// Reads all, again and again, until the node is gone or something is damaged.
-pub(crate) async fn run(node: WeakGroup, filler: Weak<Filler>, progress: Arc<Progress>) {
-    sleep(FIRST_AFTER).await;
+pub(crate) fn job() -> Job {
+    Job::every("scrub", EVERY).limit_minutes(10)
+}
+
+pub(crate) async fn run(filler: &Filler, progress: &Progress) {
+    jobs::tick_after(FIRST_AFTER).await;
     let reached = |position| progress.positions.lock().scrub = position;
     if progress.positions.lock().scrub.is_some() {
         tracing::info!("resuming the scrub that a restart interrupted");
@@ -36,22 +39,26 @@ pub(crate) async fn run(node: WeakGroup, filler: Weak<Filler>, progress: Arc<Pro
                 let began_ms = progress.positions.lock().scrub_began_ms;
                 // A time in the future is from a wrong clock, and postpones nothing.
                 let passed_ms = began_ms.and_then(|began_ms| host::unix_ms().checked_sub(began_ms));
-                sleep(EVERY.saturating_sub(passed_ms.map_or(EVERY, Duration::from_millis))).await;
+                jobs::tick_after(
+                    EVERY.saturating_sub(passed_ms.map_or(EVERY, Duration::from_millis)),
+                )
+                .await;
                 progress.positions.lock().scrub_began_ms = Some(host::unix_ms());
                 reached(Some(ScrubPosition::Store(Vec::new())));
             }
             Some(ScrubPosition::Store(key)) => {
                 let began = Instant::now();
-                let Some(next) = read_part(&node, key).await else { return };
-                reached(Some(next));
-                sleep((REST * began.elapsed()).max(LEAST_REST)).await;
+                if let Some(next) = jobs::report(read_part(&filler.group, key).await) {
+                    reached(Some(next));
+                }
+                jobs::tick_after((REST * began.elapsed()).max(LEAST_REST)).await;
             }
             Some(ScrubPosition::Files(after)) => {
-                fill::scrub(&filler, true, after, |id| {
+                fill::scrub(filler, true, after, |id| {
                     reached(Some(ScrubPosition::Files(Some(id))));
                 })
                 .await;
-                if node.upgrade().is_none_or(|group| group.store().fault().is_some()) {
+                if filler.group.store().fault().is_some() {
                     return;
                 }
                 tracing::debug!("finished a scrub of all stored data");
@@ -61,9 +68,9 @@ pub(crate) async fn run(node: WeakGroup, filler: Weak<Filler>, progress: Arc<Pro
     }
 }
 
-/// Reads the store's next part. `None` if the node is gone, or a fault has stopped the store.
-async fn read_part(node: &WeakGroup, key: Vec<u8>) -> Option<ScrubPosition> {
-    let (store, mut scrub) = (node.upgrade()?.store().clone(), Scrub::resume(key));
+/// Reads the store's next part.
+async fn read_part(group: &Group, key: Vec<u8>) -> std::io::Result<ScrubPosition> {
+    let (store, mut scrub) = (group.store().clone(), Scrub::resume(key));
     let read = host::background(move || {
         store.view(|view| view.scrub(&mut scrub))?;
         Ok::<_, Fault>(match scrub.has_ended() {
@@ -71,5 +78,5 @@ async fn read_part(node: &WeakGroup, key: Vec<u8>) -> Option<ScrubPosition> {
             false => ScrubPosition::Store(scrub.position().to_vec()),
         })
     });
-    read.await.ok()
+    read.await
 }

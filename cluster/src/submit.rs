@@ -1,6 +1,7 @@
 //! Admission of commands: those that the active version or a full disk forbids are not [forwarded](crate::forward).
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::planted::{self, Bug};
@@ -19,8 +20,16 @@ pub(crate) struct Submitter {
     pub(crate) group: Group,
     pub(crate) disks: Arc<Disks>,
     pub(crate) forwarder: Forwarder,
-    /// The time from submitting a command until its outcome is known.
-    pub(crate) acknowledged: Arc<Timings>,
+    pub(crate) acknowledged: Arc<Acknowledged>,
+}
+
+/// The commands that this node has acknowledged.
+#[derive(Default)]
+pub(crate) struct Acknowledged {
+    /// The time from submitting each until its outcome was known.
+    pub(crate) times: Timings,
+    /// The highest log index among them.
+    pub(crate) index: AtomicU64,
 }
 
 impl Submitter {
@@ -48,8 +57,10 @@ impl Submitter {
         Box::pin(async move {
             match tokio::time::timeout_at(deadline, outcome?).await {
                 Ok(Ok(result)) => {
-                    acknowledged.took(began.elapsed());
-                    result
+                    acknowledged.times.took(began.elapsed());
+                    result.inspect(|done| {
+                        acknowledged.index.fetch_max(done.index, Ordering::AcqRel);
+                    })
                 }
                 // The forwarding task is gone, and with it what it knew.
                 Ok(Err(_)) => Err(SubmitError::DeadlineExceeded),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use openraft::Raft;
 use openraft::async_runtime::WatchReceiver as _;
 use roost_storage::log::Log;
@@ -15,6 +16,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::host;
+use crate::jobs::{self, Job, Jobs};
 use crate::purge::{LogStart, Purge};
 use crate::state_machine::StateMachine;
 use crate::types::{NodeId, TypeConfig};
@@ -41,8 +43,13 @@ pub(crate) fn due_entries(node_id: NodeId) -> u64 {
     DUE_ENTRIES / 32 * (32 - u64::from(early(node_id)))
 }
 
+pub(crate) fn job() -> Job {
+    Job::every("checkpoints", LOOK_EVERY).limit_minutes(30)
+}
+
 /// Runs until the store stops, or openraft does.
 pub(crate) async fn run(
+    jobs: Jobs,
     (store, log): (Arc<Store>, Arc<Log>),
     raft: Raft<TypeConfig, StateMachine>,
     mut schedule: Schedule,
@@ -54,15 +61,14 @@ pub(crate) async fn run(
     // Where the log stood at the last checkpoint that openraft was given. Others, such as a backup's, purge nothing.
     let mut covered = LogTail { entries: entries(&store.checkpoint_state()), bytes: 0 };
     let mut reclaiming = host::spawn(async {});
-    let mut tick = tokio::time::interval(LOOK_EVERY);
-    tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         let pressed = tokio::select! {
+            biased;
             signal = pressure.recv() => match signal {
                 Some(()) => true,
                 None => return,
             },
-            _ = tick.tick() => false,
+            _ = jobs::tick() => false,
         };
         let old = purge.upto(&raft.metrics().borrow_watched());
         if let Some(upto) = old {
@@ -93,9 +99,8 @@ pub(crate) async fn run(
         }
         // Not through openraft: it may itself be waiting for an apply that waits for room.
         let working = store.clone();
-        if let Err(error) = host::background(move || working.checkpoint()).await {
-            tracing::error!(%error, "checkpoint failed");
-            return;
+        if jobs::report(host::background(move || working.checkpoint()).await).is_none() {
+            continue;
         }
         schedule.checkpointed(started.elapsed());
         covered = end;
@@ -103,13 +108,16 @@ pub(crate) async fn run(
             let store = store.clone();
             let reclaim = move || store.reclaim_for(goal);
             // A failure has stopped the store, which reports it.
-            reclaiming = host::spawn(async move {
+            let work = async move {
                 drop(if is_scarce {
                     host::blocking(reclaim).await
                 } else {
                     host::background(reclaim).await
                 });
-            });
+            };
+            // One step compacts the whole store.
+            let job = Job::on_demand("reclaim").limit_minutes(24 * 60);
+            reclaiming = jobs.spawn_critical(job, work.boxed());
         }
         if raft.trigger().snapshot().await.is_err() {
             return;

@@ -12,6 +12,8 @@ use futures_util::future::BoxFuture;
 use roost_storage::background;
 use tokio::task::JoinHandle;
 
+use crate::jobs;
+
 thread_local! {
     static SIMULATED_MS: Cell<Option<u64>> = const { Cell::new(None) };
     static INSTALL_TIME: Cell<Duration> = const { Cell::new(Duration::ZERO) };
@@ -76,11 +78,17 @@ type Anything = Box<dyn Any + Send>;
 /// Not generic: what a task is made of is much to compile for each kind of work.
 async fn on_thread(work: Box<dyn FnOnce() -> Anything + Send>) -> io::Result<Anything> {
     if is_simulated() {
+        jobs::note_progress();
         return Ok(work());
     }
     let is_job = background::is_job();
     let work = move || if is_job { background::as_job(work) } else { work() };
-    tokio::task::spawn_blocking(work).await.map_err(io::Error::other)
+    let done = tokio::task::spawn_blocking(work).await;
+    let is_supervised = jobs::note_progress();
+    match done {
+        Err(why) if is_supervised && why.is_panic() => std::panic::resume_unwind(why.into_panic()),
+        done => done.map_err(io::Error::other),
+    }
 }
 
 /// The same for work that may take its time, at a lower priority than what clients wait for.
@@ -99,7 +107,7 @@ where
     blocking::<T, io::Error>(move || Ok(background::run(work)??)).await
 }
 
-/// Starts a task of which there are few. Boxed, all of them are one kind of task, which is compiled once.
+/// Starts a short-lived task; permanent ones are supervised jobs. Boxed, all of them are one kind of task, which is compiled once.
 pub fn spawn(task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
     spawn_boxed(Box::pin(task))
 }

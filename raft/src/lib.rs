@@ -13,7 +13,7 @@
 //!
 //! Modules, in reading order: [`types`] (what openraft is told about us), [`history`] (what must never
 //! be cut off), [`log_store`] and [`state_machine`] (its storage traits), `applier` (the thread for large entries),
-//! [`host`] (the clock, and where to wait for the disk), [`wire`]
+//! [`host`] (the clock, and where to wait for the disk), `jobs` (the supervisor of background work), [`wire`]
 //! (peer messages as bytes), [`timing`] (timers for the expected latency), `backoff` (when to wait for more), `pacing` (how
 //! much to send at a time), `precedence` (who goes first in an election), [`network`] (sending them), [`snapshot`] (moving a whole state),
 //! [`checkpoints`] (when the store writes itself down and the log is purged), `stopper` (faults that
@@ -29,6 +29,8 @@ pub mod history;
 pub mod log_store;
 pub mod state_machine;
 pub mod host;
+#[doc(hidden)]
+pub mod jobs;
 pub mod timeline;
 pub mod timing;
 

@@ -11,11 +11,13 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{EntryPayload, LogState, OptionalSend, RaftLogReader};
+use roost_storage::activity::Activity;
 use roost_storage::log::{Done, Log, LogEntry};
 use roost_storage::planted::{self, Bug};
 use roost_storage::store::{Payload, Store};
@@ -30,6 +32,9 @@ use crate::wire;
 /// Bytes of entries that one read for replication gathers.
 const READ_CHUNK_BYTES: usize = 1024 * 1024;
 
+/// Poll interval while the log's write queue is full.
+const CONGESTION_POLL: Duration = Duration::from_millis(2);
+
 const KIND_BLANK: u8 = 0;
 const KIND_BATCH: u8 = 1;
 const KIND_MEMBERSHIP: u8 = 2;
@@ -40,12 +45,14 @@ pub struct LogStore {
     log: Arc<Log>,
     store: Arc<Store>,
     timeline: Timeline,
+    /// Each write, until it is durable.
+    pub(crate) writes: Activity,
 }
 
 impl LogStore {
     /// Wraps an open log, whose entries this store applies.
     pub fn new(log: Arc<Log>, store: Arc<Store>) -> Self {
-        Self { log, store, timeline: Timeline::default() }
+        Self { log, store, timeline: Timeline::default(), writes: Activity::default() }
     }
 
     /// The same, which notes its writes there.
@@ -53,8 +60,17 @@ impl LogStore {
         Self { timeline, ..self }
     }
 
+    /// Waits for space in the log's write queue. The log would block a thread of the runtime instead.
+    async fn await_queue(&self) {
+        while self.log.is_congested() {
+            tokio::time::sleep(CONGESTION_POLL).await;
+        }
+    }
+
     /// Runs a write that reports through a [`Done`], and waits until it is durable.
-    async fn durable(write: impl FnOnce(Done) -> Result<(), Fault>) -> io::Result<()> {
+    async fn durable(&self, write: impl FnOnce(Done) -> Result<(), Fault>) -> io::Result<()> {
+        let _step = self.writes.begin();
+        self.await_queue().await;
         let (sender, receiver) = oneshot::channel();
         write(Box::new(move |result| {
             // The receiver is gone only if openraft dropped this call.
@@ -158,10 +174,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             return Ok(());
         }
         let bytes = Bytes::from(codec::encode(vote));
-        Self::durable(|done| self.log.save_vote(bytes, done)).await
+        self.durable(|done| self.log.save_vote(bytes, done)).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
+        self.await_queue().await;
         Ok(self.log.save_committed(committed.as_ref().map(position))?)
     }
 
@@ -182,7 +199,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let written = entries.first().zip(entries.last()).map(|(first, last)| {
             self.timeline.begin(Step::Write, first.position.index..=last.position.index)
         });
+        let step = self.writes.begin();
+        self.await_queue().await;
         let done: Done = Box::new(move |result| {
+            drop(step);
             if let (Some(written), Ok(())) = (written, &result) {
                 written();
             }
@@ -199,7 +219,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             return Ok(());
         }
         history::check_truncation(&self.store, last).map_err(io::Error::other)?;
-        Self::durable(|done| self.log.truncate_after(last, done)).await
+        self.durable(|done| self.log.truncate_after(last, done)).await
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
@@ -207,6 +227,6 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         if planted::is(Bug::PurgeTooFar) {
             upto.index += 3;
         }
-        Self::durable(|done| self.log.purge(upto, done)).await
+        self.durable(|done| self.log.purge(upto, done)).await
     }
 }

@@ -9,17 +9,20 @@ mod options;
 mod roles;
 mod backup;
 mod shortening;
+mod supervision;
 mod transfer;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::error::{ClientWriteError, Fatal, LinearizableReadError, RaftError};
 use openraft::{Raft, ReadPolicy, ServerState};
 use parking_lot::Mutex;
+use roost_storage::activity::Activity;
 use roost_storage::codec;
 use roost_storage::command::{Batch, Command, Outcome};
 use roost_storage::fs::Disk;
@@ -34,6 +37,7 @@ use tokio::time::Instant;
 use crate::checkpoints;
 use crate::history::{self, Elected};
 use crate::host;
+use crate::jobs::Jobs;
 use crate::log_store::LogStore;
 use crate::network::{Network, PeerTransport};
 use crate::precedence::Precedence;
@@ -156,6 +160,9 @@ pub struct Replica {
     is_scarce: Arc<std::sync::atomic::AtomicBool>,
     erasing: Arc<Mutex<Erasing>>,
     timeline: Timeline,
+    jobs: Jobs,
+    writes: Activity,
+    disk: watch::Sender<supervision::DiskState>,
 }
 
 impl Replica {
@@ -190,6 +197,7 @@ impl Replica {
                 precedence: precedence.clone(),
             };
             let logs = LogStore::new(log.clone(), store.clone()).timed(timeline.clone());
+            let (writes, applying) = (logs.writes.clone(), machine.activity.clone());
             let raft = Raft::new(options.node_id, config, network, logs, machine)
                 .await
                 .map_err(|error| error.to_string())?;
@@ -199,18 +207,15 @@ impl Replica {
             let (is_short, is_scarce) = (purge.is_short.clone(), purge.is_scarce.clone());
             let erasing = purge.erasing.clone();
             let schedule = Schedule::new(options.checkpoint_entries, options.log_keep_entries);
-            host::spawn(checkpoints::run(
-                (store.clone(), log.clone()),
-                raft.clone(),
-                schedule,
-                purge,
-                log_start,
-            ));
+            let jobs = Jobs::new(options.timing);
+            let files = (store.clone(), log.clone());
+            let run =
+                checkpoints::run(jobs.clone(), files, raft.clone(), schedule, purge, log_start);
+            jobs.spawn_critical(checkpoints::job(), run.boxed());
             let receiver = Arc::new(SnapshotReceiver::new(store.clone(), disk));
             let stopper = Stopper::new(raft.clone(), store.clone(), log.clone());
-            host::spawn(stopper.clone().watch());
             let standing = Arc::new(Mutex::new(election::Standing::new(options.timing)));
-            Ok(Self {
+            let replica = Self {
                 raft,
                 log,
                 store,
@@ -225,7 +230,12 @@ impl Replica {
                 is_scarce,
                 erasing,
                 timeline,
-            })
+                jobs,
+                writes,
+                disk: watch::Sender::default(),
+            };
+            replica.supervise(applying);
+            Ok(replica)
         })
     }
 
@@ -325,7 +335,11 @@ impl Replica {
 
     /// The leader that this node knows.
     pub fn leader(&self) -> Option<NodeId> {
-        self.raft.server_metrics().borrow_watched().current_leader
+        self.raft
+            .server_metrics()
+            .borrow_watched()
+            .current_leader
+            .filter(|id| !self.has_resigned(*id))
     }
 
     /// Waits until this node knows a leader that is `wanted`, the deadline comes, or the replica stops.
@@ -337,7 +351,7 @@ impl Replica {
         let mut metrics = self.raft.server_metrics();
         loop {
             let leader = metrics.borrow_watched().current_leader;
-            if let Some(leader) = leader.filter(|leader| wanted(*leader)) {
+            if let Some(leader) = leader.filter(|id| !self.has_resigned(*id) && wanted(*id)) {
                 return Some(leader);
             }
             match tokio::time::timeout_at(deadline, metrics.changed()).await {
@@ -399,6 +413,7 @@ impl Replica {
         let membership = metrics.membership_config.membership();
         let role = match (&metrics.running_state, metrics.state) {
             (Err(_), _) | (_, ServerState::Shutdown) => Role::Stopped,
+            (_, ServerState::Leader) if self.has_resigned(self.node_id()) => Role::Follower,
             (_, ServerState::Leader) => Role::Leader,
             (_, ServerState::Follower) => Role::Follower,
             (_, ServerState::Candidate) => Role::Candidate,
@@ -406,7 +421,7 @@ impl Replica {
         };
         ReplicaStatus {
             role,
-            leader: metrics.current_leader,
+            leader: metrics.current_leader.filter(|id| !self.has_resigned(*id)),
             term: metrics.current_term,
             last_log: metrics.last_log_index,
             committed: metrics.local_committed.as_ref().map(|id| id.index()),
@@ -427,9 +442,8 @@ impl Replica {
     /// Stops the replica and writes a last checkpoint.
     pub fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            if let Err(error) = self.raft.shutdown().await {
-                tracing::warn!(%error, "the replica did not stop cleanly");
-            }
+            self.stopper.shut_down().await;
+            self.jobs.stop();
             let store = self.store.clone();
             if let Err(error) = host::blocking(move || store.checkpoint().map(drop)).await {
                 tracing::warn!(%error, "the final checkpoint failed");

@@ -13,6 +13,7 @@ use futures_util::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::type_config::alias::{SnapshotMetaOf, SnapshotOf};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
+use roost_storage::activity::Activity;
 use roost_storage::command::{Batch, Effect};
 use roost_storage::planted::{self, Bug};
 use roost_storage::store::{Applied, AppliedState, Payload, Store};
@@ -52,6 +53,7 @@ pub struct StateMachine {
     given: Arc<AtomicU64>,
     timeline: Timeline,
     applier: Applier,
+    pub(crate) activity: Activity,
 }
 
 impl StateMachine {
@@ -64,8 +66,8 @@ impl StateMachine {
         let index = source.store().applied_state().applied.map(|position| position.index);
         applied.send_replace(index);
         let given = AtomicU64::new(next_index(&source.store().checkpoint_state()));
-        let (timeline, applier) = Default::default();
-        Self { source, observer, applied, given: Arc::new(given), timeline, applier }
+        let (timeline, applier, activity) = Default::default();
+        Self { source, observer, applied, given: Arc::new(given), timeline, applier, activity }
     }
 
     /// The same, which notes there when it applies entries.
@@ -176,6 +178,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut chunks = entries.ready_chunks(APPLY_CHUNK);
         while let Some(chunk) = chunks.next().await {
             let chunk = chunk.into_iter().collect::<io::Result<Vec<_>>>()?;
+            let _step = self.activity.begin();
             let rest = self.apply_in_place(chunk)?;
             if !rest.is_empty() {
                 let machine = self.clone();

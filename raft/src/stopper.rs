@@ -8,12 +8,13 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use openraft::Raft;
-use openraft::async_runtime::WatchReceiver;
 use roost_storage::Fault;
 use roost_storage::log::Log;
 use roost_storage::store::Store;
 
+use crate::jobs::{self, Job, Jobs};
 use crate::state_machine::StateMachine;
 use crate::types::TypeConfig;
 
@@ -46,28 +47,42 @@ impl Stopper {
 
     /// Stops store and replica.
     pub(crate) async fn stop(&self, fault: &Fault) {
-        self.stop_raft(&fault.to_string()).await;
+        // The caller may be a job, which does not outlive the replica.
+        let _ = self.reason.set(fault.to_string());
         self.store.fail(fault);
+        self.shut_down().await;
     }
 
     /// Stops the replica alone, for this reason.
     pub(crate) async fn stop_raft(&self, reason: &str) {
         // Set once; a second fault would be a consequence of the first.
         let _ = self.reason.set(reason.to_owned());
-        if let Err(error) = self.raft.shutdown().await {
-            tracing::warn!(%error, "the replica did not stop cleanly");
-        }
+        self.shut_down().await;
     }
 
-    /// Looks until the replica has stopped.
-    pub(crate) async fn watch(self) {
-        let metrics = self.raft.metrics();
-        while metrics.borrow_watched().running_state.is_ok() {
+    /// In a task of its own: if openraft's shutdown is cancelled, as a job is, later calls to it panic.
+    pub(crate) async fn shut_down(&self) {
+        let raft = self.raft.clone();
+        let shutdown = crate::host::spawn(async move {
+            if let Err(error) = raft.shutdown().await {
+                tracing::warn!(%error, "the replica did not stop cleanly");
+            }
+        });
+        drop(shutdown.await);
+    }
+
+    /// Starts the job that stops the replica at a fault, or after a critical job has panicked.
+    pub(crate) fn start(&self, jobs: &Jobs) {
+        let job = Job::every("watchdog", LOOK_EVERY);
+        jobs.spawn(job, (self.clone(), jobs.clone()), |(it, jobs)| it.watch(jobs).boxed());
+    }
+
+    async fn watch(&self, jobs: &Jobs) {
+        while jobs::tick().await {
             let fault = self.store.fault().map(str::to_owned).or_else(|| self.log.fault());
-            if let Some(reason) = fault {
+            if let Some(reason) = fault.or_else(|| jobs.review()) {
                 return self.stop_raft(&reason).await;
             }
-            tokio::time::sleep(LOOK_EVERY).await;
         }
     }
 }

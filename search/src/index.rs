@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use roost_storage::activity::Activity;
 use roost_storage::command::Effect;
 use roost_storage::store::Store;
 
@@ -96,6 +97,10 @@ pub struct Index {
     pub(crate) journal: Journal,
     pub(crate) control: Mutex<Control>,
     published: Mutex<Arc<Published>>,
+    /// The steps of the thread that indexes.
+    pub indexing: Activity,
+    /// The steps of the thread that merges segments.
+    pub merging: Activity,
 }
 
 impl std::fmt::Debug for Index {

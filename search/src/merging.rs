@@ -81,7 +81,10 @@ impl Merge {
             let (sources, cancelled) = (sources.clone(), Arc::clone(&cancelled));
             move || {
                 // Nobody listens if it was cancelled.
-                let _ = done.send(Error::catch(|| folder.merge(number, &sources, cancelled)));
+                let _ = done.send(Error::catch(|| {
+                    let _step = index.merging.begin();
+                    folder.merge(number, &sources, cancelled)
+                }));
                 index.journal.hurry();
             }
         };

@@ -60,6 +60,7 @@ fn run(index: &Arc<Index>, store: &Arc<Store>, folder: &Path, options: &Options)
     while !index.control.lock().stops {
         let began = Instant::now();
         let open = || {
+            let _step = index.indexing.begin();
             Indexer::open(Arc::clone(index), Arc::clone(store), folder.to_owned(), options.clone())
         };
         let why = match Error::catch(|| maintain(index, open()?)) {
@@ -93,8 +94,10 @@ fn maintain(index: &Index, mut indexer: Indexer) -> Result<(), Error> {
             scrubbed = began;
             index.verify();
         }
+        let step = index.indexing.begin();
         indexer.finish_merge(false)?;
         if !indexer.step()? {
+            drop(step);
             index.journal.pause(began + GATHER, began + IDLE);
         }
     }

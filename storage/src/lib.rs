@@ -25,6 +25,7 @@ pub mod limits;
 pub mod model;
 pub mod command;
 pub mod codec;
+pub mod activity;
 pub mod background;
 pub mod timings;
 pub mod fs;

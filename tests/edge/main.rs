@@ -39,6 +39,7 @@ mod search;
 mod installing;
 mod messages;
 mod monitoring;
+mod jobs;
 mod large;
 mod leaving;
 mod restoring;

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use roost_raft::host;
 use roost_storage::files::bucket::{Destination, ObjectName};
 
 use super::Cluster;
@@ -17,7 +16,7 @@ impl Cluster {
     /// Gives this node its access to buckets. Only the first call counts.
     pub fn use_object_store(&self, store: Arc<dyn ObjectStore>) {
         if self.inner.files.bucket.store.set(store).is_ok() {
-            host::spawn(host::job(jobs::run(Arc::downgrade(&self.inner.mover))));
+            jobs::start(&self.inner.mover);
         }
     }
 

@@ -1,6 +1,7 @@
 //! Submitting commands, and waiting until reads are current.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use roost_storage::command::Command;
 use roost_storage::store::Store;
@@ -21,7 +22,12 @@ impl Cluster {
 
     /// How long commands took that were handed in here, until their outcome was known.
     pub fn acknowledged(&self) -> &Timings {
-        &self.inner.submitter.acknowledged
+        &self.inner.submitter.acknowledged.times
+    }
+
+    /// The highest log index of a command that this node has acknowledged. A follower may not have applied it yet.
+    pub fn acknowledged_index(&self) -> u64 {
+        self.inner.submitter.acknowledged.index.load(Ordering::Acquire)
     }
 
     /// How long this node's disk took to make entries of the log durable.

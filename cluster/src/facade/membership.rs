@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use roost_raft::{NodeId, host};
+use roost_raft::NodeId;
+use roost_raft::jobs::Job;
 use tokio::time::Instant;
 
 use super::Cluster;
 use crate::authority;
-use crate::group::WeakGroup;
 use crate::membership::{rejoin, removal, roles};
 use crate::transport::{PeerTls, TlsError};
 use crate::wire::{NodeChange, NodeChangeError, NodeChanged};
@@ -23,7 +24,10 @@ impl Cluster {
     /// this node, and two of them would be a majority of the cluster that they know.
     pub fn keep_out(&self, lost: BTreeMap<NodeId, String>) {
         if !lost.is_empty() {
-            host::spawn(removal::call_lost(WeakGroup::of(&self.inner.group), lost));
+            let job = Job::every("lost_nodes", removal::CALL_EVERY);
+            self.jobs().spawn(job, (self.inner.group.clone(), lost), |(group, lost)| {
+                removal::call_lost(group, lost).boxed()
+            });
         }
     }
 

@@ -1,6 +1,7 @@
 //! [`Cluster`], the public handle. It owns the node's components and delegates to them; no component knows it.
 
 pub(crate) mod start;
+mod jobs;
 mod log;
 mod status;
 mod membership;
@@ -44,16 +45,16 @@ pub struct Cluster {
 }
 
 struct Components {
-    // Background tasks hold these weakly, and end when the last `Cluster` is dropped. No component may share these `Arc`s.
-    group: Arc<Group>,
-    monitor: Arc<Monitor>,
-    fitness: Arc<Fitness>,
-    handover: Arc<Handover>,
-    filler: Arc<Filler>,
+    // These work in background jobs.
+    group: Group,
+    monitor: Monitor,
+    fitness: Fitness,
+    handover: Handover,
+    filler: Filler,
     mover: Arc<Mover>,
     collector: Arc<Collector>,
-    evictor: Arc<Evictor>,
-    eraser: Arc<Eraser>,
+    evictor: Evictor,
+    eraser: Eraser,
 
     // These serve requests.
     proposer: Proposer,
@@ -76,5 +77,5 @@ struct Components {
     clock_check: Arc<ClockCheck>,
     reachability: Arc<Reachability>,
     latencies: Arc<Latencies>,
-    fault: Arc<OnceLock<String>>,
+    fault: OnceLock<String>,
 }

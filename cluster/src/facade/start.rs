@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use roost_raft::jobs::{self, Job};
 use roost_raft::state_machine::ApplyObserver;
 use roost_raft::{MemberNode, NodeId, PeerTransport, Replica, TransportError, host};
 use roost_storage::command::Effect;
@@ -20,33 +22,33 @@ use tokio::time::Instant;
 
 use super::{Cluster, Components};
 use crate::barrier::{Barrier, ReadIndex};
+use crate::bootstrap;
 use crate::claims::Claims;
-use crate::clock::{self, ClusterClock};
+use crate::clock::ClusterClock;
 use crate::disk::Disks;
 use crate::dispatch::Dispatcher;
-use crate::erasure::{self, Eraser};
-use crate::eviction::{self, Evictor};
+use crate::erasure::Eraser;
+use crate::eviction::Evictor;
 use crate::files::bucket::mover::Mover;
-use crate::files::fill::{self, Filler};
+use crate::files::fill::Filler;
 use crate::files::local::Files;
 use crate::files::transfer::Transfer;
-use crate::fitness::{self, Fitness};
+use crate::fitness::Fitness;
 use crate::forward::{Forwarder, Senders};
-use crate::garbage_collection::{self, Collector};
-use crate::group::{Group, WeakGroup};
+use crate::garbage_collection::Collector;
+use crate::group::Group;
 use crate::health::clock_check::ClockCheck;
 use crate::health::digests::Digests;
-use crate::health::leader;
+use crate::health::hung_disk::Stall;
 use crate::health::reachability::Reachability;
-use crate::latency::{self, Latencies};
+use crate::latency::Latencies;
 use crate::membership::change::Membership;
-use crate::membership::handover::{self, Handover};
-use crate::membership::removal;
-use crate::monitor::{self, Monitor};
+use crate::membership::handover::Handover;
+use crate::monitor::Monitor;
 use crate::observer::Observer;
 use crate::options::{ClusterOptions, NodeOptions};
 use crate::presence::Relay;
-use crate::progress::{self, Progress};
+use crate::progress::Progress;
 use crate::propose::{Proposer, process_id};
 use crate::repair::StateTransfers;
 use crate::runs::Runs;
@@ -54,7 +56,6 @@ use crate::submit::Submitter;
 use crate::traces::Traces;
 use crate::transport::{self, Link, Own, PeerServer, TlsError, Transport};
 use crate::wire::{self, Answer, Hello};
-use crate::{bootstrap, run_recorder, scrub};
 
 /// Why a node did not come up.
 #[derive(Debug, thiserror::Error)]
@@ -227,9 +228,12 @@ impl Cluster {
                 state_transfers: StateTransfers::default(),
                 authority: options.authority.clone(),
             };
-            host::spawn(async move { link.serve(PeerServer::new(dispatcher)).await });
-            spawn_tasks(&inner, observer, options.expire_every);
-            host::spawn(bootstrap::run(options, replica, transport, own, is_called));
+            let (jobs, server) = (inner.group.jobs(), PeerServer::new(dispatcher));
+            let serve = async move { jobs::idle(link.serve(server)).await };
+            jobs.new_group().spawn_critical(Job::on_demand("peer_listener"), serve.boxed());
+            super::jobs::start(&inner, &observer, options.expire_every);
+            let bootstrap = bootstrap::run(options, replica, transport, own, is_called);
+            jobs.spawn_critical(Job::on_demand("bootstrap"), bootstrap.boxed());
             Ok(Self { inner })
         })
     }
@@ -265,7 +269,7 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
     let clock_check = Arc::new(ClockCheck::default());
     let reachability = Arc::new(Reachability::default());
     let latencies = Arc::new(Latencies::default());
-    let fault = Arc::new(OnceLock::new());
+    let fault = OnceLock::new();
 
     let proposer = Proposer::start(Replica::clone(&group.replica), epoch(options));
     let submitter = Submitter {
@@ -291,7 +295,7 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
         handover: handover.clone(),
     });
     Components {
-        monitor: Arc::new(Monitor {
+        monitor: Monitor {
             group: group.clone(),
             clock: clock.clone(),
             clock_check: clock_check.clone(),
@@ -302,20 +306,16 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
             membership: membership.clone(),
             epoch: epoch(options),
             formed: AtomicBool::new(false),
-        }),
-        fitness: Arc::new(Fitness {
+        },
+        fitness: Fitness {
             group: group.clone(),
             disks: disks.clone(),
             read_index: read_index.clone(),
             handover: handover.clone(),
+            stall: Stall::default(),
             verdict: Mutex::default(),
-        }),
-        filler: Arc::new(Filler {
-            group: group.clone(),
-            files: files.clone(),
-            transfer: transfer.clone(),
-            fault: fault.clone(),
-        }),
+        },
+        filler: Filler { group: group.clone(), files: files.clone(), transfer: transfer.clone() },
         mover: Arc::new(Mover {
             group: group.clone(),
             files: files.clone(),
@@ -329,26 +329,26 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
             clock_check: clock_check.clone(),
             submitter: submitter.clone(),
         }),
-        evictor: Arc::new(Evictor {
+        evictor: Evictor {
             group: group.clone(),
             files: files.clone(),
             disks: disks.clone(),
             clock_check: clock_check.clone(),
             submitter: submitter.clone(),
-        }),
-        eraser: Arc::new(Eraser {
+        },
+        eraser: Eraser {
             group: group.clone(),
             barrier: barrier.clone(),
             clock: clock.clone(),
             reachability: reachability.clone(),
             progress: progress.clone(),
             latest: Mutex::default(),
-        }),
+        },
         relay: Relay { group: group.clone(), reachability: reachability.clone() },
         claims: Arc::new(Claims::new(group.clone())),
         traces: Arc::new(Traces::new(group.clone())),
-        handover: Arc::new(handover),
-        group: Arc::new(group),
+        handover,
+        group,
         proposer,
         submitter,
         read_index,
@@ -365,28 +365,6 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
         reachability,
         latencies,
         fault,
-    }
-}
-
-/// Starts all that the node does by itself, until it is gone. What a checkpoint brings with it is the replica's.
-fn spawn_tasks(node: &Components, observer: Arc<dyn Observer>, expire_every: Duration) {
-    let group = || WeakGroup::of(&node.group);
-    host::spawn(fitness::watch(Arc::downgrade(&node.fitness), observer.clone()));
-    host::spawn(host::job(erasure::run(Arc::downgrade(&node.eraser), observer.clone())));
-    host::spawn(watch_stop(Replica::clone(&node.group.replica), observer, node.fault.clone()));
-    host::spawn(host::job(eviction::run(Arc::downgrade(&node.evictor))));
-    garbage_collection::start(&node.collector, expire_every);
-    host::spawn(monitor::run(Arc::downgrade(&node.monitor)));
-    host::spawn(clock::follow_leaders(group(), node.clock.clone()));
-    host::spawn(run_recorder::run(group(), node.runs.clone()));
-    host::spawn(scrub::run(group(), Arc::downgrade(&node.filler), node.progress.clone()));
-    host::spawn(progress::run(group(), node.progress.clone()));
-    host::spawn(host::job(fill::run(Arc::downgrade(&node.filler))));
-    host::spawn(removal::watch(group()));
-    host::spawn(leader::log_changes(group()));
-    host::spawn(latency::run(group(), node.latencies.clone()));
-    if node.group.replica.avoids_leading() {
-        host::spawn(handover::hand_back(Arc::downgrade(&node.handover)));
     }
 }
 
@@ -410,11 +388,4 @@ fn own(options: &NodeOptions, log: &Arc<Log>, runs: Arc<Runs>, thresholds: Thres
     };
     let hello = Arc::new(move || Hello { initialized: has_state(), ..hello.clone() });
     Own { hello, runs: Some(runs), timing: options.replica.timing, thresholds }
-}
-
-async fn watch_stop(replica: Replica, observer: Arc<dyn Observer>, fault: Arc<OnceLock<String>>) {
-    let reason = replica.stopped().await;
-    observer.stopped(&reason);
-    // Set once; a second reason would be a consequence of the first.
-    let _ = fault.set(reason);
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use roost_raft::{NodeId, Timing};
 use roost_storage::Gather as _;
+use roost_storage::activity::Activity;
 use roost_storage::store::Times;
 
 use super::Cluster;
@@ -104,6 +105,21 @@ impl Cluster {
     /// The measured round trips and syncs, and whether the timers fit them.
     pub fn latency(&self) -> LatencyStatus {
         self.inner.latencies.status(&self.inner.group)
+    }
+
+    /// Whether this node leads, as far as it knows.
+    pub fn is_leader(&self) -> bool {
+        self.inner.group.is_leader()
+    }
+
+    /// The writes that wait for this node's disk. If none completes for seconds, it is [hung](Unfit::DiskHung).
+    pub fn disk_writes(&self) -> &Activity {
+        self.inner.group.replica.disk_writes()
+    }
+
+    /// How long none has completed; zero for less than half a second.
+    pub fn disk_stall(&self) -> Duration {
+        self.inner.fitness.stall.time()
     }
 
     /// Why this node turns clients away, if it does.

@@ -1,7 +1,6 @@
 //! Files, backups and disk space.
 
 use std::io::{self, Write};
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -130,7 +129,7 @@ impl Cluster {
     /// Rereads all of this node's parts at once, and waits a while for those that it has to fetch again.
     pub async fn check_parts(&self) {
         const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
-        fill::scrub(&Arc::downgrade(&self.inner.filler), false, None, drop).await;
+        fill::scrub(&self.inner.filler, false, None, drop).await;
         members::fills(&self.inner.files, self.applied(), self.inner.group.deadline(FETCH_TIMEOUT))
             .await;
     }

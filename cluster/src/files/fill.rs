@@ -5,11 +5,12 @@
 //! holds for an uncommitted part whose attempt the state does not admit, and for a part of a file that has moved to the bucket.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt as _};
 use roost_raft::host;
+use roost_raft::jobs::{self, Job};
 use roost_storage::files::FileDetails;
 use roost_storage::files::bucket::Stage;
 use roost_storage::limits::MAX_PART_BYTES;
@@ -46,31 +47,30 @@ pub(crate) struct Filler {
     pub(crate) group: Group,
     pub(crate) files: Arc<Files>,
     pub(crate) transfer: Arc<Transfer>,
-    pub(crate) fault: Arc<OnceLock<String>>,
 }
 
-/// Compares what is due, until the node is gone or has stopped.
-pub(crate) async fn run(node: Weak<Filler>) {
-    let Some(files) = node.upgrade().map(|filler| filler.files.clone()) else { return };
-    let ledger = &files.ledger;
-    let running = || node.upgrade().filter(|filler| filler.fault.get().is_none());
-    while let Some(filler) = running() {
+pub(crate) fn job() -> Job {
+    // The ledger would wait for ever for the comparisons that a panic interrupts.
+    Job::every("file_replication", IDLE).critical().limit_minutes(30)
+}
+
+/// Compares what is due.
+pub(crate) async fn run(filler: &Filler) {
+    let ledger = &filler.files.ledger;
+    loop {
         if let Some(number) = ledger.pass() {
             let index = filler.group.applied();
             if filler.pass().await.is_some() {
                 ledger.passed(number, index);
             } else {
-                drop(filler);
-                sleep(RETRY).await;
+                jobs::tick_after(RETRY).await;
             }
             continue;
         }
-        drop(filler);
         match ledger.due() {
             Ok(due) => {
                 let fetching = &Semaphore::new(PARTS_PER_LANE * MAX_PART_BYTES as usize);
                 let compare = |id| async move {
-                    let Some(filler) = running() else { return };
                     ledger.begin(id);
                     let failed =
                         || Left { retry_in: Some(RETRY), is_missing: true, unavailable: 0 };
@@ -81,7 +81,7 @@ pub(crate) async fn run(node: Weak<Filler>) {
             Err(next) => {
                 let until = next.unwrap_or_else(|| Instant::now() + IDLE);
                 // Either is a reason to look.
-                let _ = timeout_at(until, ledger.work.notified()).await;
+                let _ = jobs::idle(timeout_at(until, ledger.work.notified())).await;
             }
         }
     }
@@ -282,21 +282,20 @@ impl Filler {
 
 /// Rereads all parts, slowly if it `rests`. Those that are corrupt or missing are fetched again.
 pub(crate) async fn scrub(
-    node: &Weak<Filler>,
+    filler: &Filler,
     rests: bool,
     mut after: Option<FileId>,
     reached: impl Fn(FileId),
 ) {
-    while let Some(page) = async { node.upgrade()?.next_files(after).await }.await
+    while let Some(page) = filler.next_files(after).await
         && !page.is_empty()
     {
         for (id, parts) in page {
             for (name, part) in named(id, &parts) {
-                let (Some(filler), began) = (node.upgrade(), Instant::now()) else { return };
+                let began = Instant::now();
                 filler.transfer.read_here(name, part).await;
-                drop(filler);
                 if rests {
-                    sleep((REST * began.elapsed()).max(LEAST_REST)).await;
+                    jobs::tick_after((REST * began.elapsed()).max(LEAST_REST)).await;
                 }
             }
             after = Some(id);
@@ -304,5 +303,5 @@ pub(crate) async fn scrub(
         }
     }
     // For parts that somebody put there.
-    node.upgrade().inspect(|filler| filler.files.ledger.doubt_all());
+    filler.files.ledger.doubt_all();
 }

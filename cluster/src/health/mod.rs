@@ -4,4 +4,4 @@ pub(crate) mod agreement;
 pub(crate) mod clock_check;
 pub(crate) mod digests;
 pub(crate) mod reachability;
-pub(crate) mod leader;
+pub(crate) mod hung_disk;

@@ -1,10 +1,11 @@
 //! Handing over leadership: to whom, at a shutdown, and by a node that avoids leading as soon as another one can lead.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
+use roost_raft::jobs::{self, Job};
 use roost_raft::{NodeId, ReplicaStatus, Role};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::checks::leaves_majority;
 use super::request::led_by;
@@ -58,7 +59,9 @@ impl Handover {
         let others = among.into_iter().filter(|id| *id != self.group.node_id && stays(id));
         others.max_by_key(|&id| {
             let is_ready = self.latencies.answers(id) && is_close_behind(status, id);
-            (is_ready && !self.avoids_leading(id), status.matched.get(&id).copied().flatten())
+            let is_willing = is_ready && !self.avoids_leading(id);
+            let can_lead = self.latencies.report_of(id).is_none_or(|report| report.can_lead);
+            (is_willing, is_willing && can_lead, status.matched.get(&id).copied().flatten())
         })
     }
 
@@ -113,17 +116,17 @@ impl Handover {
     }
 }
 
-/// Hands leadership back whenever this node has it; runs until the node is gone or has stopped.
-pub(crate) async fn hand_back(node: Weak<Handover>) {
+pub(crate) fn job() -> Job {
+    Job::every("avoid_leading", CHECK_EVERY)
+}
+
+/// Hands leadership back whenever this node has it. Its backoff must outlast the election after a failed attempt.
+pub(crate) async fn hand_back(handover: &Handover) {
     let (mut pause, mut timeouts) = (CHECK_EVERY, 1);
-    loop {
-        sleep(std::mem::replace(&mut pause, CHECK_EVERY)).await;
-        let Some(handover) = node.upgrade() else { return };
+    while jobs::tick_after(std::mem::replace(&mut pause, CHECK_EVERY)).await {
         let status = handover.group.replica.status();
-        match status.role {
-            Role::Stopped => return,
-            Role::Leader => {}
-            _ => continue,
+        if status.role != Role::Leader {
+            continue;
         }
         let Some(successor) = handover.willing(&status).await else { continue };
         tracing::info!(successor, "this node avoids leading: transferring leadership");

@@ -16,9 +16,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use roost_raft::jobs::{self};
 use roost_raft::{MemberNode, NodeId, Timing, host};
 use roost_storage::model::ShardId;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use super::change::Membership;
 use super::checks::{is_anywhere, newest_number};
@@ -217,7 +218,7 @@ pub(crate) async fn complete(membership: &Membership, barrier: &Barrier, formerl
             Ok(NodeChanged::Done) => return,
             not_yet => tracing::debug!(?not_yet, "this node is not a voter yet"),
         }
-        sleep(PAUSE).await;
+        jobs::tick_after(PAUSE).await;
     }
 }
 

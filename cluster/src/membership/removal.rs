@@ -12,42 +12,40 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use roost_raft::NodeId;
+use roost_raft::jobs::{self};
 use roost_storage::planted::{self, Bug};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
-use crate::group::{Group, WeakGroup};
+use crate::group::Group;
 use crate::transport::removal_reason;
 use crate::wire::Call;
 
 /// How often a node looks whether it still belongs to the cluster.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// How often nodes that were lost for good are called, should they be back.
-const CALL_EVERY: Duration = Duration::from_secs(5);
+pub(crate) const CALL_EVERY: Duration = Duration::from_secs(5);
 /// How long a peer may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Stops this node once it learns that it left the cluster; runs until the node is gone.
-pub(crate) async fn watch(node: WeakGroup) {
+/// Stops this node once it learns that it left the cluster.
+pub(crate) async fn watch(group: &Group) {
     if planted::is(Bug::RemovedServesOn) {
         return;
     }
-    let Some(group) = node.upgrade() else { return };
     let mut told = group.transport.removal().subscribe();
-    drop(group);
     loop {
         // It looks whether it was told something or not.
-        let _ = timeout(LOOK_EVERY, told.changed()).await;
-        let Some(group) = node.upgrade() else { return };
+        let _ = jobs::idle(timeout(LOOK_EVERY, told.changed())).await;
         let word = told.borrow_and_update().clone();
         // Nodes that left may say such things of those who stayed.
         if let Some((_, reason)) = word.filter(|(peer, _)| !group.replica.has_left(*peer)) {
-            return stop(&group, &reason).await;
+            return stop(group, &reason).await;
         }
         if group.replica.has_left(group.node_id) {
-            return stop(&group, &removal_reason(group.node_id)).await;
+            return stop(group, &removal_reason(group.node_id)).await;
         }
         if !group.replica.is_member(group.node_id) {
-            ask(&group).await;
+            ask(group).await;
         }
     }
 }
@@ -73,11 +71,10 @@ async fn stop(group: &Group, reason: &str) {
     group.replica.stop(reason).await;
 }
 
-/// Tells lost nodes to stop if they are back, until this node is gone.
-pub(crate) async fn call_lost(node: WeakGroup, lost: BTreeMap<NodeId, String>) {
+/// Tells lost nodes to stop if they are back.
+pub(crate) async fn call_lost(group: &Group, lost: &BTreeMap<NodeId, String>) {
     loop {
-        for (id, address) in &lost {
-            let Some(group) = node.upgrade() else { return };
+        for (id, address) in lost {
             // Only the log says who left.
             if group.replica.has_left(*id) {
                 let deadline = group.deadline(ANSWER_TIMEOUT);
@@ -88,6 +85,6 @@ pub(crate) async fn call_lost(node: WeakGroup, lost: BTreeMap<NodeId, String>) {
                 }
             }
         }
-        sleep(CALL_EVERY).await;
+        jobs::tick().await;
     }
 }

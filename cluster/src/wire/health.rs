@@ -42,6 +42,6 @@ pub(crate) struct Report {
     /// Its longest round trip to a voter, plus the longer sync of the two nodes.
     pub(crate) measured: Option<Duration>,
     pub(crate) avoids_leading: bool,
-    /// Whether it is willing to lead, has the right time, and reaches a majority.
+    /// Whether it is willing to lead, has the right time and a working disk, and reaches a majority.
     pub(crate) can_lead: bool,
 }

@@ -82,8 +82,12 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
         missing.push("cut connections (needs Linux with ip and nft, and user namespaces or root)");
     }
     match has_disks(&scratch) {
-        true => faults.extend(ON_DISKS),
-        false => missing.push("lost unsynced writes (needs Linux with FUSE)"),
+        true => {
+            // Early enough for a short run.
+            faults.insert(FIRST.len(), Kind::HungDisk);
+            faults.extend(ON_DISKS);
+        }
+        false => missing.push("lost unsynced writes or hung disks (needs Linux with FUSE)"),
     }
     for what in missing {
         say(&format!("this machine allows no {what}"));

@@ -36,6 +36,10 @@ impl Replica {
         if self.raft.metrics().borrow_watched().running_state.is_err() {
             return failed("this replica has stopped");
         }
+        // Requests would pile up behind the write that hangs.
+        if self.is_disk_hung() {
+            return failed("its disk is hung");
+        }
         match request {
             Request::Append(rpc) => {
                 if let Err(error) = history::check_leader(&self.log, &rpc.vote) {

@@ -25,7 +25,9 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roost_cluster::{Cluster, host};
+use futures_util::FutureExt as _;
+use roost_cluster::Cluster;
+use roost_cluster::jobs::Job;
 use roost_config::auth::Auth;
 use roost_service::{Service, StartError, tls};
 
@@ -130,8 +132,10 @@ impl Edge {
             StartError::Traces(why) => EdgeError::Traces(why),
         })?;
         let context = Context::new(service, Load::busy_from(BUSY_SESSIONS));
-        host::spawn(http::serve(Arc::clone(&context), listener, tls));
-        host::spawn(quic::serve(Arc::clone(&context), quic.clone()));
+        let http = http::serve(Arc::clone(&context), listener, tls);
+        context.jobs.spawn_critical(Job::on_demand("http_listener"), http.boxed());
+        let accept = quic::serve(Arc::clone(&context), quic.clone());
+        context.jobs.spawn_critical(Job::on_demand("quic_listener"), accept.boxed());
         Ok(Self { context, address, quic })
     }
 

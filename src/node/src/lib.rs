@@ -41,8 +41,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Error, bail};
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use roost_backups::SHARD;
+use roost_cluster::jobs::Job;
 use roost_cluster::{Cluster, ClusterOptions, EXPIRE_EVERY, PeerTls, checkpoints};
 use roost_config::LOCK_FILE;
 use roost_config::NodeConfig;
@@ -59,7 +61,6 @@ use roost_storage::fs::{Disk, OpenMode};
 use roost_storage::log::Log;
 use roost_storage::store::{Store, StoreOptions};
 use serde::{Deserialize, Serialize};
-use tokio::task::JoinSet;
 
 pub use bootstrap::check as check_founding;
 pub use leftovers::remove as remove_leftovers;
@@ -92,8 +93,6 @@ pub struct Node {
     hub: Arc<Hub>,
     data: PathBuf,
     disk: Arc<dyn Disk>,
-    /// What it does besides, as long as it runs.
-    tasks: JoinSet<()>,
     _lock: File,
 }
 
@@ -182,18 +181,25 @@ impl Node {
             Err(why) => return Err(repair::look_at_start(config, store, disk, why.into()).await),
         };
         cluster.keep_out(lost);
-        let mut tasks = JoinSet::new();
-        tasks.spawn(repair::record_peers(cluster.clone(), config.clone(), disk.clone()));
-        tasks.spawn(slow_disk::watch(cluster.clone()));
+        let jobs = cluster.jobs();
+        jobs.spawn(
+            repair::peers_job(),
+            (cluster.clone(), config.clone(), disk.clone()),
+            |(it, config, disk)| repair::record_peers(it, config, disk).boxed(),
+        );
+        slow_disk::start(&cluster, data.join(LOCK_FILE));
         if let Some(successor) = successor {
-            tasks.spawn(cluster.succeed(successor.formerly));
+            let job = Job::on_demand("rejoin").limit_minutes(30);
+            jobs.spawn(job, (cluster.clone(), successor.formerly), |(it, ids)| {
+                it.succeed(ids.clone())
+            });
         }
         let certificate = Certificate { chain: keys.chain, key: keys.key };
         match Edge::start(cluster.clone(), hub.clone(), auth, certificate, edge).await {
             Ok(edge) => {
                 let folder = data.to_owned();
                 edge.on_check_passed(move || repair_history::note_verified(&folder));
-                Ok(Self { cluster, edge, hub, data: data.to_owned(), disk, tasks, _lock: lock })
+                Ok(Self { cluster, edge, hub, data: data.to_owned(), disk, _lock: lock })
             }
             Err(error) => {
                 // Its tasks would go on as a member, and keep the folder from the next start.
@@ -233,8 +239,7 @@ impl Node {
     }
 
     /// Stops: tells sessions to go elsewhere, hands over leadership, writes a last checkpoint.
-    pub async fn shutdown(mut self) {
-        self.tasks.shutdown().await;
+    pub async fn shutdown(self) {
         self.edge.shutdown(GRACE).await;
         self.cluster.shutdown(GRACE).await;
         self.edge.close_search().await;

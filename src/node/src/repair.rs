@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, ensure};
 use futures_util::future::BoxFuture;
+use roost_cluster::jobs::{self, Job};
 use roost_cluster::{Cluster, ClusterOptions, DIVERGED, fetch_state, host, recovery};
 use roost_config::NodeConfig;
 use roost_config::disk::{DiskLimits, allocated_bytes, is_full_disk};
@@ -141,8 +142,12 @@ fn helpers(config: &NodeConfig, peers: BTreeMap<u64, String>) -> BTreeMap<u64, S
     helpers
 }
 
+pub(crate) fn peers_job() -> Job {
+    Job::every("peer_addresses", LOOK_EVERY)
+}
+
 /// Writes down where the peers are, whenever that changes.
-pub(crate) async fn record_peers(cluster: Cluster, config: NodeConfig, disk: Arc<dyn Disk>) {
+pub(crate) async fn record_peers(cluster: &Cluster, config: &NodeConfig, disk: &Arc<dyn Disk>) {
     let (mut known, mut recorded) = (known_peers(&config.data), BTreeMap::new());
     loop {
         let nodes = cluster.status().nodes.into_iter().filter(|(id, _)| *id != cluster.node_id());
@@ -151,14 +156,13 @@ pub(crate) async fn record_peers(cluster: Cluster, config: NodeConfig, disk: Arc
             bootstrap::record(&config.keys_folder(), config.node_id, now.clone());
             recorded.clone_from(&now);
         }
-        if known != now && cluster.applied() > 0 {
-            match addresses::write(disk.as_ref(), PEERS_FILE, &now) {
-                Ok(()) => known = now,
-                // It is tried again.
-                Err(why) => tracing::debug!("{why:#}"),
-            }
+        if known != now
+            && cluster.applied() > 0
+            && jobs::report(addresses::write(disk.as_ref(), PEERS_FILE, &now)).is_some()
+        {
+            known = now;
         }
-        sleep(LOOK_EVERY).await;
+        jobs::tick().await;
     }
 }
 

@@ -4,12 +4,17 @@
 //! compaction, which takes about ten syncs. On a slow disk that outlasts a leader's lease, and heartbeats on the same worker
 //! would stop. So while syncs are slow, a worker hands its other tasks to another thread before it reads the engine.
 
+use std::fs::File;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use roost_cluster::Cluster;
+use futures_util::FutureExt as _;
+use roost_cluster::jobs::{self, Job};
+use roost_cluster::{Cluster, host};
 use roost_storage::Fault;
+use roost_storage::activity::Activity;
 use roost_storage::engine::{
     Change, Compacted, Direction, Engine, EngineSnapshot, Feed, Goal, Visitor,
 };
@@ -19,16 +24,36 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 const SLOW_SYNC: Duration = Duration::from_millis(25);
 /// Between two looks at the measured sync time.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// Between two probes of an idle disk.
+const PROBE_EVERY: Duration = Duration::from_secs(2);
 
 /// Whether syncs are slow. Like the runtime that it protects, it belongs to the process.
 static IS_SLOW: AtomicBool = AtomicBool::new(false);
 
-/// Follows the node's measured sync time, as long as it runs.
-pub(crate) async fn watch(cluster: Cluster) {
-    loop {
-        let is_slow = cluster.latency().sync.is_some_and(|sync| sync >= SLOW_SYNC);
-        IS_SLOW.store(is_slow, Ordering::Relaxed);
-        tokio::time::sleep(CHECK_EVERY).await;
+/// Starts watching the disk that has this file.
+pub(crate) fn start(cluster: &Cluster, file: PathBuf) {
+    let (jobs, probed) = (cluster.jobs(), (cluster.disk_writes().clone(), file));
+    jobs.spawn(Job::every("slow_disk", CHECK_EVERY), cluster.clone(), |it| watch(it).boxed());
+    jobs.spawn(Job::every("disk_probe", PROBE_EVERY), probed, |(it, file)| probe(it, file).boxed());
+}
+
+/// Follows the node's measured sync time.
+async fn watch(cluster: &Cluster) {
+    while jobs::tick().await {
+        let sync = cluster.latency().sync.unwrap_or_default().max(cluster.disk_stall());
+        IS_SLOW.store(sync >= SLOW_SYNC, Ordering::Relaxed);
+    }
+}
+
+/// Lets an idle node notice a hung disk. Syncing an unchanged file asks the device to flush, and writes nothing.
+async fn probe(writes: &Activity, file: &Path) {
+    let mut finished = writes.finished();
+    while jobs::tick().await {
+        if writes.finished() == finished && writes.pending().is_none() {
+            let (_step, file) = (writes.begin(), file.to_owned());
+            jobs::report(host::blocking(move || File::open(file)?.sync_data()).await);
+        }
+        finished = writes.finished();
     }
 }
 
@@ -110,6 +135,10 @@ impl Engine for Guarded {
 
     fn compact(&self, from: &[u8], goal: Goal) -> Result<Compacted, Fault> {
         self.engine.compact(from, goal)
+    }
+
+    fn compaction(&self) -> Activity {
+        self.engine.compaction()
     }
 
     fn tidy(&self) -> Result<(), Fault> {

@@ -16,7 +16,9 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use futures_util::FutureExt as _;
 use rcgen::{CertificateParams, CustomExtension, KeyPair};
+use roost_cluster::jobs::{self, Job};
 use roost_outbound::{Backoff, Problem, Scope};
 use roost_protocol::ErrorBody;
 use roost_storage::model::SettingId;
@@ -32,7 +34,7 @@ use self::stored::Issued;
 use crate::Service;
 use crate::outbound::{ACME, with_cause};
 use crate::settings::change::change;
-use crate::settings::{next_look, read};
+use crate::settings::read;
 use crate::tls::Certificates;
 use crate::tls::validity::{Validity, date};
 
@@ -70,15 +72,15 @@ fn about(name: &str) -> About {
     About::Setting(SettingId::new(name).expect("a short name"))
 }
 
-/// Shows what the cluster has, and has this node order what is missing while it leads, as long as it runs.
-pub(crate) async fn follow(service: Arc<Service>, shown: Arc<Certificates>) {
+/// Shows the cluster's certificate, and has the leader order it.
+pub(crate) fn start(service: &Arc<Service>, shown: &Arc<Certificates>) {
     if !service.options.acme_domains.is_empty() {
-        // The leader may be asked about its own order.
-        let both = async { tokio::join!(show(&service, &shown), renew(&service, &shown)) };
-        tokio::select! {
-            _ = both => {}
-            () = service.stopping() => {}
-        }
+        let job = |name| Job::every(name, LOOK_EVERY).and_on(service.hub.settings_changed());
+        let start = |job, run| service.jobs.spawn(job, (service.clone(), shown.clone()), run);
+        start(job("acme_certificate"), |(it, shown)| show(it, shown).boxed());
+        start(job("acme_renewal").on_leader().limit_minutes(60), |(it, shown)| {
+            renew(it, shown).boxed()
+        });
     }
 }
 
@@ -88,14 +90,10 @@ fn leads(service: &Service) -> bool {
 
 async fn renew(service: &Service, shown: &Certificates) {
     let names = service.options.acme_domains.join(", ");
-    let mut noted = service.hub.settings_changed();
     let (mut next, mut steps) = (Instant::now(), 0);
-    loop {
-        noted.mark_unchanged();
+    while jobs::tick().await {
         // Older rules of the log know no settings.
-        if !leads(service) || service.version() < version::METADATA {
-            shown.set_problem(None);
-        } else if Instant::now() >= next {
+        if service.version() >= version::METADATA && Instant::now() >= next {
             let problem = match need(service).await {
                 // The cluster cannot be read now, which says nothing about the certificate.
                 Err(_) => shown.problem(),
@@ -129,10 +127,9 @@ async fn renew(service: &Service, shown: &Certificates) {
         let remedy = "Check acme_directory, and that port 443 of each name reaches the nodes";
         let problem = shown.problem().map(|why| Problem::new(Scope::Service, why, remedy));
         service.health.of(ACME, "").device("", (), problem);
-        if next_look(service, &mut noted, LOOK_EVERY).await.is_none() {
-            return;
-        }
     }
+    shown.set_problem(None);
+    service.health.of(ACME, "").device("", (), None);
 }
 
 /// What the leader has to do.
@@ -195,10 +192,8 @@ async fn clean_up(service: &Service) -> Result<(), Failure> {
 
 /// Shows the certificate and the answers that the cluster has.
 async fn show(service: &Service, shown: &Certificates) {
-    let mut noted = service.hub.settings_changed();
     let (mut answered, mut taken, mut told) = (Proofs::default(), None, None);
-    loop {
-        noted.mark_unchanged();
+    while jobs::tick().await {
         let proofs = get::<Proofs>(service, PROOFS).await.map(Option::unwrap_or_default);
         // Each answer takes a new key. Those of an order that failed stay until the next one.
         if let Some(proofs) = proofs.ok().filter(|proofs| *proofs != answered) {
@@ -221,9 +216,6 @@ async fn show(service: &Service, shown: &Certificates) {
                 }
                 Err(_) => {}
             }
-        }
-        if next_look(service, &mut noted, LOOK_EVERY).await.is_none() {
-            return;
         }
     }
 }

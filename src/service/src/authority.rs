@@ -13,7 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Error, anyhow};
+use futures_util::FutureExt as _;
 use roost_api::authority::{Ca, CaRotation, RotationStep as Step};
+use roost_cluster::jobs::{self, Job};
 use roost_cluster::{NodeId, PeerTls, SubmitError, host};
 use roost_config::keys::{
     ClusterKeys, KeyError, fingerprint, from_pem, hosts_of, is_issued_by, to_pem,
@@ -29,7 +31,7 @@ use zeroize::Zeroizing;
 
 use crate::errors::{bad_request, error, submit_error};
 use crate::settings::change::change;
-use crate::settings::{next_look, stored};
+use crate::settings::stored;
 use crate::{Certificate, Service, tls};
 
 /// Builds that know these rules of the log take part in a rotation.
@@ -156,25 +158,21 @@ impl InUse {
     }
 }
 
-/// Keeps this node's keys and certificates in line with the cluster's, as long as it runs.
-pub(crate) async fn follow(service: Arc<Service>, mut in_use: InUse) {
-    let (mut noted, mut told) = (service.hub.settings_changed(), None);
-    for looks in 0.. {
-        noted.mark_unchanged();
-        let looked = look(&service, &mut in_use).await;
-        let why = looked.as_ref().err().map(|why| format!("{why:#}"));
-        if let Some(why) = why.as_ref().filter(|why| told.as_ref() != Some(*why)) {
-            tracing::warn!("cannot follow the cluster's certificate authority yet: {why}");
-        }
-        told = why;
-        let pause = match looked {
-            Ok(true) => LOOK,
+pub(crate) fn start_job(service: &Arc<Service>, in_use: InUse) {
+    let job = Job::every("certificate_authority", LOOK).and_on(service.hub.settings_changed());
+    service.jobs.spawn(job, (service.clone(), in_use), |(it, in_use)| follow(it, in_use).boxed());
+}
+
+/// Keeps this node's keys and certificates in line with the cluster's.
+async fn follow(service: &Arc<Service>, in_use: &mut InUse) {
+    let (mut pause, mut looks) = (LOOK, 0);
+    while jobs::tick_after(pause).await {
+        pause = match jobs::report(look(service, in_use).await) {
+            Some(true) => LOOK,
             _ if looks < QUICK_LOOKS => LOOK_FIRST,
             _ => LOOK_SOON,
         };
-        if next_look(&service, &mut noted, pause).await.is_none() {
-            return;
-        }
+        looks += 1;
     }
 }
 

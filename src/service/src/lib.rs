@@ -18,6 +18,7 @@
 //! | [`signers`], [`providers`] | the keys that sign tokens |
 //! | [`authority`], [`acme`], [`tls`] | the cluster's certificate authority, and the HTTPS certificate |
 //! | [`backups`] | scheduled backups |
+//! | [`jobs`] | starts the background jobs |
 //! | [`metrics`], [`warnings`], [`traces`] | what a node tells its operator |
 
 mod options;
@@ -62,6 +63,7 @@ mod acme;
 pub mod tls;
 mod backups;
 mod timed;
+mod jobs;
 mod outbound;
 mod access_token;
 mod process;
@@ -74,11 +76,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use opentelemetry::trace::SpanContext;
-use roost_cluster::{Cluster, NodeId, host};
+use roost_cluster::jobs::Jobs;
+use roost_cluster::{Cluster, NodeId};
 use roost_config::auth::Auth;
 use roost_outbound::{Health, Network};
 use roost_storage::command::Rejection;
-use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use self::authority::OnRenewal;
@@ -142,8 +144,8 @@ pub struct Service {
     /// Called, on a thread that may block, when the store has passed a full check.
     pub on_check_passed: OnceLock<Arc<dyn Fn() + Send + Sync>>,
     began: Instant,
-    /// True once the node stops.
-    shutdown: watch::Sender<bool>,
+    /// The background jobs that stop with the service.
+    pub jobs: Jobs,
 }
 
 /// Why the service could not start.
@@ -187,18 +189,8 @@ impl Service {
         let trusted = Vec::new();
         let in_use =
             authority::InUse { certificate, trusted, https: Arc::clone(&https), on_renewal };
-        host::spawn(host::job(authority::follow(Arc::clone(&service), in_use)));
-        host::spawn(host::job(settings::follow(Arc::clone(&service))));
-        host::spawn(host::job(search::follow(Arc::clone(&service))));
-        host::spawn(providers::follow(Arc::clone(&service)));
-        host::spawn(host::job(acme::follow(Arc::clone(&service), https)));
-        host::spawn(host::job(backups::follow(Arc::clone(&service))));
-        host::spawn(delivery::run(Arc::clone(&service), client));
-        host::spawn(host::job(notifications::senders::run(Arc::clone(&service))));
-        host::spawn(host::job(wechat::replies::run(Arc::clone(&service))));
-        host::spawn(host::job(wechat::media::run(Arc::clone(&service))));
-        host::spawn(outbound::follow(Arc::clone(&service)));
-        host::spawn(presence::run(Arc::clone(&service)));
+        jobs::start_external(&service, in_use, https);
+        delivery::start(&service, client);
         Ok(service)
     }
 
@@ -209,14 +201,12 @@ impl Service {
         auth: Auth,
         options: EdgeOptions,
     ) -> Arc<Self> {
-        let service = Self::new(cluster, hub, auth, options, None, Default::default());
-        host::spawn(presence::run(Arc::clone(&service)));
-        service
+        Self::new(cluster, hub, auth, options, None, Default::default())
     }
 
     /// Has a [local](Self::run_local) service call webhooks while this node leads. All calls go to `receiver`.
     pub fn call_webhooks(self: &Arc<Self>, receiver: LocalReceiver) {
-        host::spawn(delivery::run(Arc::clone(self), delivery::Caller::Local(receiver)));
+        delivery::start(self, delivery::Caller::Local(receiver));
     }
 
     fn new(
@@ -246,6 +236,7 @@ impl Service {
             check: admin::Check::default(),
             on_check_passed: OnceLock::new(),
             began: Instant::now(),
+            jobs: cluster.jobs().new_group(),
             metrics: Metrics::new(options.data.clone()),
             cluster,
             hub,
@@ -254,20 +245,8 @@ impl Service {
             traces,
             network,
             health,
-            shutdown: watch::Sender::new(false),
         });
-        let waking = Arc::clone(&service);
-        host::spawn(async move {
-            tokio::select! {
-                biased;
-                () = waking.stopping() => {}
-                () = waking.hub.run_waves() => {}
-                () = streams::run(&waking) => {}
-                () = profiles::watch::run(&waking) => {}
-                () = host::job(presence::last_seen::run(&waking)) => {}
-                () = host::job(signals::silence::run(&waking)) => {}
-            }
-        });
+        jobs::start_local(&service);
         service
     }
 
@@ -278,7 +257,13 @@ impl Service {
 
     /// Waits until this node shows all that was acknowledged to anybody, unless the caller accepts `local` state.
     pub(crate) async fn refreshed(&self, local: bool) -> Result<(), roost_protocol::ErrorBody> {
-        if local { Ok(()) } else { webhooks::refresh(self).await }
+        if local { self.await_own_writes().await } else { webhooks::refresh(self).await }
+    }
+
+    /// Waits until this node shows every write that it has acknowledged. It asks no peer.
+    pub async fn await_own_writes(&self) -> Result<(), roost_protocol::ErrorBody> {
+        let deadline = Instant::now() + self.options.barrier_timeout;
+        self.reads.wait(self.cluster.acknowledged_index(), deadline).await
     }
 
     /// The active state machine version.
@@ -296,8 +281,7 @@ impl Service {
 
     /// Whether this node is the leader.
     pub(crate) fn leads(&self) -> bool {
-        let status = self.cluster.status();
-        status.leader == Some(status.node)
+        self.cluster.is_leader()
     }
 
     /// The cluster's time, in milliseconds since the Unix epoch.
@@ -322,18 +306,17 @@ impl Service {
 
     /// Whether the node stops.
     pub fn is_stopping(&self) -> bool {
-        *self.shutdown.borrow()
+        self.jobs.is_stopped()
     }
 
     /// Returns once the node stops.
     pub async fn stopping(&self) {
-        // An error would say that the sender is gone, and it is ours.
-        let _ = self.shutdown.subscribe().wait_for(|stopping| *stopping).await;
+        self.jobs.stopped().await;
     }
 
     /// Tells everything that the node stops, and waits for `clients_gone`, at most `grace` long.
     pub async fn stop(&self, clients_gone: impl Future<Output = ()>, grace: Duration) {
-        self.shutdown.send_replace(true);
+        self.jobs.stop();
         let gone = async {
             clients_gone.await;
             presence::tell_moved(self).await;

@@ -6,6 +6,7 @@
 mod certificate;
 mod format;
 mod files;
+mod jobs;
 mod latency;
 mod outlets;
 mod search;
@@ -28,6 +29,7 @@ use roost_storage::model::WebhookId;
 
 use self::certificate::CertificateMetrics;
 use self::files::FileMetrics;
+use self::jobs::JobMetrics;
 use self::latency::LatencyMetrics;
 use self::outlets::Outlets;
 use crate::process::ProcessCosts;
@@ -116,7 +118,7 @@ pub struct Metrics {
     alarm: Gauge64,
     data_limit: Gauge64,
     eviction_blocked: Gauge64,
-    erasure_overdue: Gauge64,
+    jobs: JobMetrics,
     reached: Family<PeerLabels, Gauge64>,
     clock_ahead_ms: Family<PeerLabels, Gauge>,
     peer_lag: Family<PeerLabels, Gauge64>,
@@ -167,7 +169,7 @@ impl Metrics {
             alarm: Gauge64::default(),
             data_limit: Gauge64::default(),
             eviction_blocked: Gauge64::default(),
-            erasure_overdue: Gauge64::default(),
+            jobs: JobMetrics::default(),
             reached: Family::default(),
             clock_ahead_ms: Family::default(),
             peer_lag: Family::default(),
@@ -280,11 +282,7 @@ impl Metrics {
             "1 while this node is low on disk space and eviction is enabled but cannot help",
             self.eviction_blocked.clone(),
         );
-        r.register(
-            "erasure_overdue",
-            "1 while deleted text may have stayed in this node's files past the erasure deadline",
-            self.erasure_overdue.clone(),
-        );
+        self.jobs.register(r);
         r.register(
             "peer_reached",
             "1 while the peer responds to this node, otherwise 0",
@@ -454,7 +452,7 @@ impl Metrics {
         self.alarm.set(u64::from(status.alarm.is_some()));
         self.data_limit.set(status.room.map_or(0, |room| room.most));
         self.eviction_blocked.set(u64::from(status.eviction_blocked.is_some()));
-        self.erasure_overdue.set(u64::from(cluster.erasure().is_overdue));
+        self.jobs.refresh(cluster);
         let behind = |ahead: Option<u64>, at| ahead.unwrap_or(0).saturating_sub(at);
         self.apply_lag.set(behind(status.committed, status.applied.unwrap_or(0)));
         self.peer_lag.clear();

@@ -1,17 +1,16 @@
 //! This node's use of [`roost_outbound`]: its callers, their warnings, and the JSON responses of vendors.
 
 use std::error::Error;
-use std::sync::Arc;
 use std::time::Duration;
 
 use reqwest::{RequestBuilder, StatusCode};
 use roost_api::Warning;
+use roost_cluster::jobs::{self, Job};
 use roost_config::quote::remote_error;
 use roost_outbound::{Client, Finding, Reach};
 use roost_protocol::ErrorBody;
 use roost_storage::limits::MAX_URL_BYTES;
 use serde_json::Value;
-use tokio::time::timeout;
 
 use crate::errors::{bad_request, field};
 use crate::limits::{MAX_VENDOR_RESPONSE_BYTES, check_bytes};
@@ -31,9 +30,13 @@ pub(crate) const TRACES: &str = "traces";
 pub(crate) const ACME: &str = "acme";
 pub(crate) const JWKS: &str = "jwks";
 
-/// Reviews each caller's health until the node stops.
-pub(crate) async fn follow(service: Arc<Service>) {
-    while timeout(Duration::from_secs(1), service.stopping()).await.is_err() {
+pub(crate) fn job() -> Job {
+    Job::every("outbound_health", Duration::from_secs(1))
+}
+
+/// Reviews each caller's health.
+pub(crate) async fn follow(service: &Service) {
+    while jobs::tick().await {
         for ((caller, name), monitor) in service.health.all() {
             monitor.review(caller, &name);
         }

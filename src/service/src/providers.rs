@@ -5,14 +5,16 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use futures_util::future::join_all;
+use roost_cluster::jobs::{self, Job};
 use roost_config::auth::{AuthError, Identity, Verifier};
 use roost_config::read_text;
 use roost_outbound::{Backoff, Client, Error, Monitor, Problem, Profile, Reach, Scope, get};
 use roost_protocol::limits::MAX_TOKEN_BYTES;
 use roost_protocol::{ErrorBody, ErrorCode};
 use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::Service;
 use super::errors::error;
@@ -116,7 +118,7 @@ impl Source {
                 *state = State { fetches, loaded, failure, throttled: !throttle.is_zero() };
             });
             if has_failed {
-                sleep(BACKOFF.pause(failures, least)).await;
+                jobs::tick_after(BACKOFF.pause(failures, least)).await;
                 failures += 1;
                 continue;
             }
@@ -126,7 +128,7 @@ impl Source {
                 self.state.send_modify(|state| state.throttled = false);
             }
             // Either will do.
-            let _ = timeout(LOOK_EVERY, self.wanted.notified()).await;
+            let _ = jobs::idle(timeout(LOOK_EVERY, self.wanted.notified())).await;
         }
     }
 }
@@ -215,25 +217,22 @@ fn is_address(source: &str) -> bool {
     matches!(scheme.as_deref(), Some("http" | "https"))
 }
 
-/// Follows the sets that the settings name, as long as the node runs. A slow provider does not delay the others.
-pub(crate) async fn follow(service: Arc<Service>) {
-    let sources = &service.providers.0;
-    if sources.is_empty() {
-        return;
+/// Follows each set that the settings name in its own job, so that a slow provider does not delay the others.
+pub(crate) fn start(service: &Arc<Service>) {
+    for index in 0..service.providers.0.len() {
+        let job = Job::every(&format!("token_jwks:{}", index + 1), LOOK_EVERY).limit_minutes(10);
+        service.jobs.spawn(job, (service.clone(), index), |(it, index)| follow(it, *index).boxed());
     }
-    let http = match Client::new(&service.network, Profile::vendor(Reach::Any, STALL)) {
-        Ok(http) => http,
-        Err(why) => {
-            return tracing::error!(%why, "cannot create the HTTP client for identity providers");
-        }
-    };
+}
+
+async fn follow(service: &Service, index: usize) {
     let monitor = service.health.of(JWKS, "");
-    let all = join_all(
-        sources.iter().map(|source| source.follow(&service.auth.verifier, &http, &monitor)),
-    );
-    tokio::select! {
-        _ = all => {}
-        () = service.stopping() => {}
+    loop {
+        let http = Client::new(&service.network, Profile::vendor(Reach::Any, STALL));
+        if let Some(http) = jobs::report(http) {
+            service.providers.0[index].follow(&service.auth.verifier, &http, &monitor).await;
+        }
+        jobs::tick_after(PAUSE).await;
     }
 }
 

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
+use roost_cluster::jobs::{self, Job};
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
 use roost_storage::note::About;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::sync::watch;
-use tokio::time::timeout;
 
 use crate::errors::{bad_request, submit_error};
 use crate::{Service, signers};
@@ -25,32 +25,16 @@ const LOOK: Duration = Duration::from_secs(10);
 /// The same while this node's token keys are not published.
 const LOOK_SOON: Duration = Duration::from_millis(500);
 
-/// Follows the settings, as long as the node runs.
-pub(crate) async fn follow(service: Arc<Service>) {
-    let mut noted = service.hub.settings_changed();
-    loop {
-        noted.mark_unchanged();
-        let is_done = active::load(&service).is_ok() && signers::follow(&service).await;
-        if next_look(&service, &mut noted, if is_done { LOOK } else { LOOK_SOON }).await.is_none() {
-            return;
-        }
-    }
+pub(crate) fn start(service: &Arc<Service>) {
+    let job = Job::every("settings", LOOK).and_on(service.hub.settings_changed());
+    service.spawn(job, |it| follow(it).boxed());
 }
 
-/// Waits until a setting changed, for a while at most; whether one did, and `None` once the node stops.
-pub(crate) async fn next_look(
-    service: &Service,
-    noted: &mut watch::Receiver<()>,
-    every: Duration,
-) -> Option<bool> {
-    tokio::select! {
-        changed = changed_within(noted, every) => Some(changed),
-        () = service.stopping() => None,
+async fn follow(service: &Service) {
+    let mut is_done = true;
+    while jobs::tick_after(if is_done { LOOK } else { LOOK_SOON }).await {
+        is_done = active::load(service).is_ok() && signers::follow(service).await;
     }
-}
-
-async fn changed_within(noted: &mut watch::Receiver<()>, every: Duration) -> bool {
-    timeout(every, noted.changed()).await.is_ok()
 }
 
 /// A setting, as this node has it; `None` if there is none.
@@ -89,17 +73,4 @@ pub(crate) fn note<T: Serialize>(about: About, value: Option<&T>) -> Result<Comm
     let value = value.map(serde_json::to_vec).transpose();
     let value = value.map_err(|why| bad_request(why.to_string()))?.map(Bytes::from);
     Ok(Command::Note { about, value })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn settings_are_looked_at_again_though_none_changed() {
-        let (tell, mut noted) = watch::channel(());
-        assert!(!changed_within(&mut noted, Duration::from_millis(10)).await);
-        tell.send_replace(());
-        assert!(changed_within(&mut noted, Duration::from_secs(60)).await);
-    }
 }

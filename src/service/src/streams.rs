@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roost_cluster::jobs::{self};
 use roost_storage::model::{ConversationId, UserId};
 use tokio::sync::Notify;
 use tokio::task::yield_now;
@@ -85,14 +86,14 @@ pub(crate) async fn run(service: &Service) {
     let (hub, mut index) = (&service.hub, Index::default());
     loop {
         let Some((mut users, grown)) = hub.subscribers.take() else {
-            hub.subscribers.work.notified().await;
+            jobs::idle(hub.subscribers.work.notified()).await;
             continue;
         };
         for stream in &grown {
             let mut subscribers = index.users.get(stream).into_iter().flatten().peekable();
             while subscribers.peek().is_some() {
                 hub.queues_grew(&subscribers.by_ref().take(SLICE).cloned().collect::<Vec<_>>());
-                yield_now().await;
+                jobs::idle(yield_now()).await;
             }
         }
         users.iter().for_each(|user| index.remove(user));

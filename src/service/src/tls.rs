@@ -8,11 +8,13 @@ pub(crate) mod validity;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use parking_lot::RwLock;
 use roost_cluster::host;
+use roost_cluster::jobs::{self, Job, Jobs};
 use roost_config::keys::CLUSTER_NAME;
 use roost_config::keys::NodeKeys;
 use roost_config::{TlsFiles, read_text};
@@ -22,7 +24,6 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
-use tokio::time::sleep;
 pub use tokio_rustls::TlsAcceptor;
 
 use crate::tls::validity::Validity;
@@ -185,7 +186,7 @@ pub fn acceptor(
     let provider = ring::default_provider();
     let clusters = CertifiedKey::from_der(certificate.chain, certificate.key, &provider)
         .map_err(|why| why.to_string())?;
-    let own = files.as_ref().map(read).transpose()?;
+    let own = files.map(|files| read(&files)).transpose()?;
     if let Some(Err(why)) = own.as_ref().map(|own| own.validity.check(host::unix_ms())) {
         tracing::error!("tls_certificate: clients will reject it: {why}");
     }
@@ -196,9 +197,6 @@ pub fn acceptor(
         problem: RwLock::default(),
         answers: RwLock::default(),
     });
-    if let Some(files) = files {
-        host::spawn(follow(Arc::downgrade(&certificates), files));
-    }
     let mut config = rustls::ServerConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
         .map_err(|why| why.to_string())?
@@ -208,13 +206,16 @@ pub fn acceptor(
     Ok((TlsAcceptor::from(Arc::new(config)), certificates))
 }
 
-/// Takes up what the files hold once that is another certificate, as long as somebody shows it.
-async fn follow(certificates: Weak<Certificates>, files: TlsFiles) {
-    loop {
-        sleep(LOOK_EVERY).await;
+pub(crate) fn start(jobs: &Jobs, shown: Arc<Certificates>, files: TlsFiles) {
+    let job = Job::every("tls_certificate", LOOK_EVERY);
+    jobs.spawn(job, (shown, files), |(shown, files)| follow(shown, files).boxed());
+}
+
+/// Reloads the certificate when its files change.
+async fn follow(certificates: &Certificates, files: &TlsFiles) {
+    while jobs::tick().await {
         let asked = files.clone();
         let Ok(found) = host::apart(move || read(&asked)).await else { return };
-        let Some(certificates) = certificates.upgrade() else { return };
         let file = files.certificate.display();
         let replaced = found.and_then(|found| {
             certificates.replace(found, &[]).map_err(|why| format!("{file} is not used: {why}"))
@@ -260,6 +261,8 @@ fn read(TlsFiles { certificate, key }: &TlsFiles) -> Result<Own, String> {
 
 #[cfg(test)]
 mod tests {
+    use tokio::time::sleep;
+
     use super::*;
 
     #[test]
@@ -298,7 +301,8 @@ mod tests {
         std::fs::write(&files.key, old.signing_key.serialize_pem()).unwrap();
         let key = PrivateKeyDer::try_from(clusters.signing_key.serialize_der()).unwrap();
         let nodes = Certificate { chain: vec![clusters.cert.der().clone()], key };
-        let (acceptor, _) = acceptor(nodes, Some(files.clone())).unwrap();
+        let (acceptor, shown) = acceptor(nodes, Some(files.clone())).unwrap();
+        start(&Jobs::default(), shown, files.clone());
         assert!(shows(&acceptor, old.cert.der()).await);
         assert!(!shows(&acceptor, clusters.cert.der()).await);
 
@@ -328,7 +332,8 @@ mod tests {
         let files = TlsFiles { certificate: file.clone(), key: file.clone() };
         assert!(check(&files).unwrap().unwrap().contains("expired on 2001"));
         let (acceptor, shown) =
-            acceptor(Certificate { chain: vec![node], key }, Some(files)).unwrap();
+            acceptor(Certificate { chain: vec![node], key }, Some(files.clone())).unwrap();
+        start(&Jobs::default(), shown.clone(), files);
 
         let (good, _) = write("a.org", 2000, 3000);
         sleep(LOOK_EVERY * 3).await;

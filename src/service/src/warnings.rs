@@ -21,7 +21,14 @@ pub fn all(service: &Service) -> Vec<Warning> {
     if let Some(open) = &service.options.unchecked_issuer {
         all.push(Warning::new("issuer_unchecked", open.clone(), SET_ISSUERS, false));
     }
-    if let Some(why) = service.cluster.unfit() {
+    let unfit = service.cluster.unfit();
+    if unfit == Some(Unfit::DiskHung) {
+        let folder = service.options.data.as_ref().map(|data| format!(" of {}", data.display()));
+        let message =
+            format!("the disk{} is hung: it completes no write", folder.unwrap_or_default());
+        let action = "Check that disk, its free space and the kernel's log, and stop no other node. This one resumes when its disk does";
+        all.push(Warning::new("disk_hung", message, action, true));
+    } else if let Some(why) = unfit {
         let action = match why {
             Unfit::DiskFull => "Free up disk space there, or raise max_disk",
             Unfit::CutOff => {
@@ -50,6 +57,7 @@ pub fn all(service: &Service) -> Vec<Warning> {
         let action = "`roost files check` lists them. Put them back, or give the files up with `roost file remove`";
         all.push(Warning::new("file_objects_lost", message, action, true));
     }
+    all.extend(crate::jobs::warnings(service));
     all.extend(crate::outbound::warnings(service));
     all.extend(crate::search::warning(service));
     all.extend(crate::retention::erasure::warning(service));

@@ -294,6 +294,10 @@ fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
         trouble(format!("it was removed: {reason}"), "Stop it, and empty its data directory")
     });
     let unready = (status.ready == Some(false) && removed.is_none()).then(|| match status.leader {
+        _ if status.warnings.iter().any(|it| it.code == "disk_hung") => trouble(
+            "it can't serve now: its disk is hung",
+            "Wait until that disk works again before you stop another node",
+        ),
         None => trouble(
             "it can't serve now: it knows no leader",
             "A majority of the nodes must run, and reach each other",

@@ -46,6 +46,7 @@ pub(crate) use self::snapshot::{check_file, each_pair_of_file};
 pub(crate) use self::stream::Stream;
 use self::writer::Writer;
 use crate::Fault;
+use crate::activity::Activity;
 use crate::engine::{ChangeRef, Compacted, Direction, Engine, Goal, Pair, Sink};
 use crate::fs::Disk;
 use crate::limits::MAX_VALUE_BYTES;
@@ -205,6 +206,10 @@ impl Cold {
     /// Has the engine remove files that it has replaced.
     pub(crate) fn tidy(&self) -> Result<(), Fault> {
         self.engine.tidy()
+    }
+
+    pub(crate) fn compaction(&self) -> Activity {
+        self.engine.compaction()
     }
 
     /// Bytes that the engine takes on disk, as far as it knows.

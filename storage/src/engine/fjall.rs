@@ -36,6 +36,7 @@ use super::{
 };
 use crate::Fault;
 use crate::Gather as _;
+use crate::activity::Activity;
 use crate::background::Worker;
 use crate::limits::ENGINE_CACHE_BYTES;
 
@@ -249,6 +250,10 @@ impl Engine for FjallEngine {
         let compacted = self.compactor.compact(from, goal).map_err(fault)?;
         self.wake_compaction();
         Ok(compacted)
+    }
+
+    fn compaction(&self) -> Activity {
+        self.compactor.activity.clone()
     }
 
     fn tidy(&self) -> Result<(), Fault> {

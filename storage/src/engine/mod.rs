@@ -16,6 +16,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use crate::Fault;
+use crate::activity::Activity;
 use crate::limits::{MAX_ENGINE_BATCH_KEYS, TARGET_ENGINE_BATCH_BYTES};
 
 mod folder;
@@ -256,6 +257,10 @@ pub trait Engine: Send + Sync + std::fmt::Debug + 'static {
     /// Removes files that it has replaced and still keeps. Quick.
     fn tidy(&self) -> Result<(), Fault> {
         Ok(())
+    }
+    /// The steps of its compaction thread, if Roost runs that.
+    fn compaction(&self) -> Activity {
+        Activity::default()
     }
     /// About how many bytes a value takes on disk.
     fn stored_bytes(&self, value: &[u8]) -> usize {

@@ -33,6 +33,7 @@ mod seal;
 mod shortage;
 mod segment;
 mod spare;
+mod status;
 mod writer;
 
 use std::collections::BTreeMap;
@@ -51,6 +52,7 @@ use self::recovery::{OpenSegment, Recovered};
 use self::segment::{Blank, Segments};
 use self::writer::Writer;
 use crate::Fault;
+use crate::activity::Activity;
 use crate::fs::{Disk, DiskFile};
 use crate::model::LogPosition;
 use crate::timings::Timings;
@@ -204,21 +206,6 @@ impl Log {
     /// What the log holds now.
     pub fn state(&self) -> LogState {
         self.shared.inner.lock().index.state().clone()
-    }
-
-    /// The fault that ended all writing, if there was one.
-    pub fn fault(&self) -> Option<String> {
-        self.shared.inner.lock().stopped.clone()
-    }
-
-    /// Figures for metrics.
-    pub fn stats(&self) -> LogStats {
-        self.shared.inner.lock().stats(self.segments.usual_bytes())
-    }
-
-    /// How long the disk took to make frames durable.
-    pub fn syncs(&self) -> &Timings {
-        &self.shared.syncs
     }
 
     /// The newest entry whose purge, with all before it, still leaves `keep_bytes` of segment files
@@ -375,6 +362,7 @@ struct Shared {
     /// Held briefly, never during input or output.
     inner: Mutex<Inner>,
     syncs: Timings,
+    preallocation: Activity,
 }
 
 #[derive(Debug)]
@@ -407,7 +395,8 @@ impl Shared {
             syncs: 0,
             written_bytes: 0,
         };
-        Self { queue, inner: Mutex::new(inner), syncs: Timings::default() }
+        let (syncs, preallocation) = Default::default();
+        Self { queue, inner: Mutex::new(inner), syncs, preallocation }
     }
 
     fn add_segment(&self, number: u32, file: Arc<dyn DiskFile>, len: u64) {

@@ -59,13 +59,21 @@ impl Queue {
         Self { wake: Some(wake), ..Self::default() }
     }
 
+    /// Whether [`Queue::push`] would wait.
+    pub(super) fn is_full(&self) -> bool {
+        self.blocks(&self.waiting.lock())
+    }
+
+    fn blocks(&self, waiting: &Waiting) -> bool {
+        self.wake.is_none()
+            && !waiting.closed
+            && (waiting.bytes >= MAX_WAITING_BYTES || waiting.calls.len() >= MAX_WAITING_CALLS)
+    }
+
     /// Adds a call behind all others, once there is room; gives it back if the queue is closed.
     pub(super) fn push(&self, call: Call) -> Result<(), Call> {
         let mut waiting = self.waiting.lock();
-        while self.wake.is_none()
-            && !waiting.closed
-            && (waiting.bytes >= MAX_WAITING_BYTES || waiting.calls.len() >= MAX_WAITING_CALLS)
-        {
+        while self.blocks(&waiting) {
             self.emptied.wait(&mut waiting);
         }
         if waiting.closed {

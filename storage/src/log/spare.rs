@@ -12,6 +12,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
 use super::segment::{Blank, Segments};
+use crate::activity::Activity;
 use crate::background::{Laps, Worker};
 
 /// The longest time that a file is filled over.
@@ -33,11 +34,12 @@ pub(super) struct Spares {
 
 impl Spares {
     /// Starts it; `None` if the operating system gives no thread.
-    pub(super) fn start(segments: Segments) -> Option<Self> {
+    pub(super) fn start(segments: Segments, activity: Activity) -> Option<Self> {
         let (wanted, wishes) = sync_channel(1);
         let (give, ready) = sync_channel(1);
         let work = move || {
             while let Ok(time) = wishes.recv() {
+                let _step = activity.begin();
                 let spare = prepare(&segments, time, &wishes).inspect_err(|error| {
                     tracing::debug!(%error, "cannot prepare a spare log segment");
                     // A part of one would only take room.
@@ -139,7 +141,7 @@ mod tests {
     #[test]
     fn a_disk_that_was_full_for_a_while_gives_files_later() {
         let disk = SimDisk::new();
-        let mut spares = Spares::start(segments_on(disk.clone())).unwrap();
+        let mut spares = Spares::start(segments_on(disk.clone()), Activity::default()).unwrap();
         disk.fill_at(disk.operations() + 10);
         assert!(taken(&mut spares).is_none());
         disk.make_room();

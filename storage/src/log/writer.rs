@@ -78,7 +78,7 @@ impl Writer {
 
     /// Has the next segments' files prepared by a thread of their own.
     pub(super) fn prepare_ahead(&mut self) {
-        self.spares = Spares::start(self.segments.clone());
+        self.spares = Spares::start(self.segments.clone(), self.shared.preallocation.clone());
         if self.shared.retired_count() == 0
             && let Some(spares) = &mut self.spares
         {

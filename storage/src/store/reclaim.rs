@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use super::{Store, keys, lookup, records};
+use crate::activity::Activity;
 use crate::conversations::ConversationRecord;
 use crate::engine::{Change, Compacted, Goal};
 use crate::limits::{RECLAIM_MIN_BYTES, RECLAIM_SHARE};
@@ -65,6 +66,11 @@ impl Store {
     /// A [`Fault`] of the cold tier, which also stops the store.
     pub fn tidy(&self) -> Result<(), Fault> {
         self.guard(|| self.cold.tidy())
+    }
+
+    /// The steps of the engine's compaction thread.
+    pub fn compaction(&self) -> Activity {
+        self.cold.compaction()
     }
 
     /// About how many bytes of deleted content are still on the disk.

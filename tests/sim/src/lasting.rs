@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use roost_cluster::Unfit;
 use roost_storage::command::Target;
 use tokio::time::Instant;
 
@@ -12,6 +13,7 @@ use crate::client::IdleDevice;
 use crate::epilogue::{STEP_MS, send, user};
 use crate::finale::SERVE_MS;
 use crate::net::Place;
+use crate::plan::HUNG;
 use crate::world::World;
 
 /// By when after its acknowledgement every device must have a message, in milliseconds.
@@ -22,8 +24,6 @@ const ELECTION_MS: u64 = 3_000;
 const SEND_FOR_MS: u64 = 7_000;
 /// The pause before a further message is sent, at most.
 const PAUSE_MS: u64 = 3_000;
-/// How long a sync of a stalled disk takes, at most.
-const STALL_MS: u64 = 3_600_000;
 /// Whose devices they are.
 const READER: &str = "idler";
 
@@ -106,7 +106,13 @@ pub(crate) fn run(world: &mut World, kind: Kind) -> anyhow::Result<()> {
         }
     }
 
-    if matches!(kind, Kind::Dead | Kind::StalledDisk) {
+    if kind == Kind::StalledDisk {
+        world.until(STEP_MS, "a node did not report its hung disk", |world| {
+            let cluster = world.running(faulty[0]).map(|it| &it.cluster);
+            cluster.is_some_and(|it| it.unfit() == Some(Unfit::DiskHung) && !it.is_leader())
+        })?;
+    }
+    if kind == Kind::Dead {
         world.kill(faulty[0], true, 0);
         world.node(faulty[0]).start_at = None;
     }
@@ -152,7 +158,7 @@ fn begin(world: &mut World, kind: Kind) -> anyhow::Result<Vec<Place>> {
         Kind::NoCallsIn => world.net.block_calls(inbound.collect()),
         Kind::NoCallsOut => world.net.block_calls(outbound.collect()),
         Kind::LeaderLink => world.net.cut(BTreeSet::from([(node, leader), (leader, node)])),
-        Kind::StalledDisk => world.node(node).set_sync_ms(STALL_MS),
+        Kind::StalledDisk => world.node(node).set_sync_ms(HUNG),
         Kind::Paused => world.node(node).paused_until = Some(u64::MAX),
         Kind::Dead => world.kill(node, true, u64::MAX),
     }

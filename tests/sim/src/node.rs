@@ -485,6 +485,9 @@ async fn sync_log(
 ) {
     loop {
         wake.notified().await;
+        while sync_ms.load(Ordering::Relaxed) == crate::plan::HUNG {
+            sleep(Duration::from_millis(20)).await;
+        }
         let most = sync_ms.load(Ordering::Relaxed);
         if lasting_ms + most > 0 {
             sleep(Duration::from_millis(lasting_ms + random.within(0, most))).await;

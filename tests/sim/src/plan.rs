@@ -23,6 +23,9 @@ const LONGEST_JUMP_MS: u64 = 2 * 3_600_000;
 /// Calm time at the beginning, in which the cluster forms.
 pub(crate) const CALM_MS: u64 = 2_500;
 
+/// The sync time of a disk that completes nothing until its fault ends.
+pub(crate) const HUNG: u64 = u64::MAX;
+
 /// The network's ways.
 #[derive(Debug, Clone)]
 pub(crate) struct Weather {
@@ -103,7 +106,7 @@ pub(crate) enum Kind {
     Jump { node: Place, by_ms: i64 },
     /// A node's clock runs fast or slow.
     Drift { node: Place, ppm: i64 },
-    /// A node's syncs take long.
+    /// A node's syncs take long, or [hang](HUNG).
     SlowDisk { node: Place, sync_ms: u64 },
     /// Nodes come and go for good, one step after the other.
     Members { steps: Vec<Step> },
@@ -242,6 +245,7 @@ impl Plan {
         plan.draw_engine_faults(&mut Random::new(seed).fork("engine"));
         plan.draw_snapshot_faults(&mut Random::new(seed).fork("snapshot"));
         plan.draw_restarts(&mut Random::new(seed).fork("restart"));
+        plan.draw_hung_disks(&mut Random::new(seed).fork("hung disks"));
         let draw_members = if has_replicas { Self::draw_roles } else { Self::draw_members };
         draw_members(&mut plan, &mut Random::new(seed).fork("members"));
         plan.faults.sort_by_key(|fault| fault.at_ms);
@@ -295,6 +299,17 @@ impl Plan {
             let node = random.within(1, self.nodes);
             let kind = Kind::Engine { node, after: random.within(0, 12) };
             self.faults.push(Fault { at_ms, for_ms, kind });
+        }
+    }
+
+    /// Of one node, or of all as on shared storage.
+    fn draw_hung_disks(&mut self, random: &mut Random) {
+        if random.percent(25) {
+            let at_ms = random.within(CALM_MS, self.faults_end_ms);
+            let (for_ms, one) = (random.within(1_000, 12_000), random.within(1, self.nodes));
+            let nodes = if random.percent(25) { 1..=self.nodes } else { one..=one };
+            let kinds = nodes.map(|node| Kind::SlowDisk { node, sync_ms: HUNG });
+            self.faults.extend(kinds.map(|kind| Fault { at_ms, for_ms, kind }));
         }
     }
 

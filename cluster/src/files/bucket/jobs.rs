@@ -1,11 +1,11 @@
 //! Runs the bucket's jobs side by side, so that a long copy delays no deletion, and reports how each round ends.
 
-use std::sync::Weak;
+use std::sync::Arc;
 use std::time::Duration;
 
-use roost_raft::host;
+use futures_util::FutureExt as _;
+use roost_raft::jobs::{self, Job};
 use roost_storage::files::bucket::{BucketState, ObjectName};
-use tokio::time::sleep;
 
 use super::copy::Copier;
 use super::delete::Deleter;
@@ -20,7 +20,7 @@ const DOUBLINGS: u32 = 3;
 /// Between a node's requests that show whether it reaches the bucket.
 const WATCH_EVERY: Duration = Duration::from_secs(10);
 
-enum Job {
+enum Work {
     Copy(Copier),
     BringBack,
     Delete(Deleter),
@@ -28,49 +28,54 @@ enum Job {
     Watch(Option<ObjectName>),
 }
 
-/// Starts the jobs once the cluster has a bucket. They end with the node.
-pub(crate) async fn run(node: Weak<Mover>) {
-    loop {
-        let Some(mover) = node.upgrade() else { return };
-        if mover.state().await.is_ok_and(|state| state.destination.is_some()) {
-            break;
-        }
-        drop(mover);
-        sleep(PAUSE).await;
-    }
-    let start = |activity, new| host::spawn(host::job(repeat(node.clone(), activity, new)));
-    start("moving files", || Job::Copy(Copier::default()));
-    start("bringing files back", || Job::BringBack);
-    start("deleting objects", || Job::Delete(Deleter::default()));
-    start(READING, || Job::Watch(None));
+/// Starts the jobs once the cluster has a bucket.
+pub(crate) fn start(mover: &Arc<Mover>) {
+    mover
+        .group
+        .jobs()
+        .spawn(Job::every("bucket_setup", PAUSE), mover.clone(), |it| await_bucket(it).boxed());
 }
 
-async fn repeat(node: Weak<Mover>, activity: &'static str, new: fn() -> Job) {
-    let (mut job, mut failures) = (new(), 0);
-    while let Some(mover) = node.upgrade() {
-        let result = match (&mut job, mover.state().await) {
+async fn await_bucket(mover: &Arc<Mover>) {
+    while !mover.state().await.is_ok_and(|state| state.destination.is_some()) {
+        jobs::tick().await;
+    }
+    let start = |job: Job, run| mover.group.jobs().spawn(job.limit_minutes(60), mover.clone(), run);
+    let job = |name| Job::every(name, PAUSE).on_leader();
+    start(job("bucket_move"), |it| {
+        repeat(it, "moving files", Work::Copy(Copier::default())).boxed()
+    });
+    start(job("bucket_return"), |it| repeat(it, "bringing files back", Work::BringBack).boxed());
+    start(job("bucket_delete"), |it| {
+        repeat(it, "deleting objects", Work::Delete(Deleter::default())).boxed()
+    });
+    start(Job::every("bucket_probe", WATCH_EVERY), |it| {
+        repeat(it, READING, Work::Watch(None)).boxed()
+    });
+}
+
+async fn repeat(mover: &Mover, activity: &'static str, mut work: Work) {
+    let mut failures = 0;
+    while jobs::is_wanted() {
+        let result = match (&mut work, mover.state().await) {
             (_, Err(why)) => Err(why),
-            (Job::Watch(last), Ok(state)) => watch(&mover, &state, last).await.map(|()| false),
-            _ if !mover.group.is_leader() => {
-                job = new();
-                Ok(false)
-            }
-            (Job::Copy(copier), Ok(state)) => copier.round(&mover, &state).await,
-            (Job::BringBack, Ok(state)) => bring_back::round(&mover, &state).await,
-            (Job::Delete(deleter), _) => deleter.round(&mover).await,
+            (Work::Watch(last), Ok(state)) => watch(mover, &state, last).await.map(|()| false),
+            (Work::Copy(copier), Ok(state)) => copier.round(mover, &state).await,
+            (Work::BringBack, Ok(state)) => bring_back::round(mover, &state).await,
+            (Work::Delete(deleter), _) => deleter.round(mover).await,
         };
         // A cluster without a leader has its own alert.
         if !matches!(result, Err(FileError::Submit(_))) {
             mover.files.bucket.report(activity, result.as_ref().err());
         }
-        drop(mover);
         match result {
-            Ok(true) => {}
-            Ok(false) => sleep(if activity == READING { WATCH_EVERY } else { PAUSE }).await,
-            Err(_) => sleep(PAUSE * (1 << failures)).await,
-        }
+            Ok(true) => true,
+            Ok(false) => jobs::tick().await,
+            Err(_) => jobs::tick_after(PAUSE * (1 << failures)).await,
+        };
         failures = if result.is_ok() { 0 } else { DOUBLINGS.min(failures + 1) };
     }
+    mover.files.bucket.report(activity, None);
 }
 
 /// Makes one request, so that an outage and its end show without a download. Forgets lost objects that are needless or back.

@@ -35,7 +35,11 @@ struct State {
     sync_takes: Duration,
     /// Syncs fail, and what they should have written is never written.
     sync_fails: bool,
+    /// While syncs hang, those that wait. They hold no thread, so other operations go on.
+    hung_syncs: Option<Vec<HungSync>>,
 }
+
+type HungSync = Box<dyn FnOnce(&mut Tree) + Send>;
 
 impl LossyDisk {
     /// Mounts an empty disk.
@@ -72,6 +76,14 @@ impl LossyDisk {
         state.capacity = None;
         state.sync_takes = Duration::ZERO;
         state.sync_fails = false;
+        for complete in state.hung_syncs.take().unwrap_or_default() {
+            complete(&mut state.tree);
+        }
+    }
+
+    /// From now on no sync completes.
+    pub(crate) fn hang_syncs(&self) {
+        self.state.lock().hung_syncs.get_or_insert_default();
     }
 
     /// Each sync takes this long for good.

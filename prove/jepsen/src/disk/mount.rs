@@ -114,6 +114,8 @@ impl Mounted {
         let mut state = self.0.lock();
         if state.sync_fails {
             reply.error(Errno::EIO);
+        } else if let Some(hung) = &mut state.hung_syncs {
+            hung.push(Box::new(move |tree| done(reply, sync(tree, number))));
         } else {
             done(reply, sync(&mut state.tree, number));
         }

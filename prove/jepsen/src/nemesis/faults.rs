@@ -19,6 +19,9 @@ const CLIENTS: u64 = 0;
 /// How long a node that has stopped at a fault may take to exit: it first gives clients and peers a few seconds to leave.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How long a node may take to report a hung disk, also with the timers for slow links.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// Who does not hear whom.
 type Cuts = BTreeMap<u64, BTreeSet<u64>>;
 
@@ -40,6 +43,8 @@ enum End {
     Direct,
     Clock,
     Mend,
+    /// The node must have reported its hung disk.
+    MustReportDisk,
     /// The node must have ended by itself, unless another fault kept it from syncing.
     MustHaveEnded {
         alone: bool,
@@ -144,6 +149,14 @@ impl Fault {
                 let each = Duration::from_millis(rng.random_range(20..600));
                 cluster.disk(one).slow_syncs(each);
                 fault("slow disk", vec![one], End::Mend)
+            }
+            Kind::HungDisk => {
+                let able = cluster.dispensable().await?;
+                let leader =
+                    cluster.leader().await.filter(|it| able.contains(it) && rng.random_bool(0.7));
+                let Some(one) = leader.or(able.choose(rng).copied()) else { return Ok(None) };
+                cluster.disk(one).hang_syncs();
+                fault("hung disk", vec![one], End::MustReportDisk)
             }
             Kind::FailedSync => {
                 cluster.may_end(one, true);
@@ -266,6 +279,18 @@ impl Fault {
                     cluster.launch(node)?;
                 }
             }
+            End::MustReportDisk => {
+                for node in self.nodes {
+                    let reported =
+                        tokio::time::timeout(REPORT_TIMEOUT, await_disk_report(cluster, node))
+                            .await;
+                    cluster.disk(node).mend();
+                    anyhow::ensure!(
+                        reported.is_ok(),
+                        "node {node} did not report its disk, or still served or led"
+                    );
+                }
+            }
             End::MustHaveEnded { alone } => {
                 for node in self.nodes {
                     if alone {
@@ -290,6 +315,18 @@ async fn await_exit(cluster: &Cluster, node: u64) {
     while cluster.is_up(node) && tokio::time::Instant::now() < deadline {
         tokio::time::sleep(Duration::from_millis(50)).await;
         cluster.look_for_ends();
+    }
+}
+
+async fn await_disk_report(cluster: &Cluster, node: u64) {
+    let is_reported = |status: serde_json::Value| {
+        let mut warnings = status["warnings"].as_array().into_iter().flatten();
+        warnings.any(|it| it["code"] == "disk_hung")
+            && status["ready"] == false
+            && status["role"] != "leader"
+    };
+    while !cluster.status(node).await.is_some_and(is_reported) {
+        tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }
 

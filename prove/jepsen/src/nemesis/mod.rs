@@ -50,6 +50,8 @@ pub(crate) enum Kind {
     FullDisk,
     /// A disk whose syncs take long
     SlowDisk,
+    /// A disk whose syncs hang, often the leader's: the node must report it, and stop serving and leading
+    HungDisk,
     /// A disk whose syncs fail: the node must stop
     FailedSync,
     /// A node that is dead, leaves or lost its disk: a new one takes its place
@@ -71,7 +73,7 @@ pub(crate) enum Kind {
 impl Kind {
     /// Whether it lasts until idle clients have their messages, which needs the other nodes to be healthy.
     pub(crate) fn awaits_delivery(self) -> bool {
-        matches!(self, Self::CutOff | Self::LongPause)
+        matches!(self, Self::CutOff | Self::LongPause | Self::HungDisk)
     }
 
     /// Whether the nodes need disks that can fail.
@@ -82,6 +84,7 @@ impl Kind {
                 | Self::PowerLossAll
                 | Self::FullDisk
                 | Self::SlowDisk
+                | Self::HungDisk
                 | Self::FailedSync
         )
     }

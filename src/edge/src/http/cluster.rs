@@ -24,7 +24,7 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-        get(CLUSTER_PATH, "getCluster", bind!(node_status(&by)))
+        get(CLUSTER_PATH, "getCluster", bind!(node_status(&by))).immediate()
             .summary("Read this node's view of itself and of the cluster")
             .ok(200, "The node's view"),
         post(NODES_PATH, "addNode", add_node)

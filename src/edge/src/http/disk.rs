@@ -15,7 +15,7 @@ pub(super) fn routes() -> Vec<Route> {
             .summary("Set what happens when a node's disk is nearly full")
             .details("What is not named stays as it is. A change ends a running eviction round.")
             .ok(200, "The new settings"),
-        post(DISK_DRY_RUN_PATH, "dryRunDisk", bind!(dry_run_disk(&by, body)))
+        post(DISK_DRY_RUN_PATH, "dryRunDisk", bind!(dry_run_disk(&by, body))).read()
             .summary("Count what disk settings would evict")
             .details("For the node that answers, as full as its disk is now. The node that is shortest of space decides for all. \
                  Nothing is changed.")

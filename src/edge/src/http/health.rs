@@ -18,21 +18,22 @@ use super::route::{Route, get, group};
 use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
-    let routes = vec![
-        get(LIVENESS_PATH, "healthz", healthz)
+    let routes =
+        vec![
+        get(LIVENESS_PATH, "healthz", healthz).immediate()
             .summary("Whether this node is alive: it has not stopped on a fault")
             .ok(200, "It is alive"),
-        get(READINESS_PATH, "readyz", readyz)
+        get(READINESS_PATH, "readyz", readyz).immediate()
             .summary("Whether this node can serve: it knows a leader and has caught up")
             .ok(200, "It can"),
-        get(METRICS_PATH, "metrics", metrics)
+        get(METRICS_PATH, "metrics", metrics).immediate()
             .summary(
                 "Metrics: OpenMetrics if the caller accepts that, else the Prometheus text format",
             )
             .ok(200, "The exposition")
             .with(|shape| shape.text(OPENMETRICS))
             .with(|shape| shape.text("text/plain")),
-        get(OPENAPI_PATH, "openapi", openapi)
+        get(OPENAPI_PATH, "openapi", openapi).immediate()
             .summary("This description")
             .ok(200, "OpenAPI 3.1")
             .with(|shape| shape.content.push(("application/json", ObjectBuilder::new().into()))),

@@ -20,7 +20,7 @@ pub(super) fn routes() -> Vec<Route> {
             .summary("Delete a conversation that an import still holds")
             .ok(200, "It is deleted")
             .errors(&[404, 429]),
-        post(IMPORT_LOOKUP_PATH, "lookUpImport", bind!(look_up_import(&by, body)))
+        post(IMPORT_LOOKUP_PATH, "lookUpImport", bind!(look_up_import(&by, body))).read()
             .summary("Read what the cluster has of an import's users and conversations")
             .ok(200, "What it has"),
         get(CONVERSATION_EXPORT_PATH, "exportConversation", bind!(export_conversation(&by, &path, query)))

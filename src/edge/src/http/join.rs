@@ -17,7 +17,7 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-        get(CA_CERTIFICATES_PATH, "authority", authority)
+        get(CA_CERTIFICATES_PATH, "authority", authority).immediate()
             .summary("Read the certificate of the cluster's CA, in PEM")
             .details("It is no secret. To trust it, a caller must know its digest. During a rotation there are two.")
             .ok(200, "The certificate")

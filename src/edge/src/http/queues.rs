@@ -28,7 +28,7 @@ pub(super) fn routes() -> Vec<Route> {
             .details("For all queues that have no limits of their own. What is not named has no limit. The oldest items are \
                  trimmed first, within seconds.")
             .ok(200, "The new limits"),
-        post(QUEUES_DRY_RUN_PATH, "dryRunQueues", bind!(dry_run_queues(&by, body)))
+        post(QUEUES_DRY_RUN_PATH, "dryRunQueues", bind!(dry_run_queues(&by, body))).read()
             .summary("Count what queue limits would delete")
             .details("Of all queues that have no limits of their own. Nothing is changed.")
             .ok(200, "The count"),
@@ -42,13 +42,14 @@ pub(super) fn routes() -> Vec<Route> {
         delete(QUEUE_PATH, "unkeepQueue", bind!(remove_queue_limits(&by, &path)))
             .summary("Return a user's queue to the default limits")
             .ok(200, "It has the default limits"),
-        post(QUEUE_DRY_RUN_PATH, "dryRunQueue", bind!(dry_run_queue(&by, &path, body)))
+        post(QUEUE_DRY_RUN_PATH, "dryRunQueue", bind!(dry_run_queue(&by, &path, body))).read()
             .summary("Count what limits would delete from a user's queue")
             .details("Instead of its current limits. Nothing is changed.")
             .ok(200, "The count"),
     ];
     let conversations = vec![
         post(RETENTION_DRY_RUN_PATH, "dryRunRetention", bind!(dry_run_retention(&by, &path, body)))
+            .read()
             .summary("Count what a retention would delete")
             .details("Of the messages that the conversation keeps now. Nothing is changed.")
             .ok(200, "The count")

@@ -160,6 +160,8 @@ pub(crate) struct Route {
     pub(super) successes: Vec<Success>,
     pub(super) errors: &'static [u16],
     pub(super) shape: Vec<fn(&mut Shape)>,
+    /// Whether it first waits until this node shows the writes that it has acknowledged.
+    pub(super) is_read: bool,
     answer: Answer,
 }
 
@@ -196,6 +198,7 @@ impl Route {
         answer: Answer,
     ) -> Self {
         Self {
+            is_read: method.is_safe(),
             method,
             path,
             id,
@@ -208,6 +211,16 @@ impl Route {
             shape: Vec::new(),
             answer,
         }
+    }
+
+    /// Marks a read that has a request body.
+    pub(crate) fn read(self) -> Self {
+        Self { is_read: true, ..self }
+    }
+
+    /// It describes or connects to this node, and must respond however far behind that is.
+    pub(crate) fn immediate(self) -> Self {
+        Self { is_read: false, ..self }
     }
 
     /// What it does, in one line.
@@ -245,8 +258,13 @@ impl Route {
     }
 
     pub(super) fn into_handler(self) -> MethodRouter<Arc<Context>> {
-        let answer = self.answer;
+        let Self { answer, is_read, .. } = self;
         let filter = MethodFilter::try_from(self.method).expect("a method that axum routes");
-        on(filter, move |State(context), request| answer(request, context))
+        on(filter, move |State(context): State<Arc<Context>>, request| async move {
+            if is_read {
+                context.await_own_writes().await?;
+            }
+            Ok::<_, ApiError>(answer(request, context).await)
+        })
     }
 }

@@ -21,7 +21,7 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-        post(SEARCH_PATH, "search", search)
+        post(SEARCH_PATH, "search", search).read()
             .summary("Search messages and the names of their files")
             .details("With `user`, what that user can see; otherwise everything. It is refused with 403 while search is off.")
             .ok(200, "A page of hits, the newest first")

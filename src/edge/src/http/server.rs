@@ -12,6 +12,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
+use roost_cluster::jobs::{self};
 use roost_config::PlainHttp;
 use roost_service::tls::TlsAcceptor;
 use tokio::net::{TcpListener, TcpStream};
@@ -32,7 +33,6 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Takes connections until the node stops.
 pub(crate) async fn serve(context: Arc<Context>, listener: TcpListener, tls: TlsAcceptor) {
     let routes = TowerToHyperService::new(router(&context));
-    let mut stopping = pin!(context.stopping());
     let mut refused = false;
     loop {
         let arriving = async {
@@ -40,10 +40,7 @@ pub(crate) async fn serve(context: Arc<Context>, listener: TcpListener, tls: Tls
             let place = context.gate.door.vacancy().await;
             (place, listener.accept().await)
         };
-        let (place, accepted) = tokio::select! {
-            arrived = arriving => arrived,
-            () = stopping.as_mut() => return,
-        };
+        let (place, accepted) = jobs::idle(arriving).await;
         match accepted {
             Ok((stream, address)) => {
                 refused = false;

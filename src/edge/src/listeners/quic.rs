@@ -16,6 +16,7 @@ use bytes::{Bytes, BytesMut};
 use quinn::crypto::rustls::QuicServerConfig;
 use quinn::{Connection, EndpointConfig, Incoming, RecvStream, SendStream, VarInt};
 pub(crate) use quinn::{Endpoint, ServerConfig};
+use roost_cluster::jobs::{self};
 use roost_protocol::frame::{FrameDecoder, FrameTooLarge, split_frame};
 use roost_protocol::limits::MAX_FRAME_BYTES;
 use roost_protocol::{ALPN, CloseCode, Framing};
@@ -98,13 +99,7 @@ pub(crate) fn endpoint(address: SocketAddr, config: ServerConfig) -> io::Result<
 
 /// Takes clients until the node stops.
 pub(crate) async fn serve(context: Arc<Context>, endpoint: Endpoint) {
-    let mut stopping = pin!(context.stopping());
-    loop {
-        let incoming = tokio::select! {
-            incoming = endpoint.accept() => incoming,
-            () = stopping.as_mut() => return,
-        };
-        let Some(incoming) = incoming else { return };
+    while let Some(incoming) = jobs::idle(endpoint.accept()).await {
         if context.gate.handshakes_crowded() && incoming.may_retry() {
             // A client that can't be reached at its address costs nothing more than this.
             let _ = incoming.retry();

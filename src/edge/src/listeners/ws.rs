@@ -50,7 +50,7 @@ thread_local! {
 }
 
 pub(crate) fn routes() -> Vec<Route> {
-    let route = get(WEBSOCKET_PATH, "websocket", upgrade)
+    let route = get(WEBSOCKET_PATH, "websocket", upgrade).immediate()
         .summary("Open a WebSocket for the client protocol")
         .details("The schemas `UserRequest`, `ConnectionRequest` and `Push` describe what is sent on it.")
         .with(|shape| {

@@ -13,7 +13,7 @@ use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::Gather as _;
 use roost_storage::model::{self, UserId};
 use roost_storage::store::{Counts, NEWEST_RULES};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use crate::errors::error;
 use crate::retention::eviction::eviction_blocked;
@@ -21,10 +21,14 @@ use crate::{Admin, Service, authority, backups, warnings};
 
 /// How long a readiness probe waits for the leader.
 const READY_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the status waits for the writes that this node has acknowledged.
+const STATUS_WAIT: Duration = Duration::from_millis(500);
 
 impl Service {
     /// This node's view of itself and of the cluster.
     pub async fn node_status(&self, _: &Admin) -> Result<NodeStatus, ErrorBody> {
+        // A node that is behind must still be able to say so.
+        drop(timeout(STATUS_WAIT, self.await_own_writes()).await);
         let status = self.cluster.status();
         let found = self.reads.blocking(|store| {
             // The feed cannot be read while a snapshot is installed, and the rest is wanted then too.

@@ -2,22 +2,18 @@
 
 use roost_api::backups::{BackupHealth, BackupState};
 use roost_backups::{Outcome, Record, Schedule, about_schedule};
+use roost_cluster::jobs::{self};
 
-use super::{LOOK_EVERY, Service};
-use crate::settings::{next_look, stored};
+use super::Service;
+use crate::settings::stored;
 
 /// A backup is overdue this long after twice the schedule's interval.
 const SLACK_MS: u64 = 60 * 60 * 1_000;
 
 /// Keeps the metrics current.
 pub(super) async fn follow(service: &Service) {
-    let mut noted = service.hub.settings_changed();
-    loop {
-        noted.mark_unchanged();
+    while jobs::tick().await {
         service.metrics.backups(health(service).as_ref());
-        if next_look(service, &mut noted, LOOK_EVERY).await.is_none() {
-            return;
-        }
     }
 }
 

@@ -13,7 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::anyhow;
+use futures_util::FutureExt as _;
 use roost_backups::{Outcome, Place, Schedule, about_schedule};
+use roost_cluster::jobs::{self, Job};
 use roost_config::quote::remote_error;
 use roost_protocol::ErrorBody;
 use roost_storage::retention::erasure::Obstacle;
@@ -22,7 +24,7 @@ use tokio::time::Instant;
 use self::round::Round;
 use crate::Service;
 use crate::outbound::BUCKET;
-use crate::settings::{keep, next_look, read};
+use crate::settings::{keep, read};
 
 /// How often a node checks whether it leads, and whether something is due.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
@@ -32,29 +34,31 @@ const AGAIN_AFTER: Duration = Duration::from_secs(10 * 60);
 const EARLY_PAUSE: Duration = Duration::from_secs(30);
 
 /// Makes backups while this node leads, and keeps the metrics current.
-pub(crate) async fn follow(service: Arc<Service>) {
-    tokio::join!(health::follow(&service), run(&service));
+pub(crate) fn start(service: &Arc<Service>) {
+    let job = |name| Job::every(name, LOOK_EVERY).and_on(service.hub.settings_changed());
+    service.spawn(job("backup_metrics"), |it| health::follow(it).boxed());
+    // At a shutdown it aborts its upload. Writing or uploading a whole backup is one step.
+    let backups = job("backups").on_leader().finishes_step().limit_minutes(12 * 60);
+    service.spawn(backups, |it| run(it).boxed());
 }
 
 async fn run(service: &Arc<Service>) {
-    let mut noted = service.hub.settings_changed();
     let mut scheduler: Option<Scheduler> = None;
     let mut stalled_since: Option<Instant> = None;
-    loop {
-        noted.mark_unchanged();
-        let leads = service.cluster.status().leader == Some(service.cluster.node_id());
+    let mut wait = LOOK_EVERY;
+    while jobs::tick_after(wait).await {
         let schedule = read::<Schedule>(service, about_schedule()).await.ok().flatten();
         let is_stalled = schedule.as_ref().is_some_and(|schedule| {
             let fails = |it: &Scheduler| it.is_failing && it.schedule == *schedule;
             schedule.paused.is_some() || scheduler.as_ref().is_some_and(fails)
         });
         stalled_since = is_stalled.then(|| stalled_since.unwrap_or_else(Instant::now));
-        if leads && let Some(schedule) = &schedule {
+        if let Some(schedule) = &schedule {
             let stalled = stalled_since.map_or(Duration::ZERO, |since| since.elapsed());
             // The next look tries again.
             let _ = Box::pin(holds::follow_log(service, schedule, stalled)).await;
         }
-        let schedule = schedule.filter(|schedule| leads && schedule.paused.is_none());
+        let schedule = schedule.filter(|schedule| schedule.paused.is_none());
         // A changed schedule is tried at once: the change may be the fix.
         if scheduler.as_ref().map(|scheduler| &scheduler.schedule) != schedule.as_ref() {
             scheduler = schedule.and_then(Scheduler::new);
@@ -63,13 +67,14 @@ async fn run(service: &Arc<Service>) {
                 service.cluster.keep_for_backup(None);
             }
         }
-        let wait = match &mut scheduler {
+        wait = match &mut scheduler {
             Some(scheduler) => Box::pin(scheduler.step(service)).await,
             None => LOOK_EVERY,
         };
-        if next_look(service, &mut noted, wait).await.is_none() {
-            return;
-        }
+    }
+    if scheduler.is_some() && !service.is_stopping() {
+        service.health.of(BUCKET, "").reset();
+        service.cluster.keep_for_backup(None);
     }
 }
 
@@ -186,7 +191,7 @@ impl Scheduler {
     ) -> bool {
         let (name, upto, error) = match saved {
             Ok(saved) => (Some(saved.name), Some(saved.upto), saved.warning),
-            Err(_) if *service.shutdown.borrow() => return false,
+            Err(_) if service.is_stopping() => return false,
             Err(why) => (None, None, Some(why)),
         };
         let error = error.map(|why| remote_error(&format!("{why:#}")));

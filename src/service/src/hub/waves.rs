@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roost_cluster::jobs::{self};
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
@@ -66,7 +67,7 @@ impl Waves {
     pub(crate) async fn run(&self) {
         // 0 is the number of no wave.
         for number in (1..=u16::MAX).cycle() {
-            self.filled.notified().await;
+            jobs::idle(self.filled.notified()).await;
             let pause = self.wave(number).await;
             if pause >= MIN_PAUSE {
                 sleep(pause).await;

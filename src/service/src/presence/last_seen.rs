@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roost_cluster::jobs::{self, Job};
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
 use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
@@ -37,13 +38,17 @@ impl Sightings {
     }
 }
 
+pub(crate) fn job() -> Job {
+    Job::every("last_seen", Duration::from_millis(LAST_SEEN_REFRESH_MS))
+}
+
 /// Records those who came or went and, in case this node is lost, now and then all who are connected. It never returns.
 pub(crate) async fn run(service: &Service) {
     let (sightings, refresh) =
         (&service.hub.sightings, Duration::from_millis(LAST_SEEN_REFRESH_MS));
     let mut next_refresh = Instant::now() + refresh;
     loop {
-        let _ = timeout_at(next_refresh, sightings.work.notified()).await;
+        let _ = jobs::idle(timeout_at(next_refresh, sightings.work.notified())).await;
         sleep(GATHERING).await;
         let mut users = std::mem::take(&mut *sightings.users.lock());
         if next_refresh <= Instant::now() {

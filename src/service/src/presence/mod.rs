@@ -15,8 +15,10 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
+use roost_cluster::jobs::{self, Job};
 use roost_cluster::{MAX_USERS_PER_CALL, NodeId, OnlineUser};
 use roost_protocol::current::{self as protocol, OnlineDevice, QueryPresence, presence_bound};
 use roost_protocol::size::MAX_PAGE_BYTES;
@@ -24,7 +26,7 @@ use roost_protocol::{CompactString, ErrorBody, ErrorCode, build};
 use roost_storage::Gather as _;
 use roost_storage::model::UserId;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 
 use self::recheck::Doubts;
 use self::watches::{Crowded, MAX_USERS, Watches};
@@ -349,17 +351,13 @@ async fn ask<'a>(service: &'a Service, users: &'a [UserId]) -> Result<Question<'
     Ok(question)
 }
 
-/// Keeps watchers and peers informed until the node stops.
-pub(crate) async fn run(service: Arc<Service>) {
-    let watching = async {
-        tokio::select! {
-            () = service.stopping() => {}
-            () = follow(&service) => {}
-            () = ask_anew(&service) => {}
-            () = recheck::run(&service) => {}
-        }
-    };
-    tokio::join!(watching, tell_peers(&service));
+/// Keeps watchers and peers informed.
+pub(crate) fn start(service: &Arc<Service>) {
+    service.spawn(Job::on_demand("presence"), |it| follow(it).boxed());
+    service.spawn(Job::every("presence_polls", TURN_EVERY), |it| ask_anew(it).boxed());
+    service.spawn(Job::on_demand("presence_rights").critical(), |it| recheck::run(it).boxed());
+    service.spawn(Job::on_demand("presence_reports").finishes_step(), |it| tell_peers(it).boxed());
+    service.spawn(last_seen::job(), |it| last_seen::run(it).boxed());
 }
 
 /// Tells this node's watchers of its own devices, and of all that do not come back.
@@ -374,7 +372,7 @@ async fn follow(service: &Service) {
             }
         };
         tokio::select! {
-            () = presence.moved.notified() => {}
+            () = jobs::idle(presence.moved.notified()) => {}
             () = due => {}
         }
         let moved: Vec<UserId> = presence.state.lock().moved.drain().collect();
@@ -390,9 +388,9 @@ async fn ask_anew(service: &Service) {
     let presence = &service.hub.presence;
     loop {
         if presence.state.lock().watches.is_empty() {
-            presence.watched.notified().await;
+            jobs::idle(presence.watched.notified()).await;
         }
-        sleep(TURN_EVERY).await;
+        jobs::tick().await;
         let users = presence.state.lock().watches.turn();
         for users in users.chunks(MAX_USERS_PER_CALL) {
             // There is space: these are watched already.
@@ -406,7 +404,7 @@ async fn tell_peers(service: &Service) {
     let mut stopping = std::pin::pin!(service.stopping());
     loop {
         tokio::select! {
-            () = service.hub.presence.should_tell.notified() => tell_moved(service).await,
+            () = jobs::idle(service.hub.presence.should_tell.notified()) => tell_moved(service).await,
             () = &mut stopping => return,
         }
     }

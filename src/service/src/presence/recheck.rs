@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roost_cluster::jobs::{self};
 use roost_protocol::ErrorBody;
 use roost_storage::model::UserId;
 use tokio::sync::Notify;
@@ -68,7 +69,7 @@ pub(super) async fn run(service: &Service) {
     let mut checked = Whom::Anyone;
     loop {
         tokio::select! {
-            () = doubts.added.notified() => {}
+            () = jobs::idle(doubts.added.notified()) => {}
             Ok(()) = settings.changed() => {}
         }
         match recheck(service, doubts.take(), checked).await {

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roost_cluster::jobs::{self};
 use roost_protocol::current::{ProfilePush, Push};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::UserId;
 use roost_storage::store::MetadataKey;
 use tokio::sync::Notify;
-use tokio::time::sleep;
 
 use super::stored::decode_profile;
 use crate::Service;
@@ -122,7 +122,7 @@ pub(crate) async fn run(service: &Service) {
             std::iter::from_fn(|| changed.pop_first()).take(STEP).collect()
         };
         if users.is_empty() {
-            watches.work.notified().await;
+            jobs::idle(watches.work.notified()).await;
             continue;
         }
         let asked = users.clone();
@@ -145,6 +145,6 @@ pub(crate) async fn run(service: &Service) {
             }
             Err(_) => users.iter().for_each(|user| watches.changed(user)),
         }
-        sleep(PAUSE).await;
+        jobs::tick_after(PAUSE).await;
     }
 }

@@ -11,9 +11,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use roost_api::Warning;
 use roost_api::search::SearchSettings;
+use roost_cluster::jobs::{self, Job};
 use roost_cluster::{DiskSpace, host};
 use roost_protocol::ErrorBody;
 use roost_search::{Space, State, Worker};
@@ -66,35 +68,30 @@ pub(crate) fn is_enabled(service: &Service) -> Result<bool, ErrorBody> {
     Ok(setting(service)?.is_some_and(|it| it.enabled))
 }
 
-/// Keeps an index while the setting says so, as long as the node runs.
-pub(crate) async fn follow(service: Arc<Service>) {
-    let Some(data) = service.options.data.clone() else { return };
-    let (mut noted, mut is_on, mut has_failed) = (service.hub.settings_changed(), None, false);
-    loop {
-        noted.mark_unchanged();
-        let wanted = is_enabled(&service).ok();
+pub(crate) fn start(service: &Arc<Service>) {
+    let job = Job::every("search_setting", LOOK).and_on(service.hub.settings_changed());
+    service.spawn(job.limit_minutes(30), |it| follow(it).boxed());
+    let (jobs, index) = (&service.jobs, service.hub.search_index());
+    jobs.watch_thread(Job::on_demand("search_index").limit_minutes(60), index.indexing.clone());
+    jobs.watch_thread(Job::on_demand("search_merge").limit_minutes(360), index.merging.clone());
+}
+
+/// Keeps an index while the setting says so.
+async fn follow(service: &Arc<Service>) {
+    let Some(data) = &service.options.data else { return };
+    let (mut every, mut is_on) = (LOOK, None);
+    while jobs::tick_after(every).await {
+        let wanted = is_enabled(service).ok();
         if wanted == Some(true) {
-            service
-                .hub
-                .search_index()
-                .set_space(service.cluster.status().room.map_or(Space::Ample, space));
+            let space = service.cluster.status().room.map_or(Space::Ample, space);
+            service.hub.search_index().set_space(space);
         }
         if let Some(on) = wanted.filter(|_| wanted != is_on) {
-            let (service, folder) = (Arc::clone(&service), data.join(roost_search::FOLDER));
-            match host::apart(move || switch(&service, &folder, on)).await.and_then(|done| done) {
-                Ok(()) => (is_on, has_failed) = (wanted, false),
-                Err(why) => {
-                    is_on = None;
-                    if !std::mem::replace(&mut has_failed, true) {
-                        tracing::error!(%why, on, "cannot switch the search index; retrying");
-                    }
-                }
-            }
+            let (service, folder) = (Arc::clone(service), data.join(roost_search::FOLDER));
+            is_on = jobs::report(host::blocking(move || switch(&service, &folder, on)).await)
+                .and(wanted);
         }
-        let every = if wanted == Some(false) && is_on == wanted { LOOK_WHILE_OFF } else { LOOK };
-        if settings::next_look(&service, &mut noted, every).await.is_none() {
-            return;
-        }
+        every = if wanted == Some(false) && is_on == wanted { LOOK_WHILE_OFF } else { LOOK };
     }
 }
 

@@ -1,9 +1,12 @@
 //! The end of streaming messages whose sender has fallen silent.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use futures_util::future::join_all;
+use roost_cluster::jobs::{self, Job};
 use roost_protocol::ErrorBody;
 use roost_protocol::limits::{MAX_STREAMING_MS, STREAMING_SILENCE_MS};
 use roost_storage::command::{Actor, Amendment, Attempt, Command};
@@ -11,7 +14,6 @@ use roost_storage::messages::StreamingEnd;
 use roost_storage::model::{ClientId, Message};
 use roost_storage::store::Streaming;
 use roost_storage::version;
-use tokio::time::{Instant, sleep};
 
 use super::texts::Key;
 use super::{leader, shown, streaming_message};
@@ -24,24 +26,35 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Messages that the leader looks at in one step.
 const STEP: usize = 256;
 
-/// Drops the texts of messages that have ended and, on the leader, interrupts those whose sender is gone. It never returns.
-pub(crate) async fn run(service: &Service) {
-    // A new leader waits for senders that could not reach it before.
-    let mut leads_since = None;
+pub(crate) fn start(service: &Arc<Service>) {
+    service.spawn(Job::every("streamed_replies", LOOK_EVERY), |it| clean_up(it).boxed());
+    service.spawn(Job::every("abandoned_replies", LOOK_EVERY).on_leader(), |it| {
+        interrupt_abandoned(it).boxed()
+    });
+}
+
+/// Drops the texts of messages that have ended.
+async fn clean_up(service: &Service) {
     loop {
         service.hub.live.clock_ms.store(service.cluster.unix_ms(), Ordering::Relaxed);
         leader::note_term(service);
-        sleep(LOOK_EVERY).await;
-        // Whatever fails is tried again at the next look.
+        jobs::tick().await;
+        // Whatever fails is tried again in the next step.
         let _ = drop_ended(service).await;
-        let leads = service.version() >= version::THREADS && service.leads();
-        leads_since = leads.then(|| leads_since.unwrap_or_else(Instant::now));
-        let silence = service.cluster.timing().scale(Duration::from_millis(STREAMING_SILENCE_MS));
-        if leads_since.is_some_and(|since| since.elapsed() >= silence / 2) {
-            let mut after = None;
-            while let Ok(next @ Some(_)) = interrupt_silent(service, after, silence).await {
-                after = next;
-            }
+    }
+}
+
+/// Interrupts the messages whose sender is gone.
+async fn interrupt_abandoned(service: &Service) {
+    let silence = service.cluster.timing().scale(Duration::from_millis(STREAMING_SILENCE_MS));
+    // A new leader waits for senders that could not reach it before.
+    jobs::tick_after(silence / 2).await;
+    while jobs::tick().await {
+        let mut after = None;
+        while service.version() >= version::THREADS
+            && let Ok(next @ Some(_)) = interrupt_silent(service, after, silence).await
+        {
+            after = next;
         }
     }
 }

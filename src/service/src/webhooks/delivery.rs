@@ -7,12 +7,14 @@
 //!
 //! What cannot be delivered or sent is dropped and [recorded](super::receiver), so that it holds up nothing else.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use parking_lot::Mutex;
-use roost_cluster::{Committed, SubmitError, host};
+use roost_cluster::jobs::{self, Job};
+use roost_cluster::{Committed, SubmitError};
 use roost_outbound::Backoff;
 use roost_storage::command::{Command, Condition, Rejection, Reply};
 use roost_storage::feed::{FeedStatus, FullAnswer, Webhook, WebhookSettings};
@@ -87,34 +89,39 @@ pub(crate) fn all(store: &Store) -> Vec<(WebhookId, Webhook)> {
     hooks
 }
 
-/// Keeps a task for each webhook while this node leads.
-pub(crate) async fn run(service: Arc<Service>, caller: Caller) {
-    let mut tasks: HashMap<WebhookId, tokio::task::JoinHandle<()>> = HashMap::new();
-    loop {
-        let hooks = if service.leads() { all(service.cluster.store()) } else { Vec::new() };
-        tasks.retain(|_, task| !task.is_finished());
-        for (id, _) in hooks.into_iter().filter(|(_, hook)| hook.settings.paused.is_none()) {
-            let (service, caller) = (Arc::clone(&service), caller.clone());
-            tasks.entry(id.clone()).or_insert_with(|| host::spawn(serve(service, caller, id)));
+pub(crate) fn start(service: &Arc<Service>, caller: Caller) {
+    let job = Job::every("webhooks", LOOK).on_leader();
+    service.jobs.spawn(job, (service.clone(), caller), |(it, caller)| run(it, caller).boxed());
+}
+
+/// Keeps a job for each active webhook.
+async fn run(service: &Arc<Service>, caller: &Caller) {
+    while jobs::is_wanted() {
+        for (id, hook) in all(service.cluster.store()) {
+            let name = format!("webhook:{id}");
+            if hook.settings.paused.is_none() && !service.jobs.has(&name) {
+                let (job, context) =
+                    (Job::on_demand(name).limit_minutes(30), (service.clone(), caller.clone(), id));
+                service.jobs.spawn(job, context, |it| serve(it.clone()).boxed());
+            }
         }
-        tokio::select! {
-            () = sleep(LOOK) => {}
-            () = service.stopping() => break,
-        }
+        jobs::tick().await;
     }
-    tasks.into_values().for_each(|task| task.abort());
 }
 
 /// Calls one webhook as long as it is there and this node leads.
-async fn serve(service: Arc<Service>, caller: Caller, id: WebhookId) {
+async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
     let (mut failures, mut memory) = (0, Memory::default());
     while let Some((hook, status)) = current(&service, &id) {
         let mut grown = service.hub.queue_grew(&hook.settings.queue());
         let source = Source::of(&id, &hook, status, service.version());
         let to = Receiver { service: &service, caller: &caller, id: &id, settings: &hook.settings };
         match (Turn { to, hook: &hook, source, memory: &mut memory }).take().await {
-            Ok(Step::Done) => failures = 0,
-            Ok(Step::Nothing) => drop(timeout(LOOK, grown.changed()).await),
+            Ok(Step::Done) => {
+                failures = 0;
+                jobs::end_step().await;
+            }
+            Ok(Step::Nothing) => drop(jobs::idle(timeout(LOOK, grown.changed())).await),
             Err(Failure::Gone) => {
                 pause(&service, &id, hook).await;
                 sleep(LOOK).await;
@@ -132,7 +139,7 @@ async fn serve(service: Arc<Service>, caller: Caller, id: WebhookId) {
                     standing.error = Some(why.to_string());
                     standing.next_try_ms = Some(next_try_ms);
                 });
-                wait(&service, &id, delay).await;
+                jobs::idle(wait(&service, &id, delay)).await;
                 failures += 1;
             }
         }

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use roost_cluster::jobs::{self, Job};
 use roost_outbound::MAX_ATTEMPTS;
 use roost_protocol::current::{FileRef, SendMessage, Target};
 use roost_protocol::{ErrorBody, build};
@@ -11,7 +12,7 @@ use roost_storage::command::{Command, Condition};
 use roost_storage::model::{ConversationId, FileId, Message, UserId};
 use serde::{Deserialize, Serialize};
 use tokio::task::{Id, JoinSet};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::account::Account;
 use super::failure::Failure;
@@ -225,8 +226,11 @@ impl Downloads {
     }
 }
 
-/// Runs until the node stops.
-pub(crate) async fn run(service: Arc<Service>) {
+pub(crate) fn job() -> Job {
+    Job::every("wechat_media", LOOK)
+}
+
+pub(crate) async fn run(service: &Arc<Service>) {
     let (mut downloads, mut accounts, mut version) = (Downloads::default(), Vec::new(), None);
     loop {
         let newest = service.cluster.store().settings_version();
@@ -243,14 +247,13 @@ pub(crate) async fn run(service: Arc<Service>) {
         if !service.leads() {
             downloads = Downloads::default();
         } else if !(accounts.is_empty() && downloads.is_idle) {
-            downloads.look(&service, version.unwrap_or(0)).await;
+            downloads.look(service, version.unwrap_or(0)).await;
         }
         tokio::select! {
             Some(ended) = downloads.tasks.join_next_with_id() => {
                 downloads.end(ended.unwrap_or_else(|why| (why.id(), Err(why.to_string().into()))));
             }
-            () = sleep(LOOK) => {}
-            () = service.stopping() => return,
+            _ = jobs::tick() => {}
         }
     }
 }

@@ -7,11 +7,12 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use roost_cluster::jobs::{self, Job};
 use roost_outbound::Backoff;
 use roost_protocol::ErrorBody;
 use roost_storage::model::{ConversationId, DeviceId, UserId};
 use tokio::task::{Id, JoinSet};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::account::{Account, FOLLOWERS};
 use super::follower::Follower;
@@ -56,12 +57,15 @@ struct Replies {
     running: HashMap<Id, DeviceId>,
 }
 
-/// Runs until the node stops.
-pub(crate) async fn run(service: Arc<Service>) {
+pub(crate) fn job() -> Job {
+    Job::every("wechat_replies", LOOK).on_leader()
+}
+
+pub(crate) async fn run(service: &Arc<Service>) {
     let (known, line, timers, turns, running) = Default::default();
     let (accounts, version, sweep) = Default::default();
     let mut replies = Replies {
-        service: Arc::clone(&service),
+        service: Arc::clone(service),
         accounts,
         version,
         sweep,
@@ -71,7 +75,7 @@ pub(crate) async fn run(service: Arc<Service>) {
         turns,
         running,
     };
-    loop {
+    while jobs::is_wanted() {
         // A store that cannot be read now is tried again.
         let is_sweeping = replies.look().await.is_ok() && replies.sweep.is_some();
         replies.start_turns();
@@ -81,10 +85,11 @@ pub(crate) async fn run(service: Arc<Service>) {
                 replies.end_turn(id, user, next);
             }
             () = service.hub.bridged.changed.notified() => {}
-            () = sleep(if is_sweeping { Duration::ZERO } else { LOOK }) => {}
-            () = service.stopping() => return,
+            _ = jobs::tick_after(if is_sweeping { Duration::ZERO } else { LOOK }) => {}
         }
     }
+    drop(replies.follow_accounts());
+    while replies.turns.join_next().await.is_some() {}
 }
 
 impl Replies {
@@ -135,7 +140,7 @@ impl Replies {
     /// repeat its reply.
     fn follow_accounts(&mut self) -> Result<(), ErrorBody> {
         let service = &self.service;
-        let version = service.cluster.store().settings_version().filter(|_| service.leads());
+        let version = service.cluster.store().settings_version().filter(|_| jobs::is_wanted());
         if version == self.version {
             return Ok(());
         }

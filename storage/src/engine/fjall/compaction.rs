@@ -19,6 +19,7 @@ use super::layout::{self, Kind, Layout, Merge, STEP_TABLES};
 use super::tables::Output;
 use super::tree::{Tree, Version};
 use crate::Fault;
+use crate::activity::Activity;
 use crate::background::Pace;
 use crate::engine::{Compacted, Goal};
 use crate::fs::real::is_file_shortage;
@@ -43,6 +44,7 @@ pub(super) struct Compactor {
     closing: AtomicBool,
     /// The background thread's failure.
     failure: OnceLock<String>,
+    pub(super) activity: Activity,
 }
 
 /// The tables as a step found them.
@@ -54,8 +56,8 @@ struct Plan {
 
 impl Compactor {
     pub(super) fn new(tree: Tree, min_table_bytes: u64) -> Self {
-        let (turn, waiting, closing, failure) = Default::default();
-        Self { tree, min_table_bytes, turn, waiting, closing, failure }
+        let (turn, waiting, closing, failure, activity) = Default::default();
+        Self { tree, min_table_bytes, turn, waiting, closing, failure, activity }
     }
 
     pub(super) fn table_bytes(&self, store_bytes: u64) -> u64 {
@@ -100,6 +102,7 @@ impl Compactor {
     /// Returns how long to wait before the next one.
     fn background_step(&self) -> Result<Duration> {
         let turn = self.turn.lock();
+        let _step = self.activity.begin();
         let may_run = !self.is_blocked()? || self.tree.current().depth >= URGENT_DEPTH;
         let has_worked = may_run && self.routine_step()?;
         MutexGuard::unlock_fair(turn);

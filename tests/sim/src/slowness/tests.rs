@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use roost_cluster::{Cluster, NodeChange, NodeChangeError};
+use roost_cluster::{Cluster, NodeChange, NodeChangeError, Unfit};
 use roost_storage::command::Command;
 use tokio::time::Instant;
 
 use super::*;
-use crate::plan::{Plan, Weather};
+use crate::plan::{HUNG, Plan, Weather};
 use crate::trace::Trace;
 use crate::workload::Workload;
 
@@ -148,4 +148,42 @@ fn a_node_that_avoids_leading_leads_when_only_it_has_the_log_and_hands_back() {
     leaders.dedup();
     assert_eq!(leaders, [3, 2]);
     assert_well(&world);
+}
+
+#[test]
+fn a_leader_with_a_hung_disk_resigns_within_seconds_and_recovers_with_it() {
+    let mut world = world(Slowness::default(), 2);
+    world.elections.has_lasting_fault = true;
+    let old = leader(&world).unwrap();
+    world.node(old).set_sync_ms(HUNG);
+    world.pass(8_000);
+    assert_eq!(cluster(&world, old).unfit(), Some(Unfit::DiskHung));
+    assert!(!cluster(&world, old).is_leader() && !cluster(&world, old).is_ready());
+    assert!((1..=3).any(|id| cluster(&world, id).is_leader()));
+    assert!((1..=3).all(|id| id == old || cluster(&world, id).unfit().is_none()));
+    world.pass(30_000);
+    world.node(old).set_sync_ms(0);
+    world.pass(5_000);
+    assert!(leader(&world).is_some() && cluster(&world, old).unfit().is_none());
+    assert_well(&world);
+}
+
+#[test]
+fn a_stall_of_all_disks_makes_no_peer_unreachable() {
+    for stall_ms in [1_000, 2_000, 4_000, 12_000] {
+        let mut world = world(Slowness::default(), 2);
+        world.elections.has_lasting_fault = true;
+        world.nodes.iter().for_each(|node| node.set_sync_ms(HUNG));
+        for _ in 0..stall_ms / 100 {
+            world.pass(100);
+            for id in 1..=3 {
+                let peers = cluster(&world, id).status().peers;
+                assert!(peers.values().all(|peer| peer.reached), "{peers:?}");
+            }
+        }
+        world.nodes.iter().for_each(|node| node.set_sync_ms(0));
+        world.pass(5_000);
+        assert!((1..=3).all(|id| cluster(&world, id).is_ready()));
+        assert_well(&world);
+    }
 }

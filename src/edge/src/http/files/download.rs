@@ -39,7 +39,7 @@ pub(super) fn routes() -> Vec<Route> {
             .summary("Download a file")
             .details("Name where the reader sees it. A backend that names no `user` reads every file. Only pictures, audio and \
                  video of known formats get their own media type; all else is an attachment."),
-        post(FILE_URLS_PATH, "signFileUrls", bind!(file_urls(&by, body)))
+        post(FILE_URLS_PATH, "signFileUrls", bind!(file_urls(&by, body))).read()
             .summary("Get URLs of files that need no token")
             .details("For `<img>`, `<audio>` and `<video>`. Each request for such a URL checks again that its reader sees the file.")
             .ok(200, "The URLs"),

@@ -29,14 +29,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roost_cluster::host;
+use futures_util::FutureExt as _;
+use roost_cluster::jobs::{self, Job};
 use roost_protocol::ErrorBody;
 use roost_protocol::current::SetPush;
+use roost_storage::background;
 use roost_storage::feed::{Webhook, WebhookSettings};
 use roost_storage::model::WebhookId;
 use roost_storage::store::MetadataKey;
 use roost_storage::version;
-use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use self::settings::Settings;
@@ -85,37 +86,46 @@ pub(crate) fn check_registration(service: &Service, request: &SetPush) -> Result
         .map_err(|why| bad_request(format!("`token`: {why}")))
 }
 
-/// Keeps a task for each sender while this node leads. A change of its settings restarts it.
-pub(crate) async fn run(service: Arc<Service>) {
-    let mut tasks: BTreeMap<String, (Settings, JoinHandle<()>)> = BTreeMap::new();
-    loop {
-        let mut wanted = if service.leads() { all(&service) } else { BTreeMap::new() };
-        wanted.retain(|_, (_, hook)| hook.settings.paused.is_none());
-        let current = |name: &str| stored(&service, name).ok().flatten();
-        let ended: BTreeMap<_, _>;
-        (tasks, ended) = tasks.into_iter().partition(|(name, (settings, task))| {
-            wanted.contains_key(name)
-                && !task.is_finished()
-                && current(name).as_ref() == Some(settings)
-        });
-        for (name, (_, task)) in ended {
-            task.abort();
-            drop(task.await);
-            service.metrics.outlets.waiting(&name).set(0);
-            service.health.forget(crate::outbound::PUSH, &name);
-        }
-        for (name, (id, _)) in wanted {
-            if !tasks.contains_key(&name)
-                && let Some(settings) = current(&name)
-            {
-                let task = task::run(Arc::clone(&service), name.clone(), id, settings.clone());
-                tasks.insert(name, (settings, host::spawn(task)));
+pub(crate) fn start(service: &Arc<Service>) {
+    service.spawn(Job::every("push_senders", LOOK).on_leader(), |it| run(it).boxed());
+}
+
+/// Keeps a job for each active sender.
+async fn run(service: &Arc<Service>) {
+    while jobs::tick().await {
+        for name in all(service).into_keys() {
+            let job = format!("push:{name}");
+            if !service.jobs.has(&job) && active(service, &name).is_some() {
+                let context = (service.clone(), name);
+                service
+                    .jobs
+                    .spawn(Job::on_demand(job), context, |(it, name)| serve(it, name).boxed());
             }
         }
-        tokio::select! {
-            () = sleep(LOOK) => {}
-            () = service.stopping() => break,
-        }
     }
-    tasks.into_values().for_each(|(_, task)| task.abort());
+}
+
+/// A sender that this node is to run.
+fn active(service: &Service, name: &str) -> Option<(WebhookId, Settings)> {
+    let (id, _) = all(service)
+        .remove(name)
+        .filter(|(_, hook)| hook.settings.paused.is_none() && service.leads())?;
+    Some((id, background::as_job(|| stored(service, name)).ok()??))
+}
+
+/// Runs a sender while it is active. A change of its settings restarts it.
+async fn serve(service: &Arc<Service>, name: &str) {
+    while let Some((id, settings)) = active(service, name) {
+        let changed = async {
+            while active(service, name).is_some_and(|(_, now)| now == settings) {
+                sleep(LOOK).await;
+            }
+        };
+        tokio::select! {
+            () = task::run(Arc::clone(service), name.to_owned(), id, settings.clone()) => {}
+            () = changed => {}
+        }
+        service.metrics.outlets.waiting(name).set(0);
+        service.health.forget(crate::outbound::PUSH, name);
+    }
 }

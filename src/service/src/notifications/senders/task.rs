@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use roost_cluster::jobs;
 use roost_protocol::ErrorBody;
 use roost_storage::Fault;
 use roost_storage::command::Command;
@@ -50,11 +51,11 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
         Ok(transport) => Arc::new(transport),
         Err(why) => {
             *service.health.of(PUSH, &name).last_error.lock() = Some(why);
-            return sleep(RETURN).await;
+            return jobs::idle(sleep(RETURN)).await;
         }
     };
     // Those who were here before this node began need time to come back and acknowledge.
-    sleep(RETURN.saturating_sub(service.began.elapsed())).await;
+    jobs::tick_after(RETURN.saturating_sub(service.began.elapsed())).await;
     let mut task = Task {
         service: &service,
         name: &name,
@@ -71,7 +72,7 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
         ended: 0,
     };
     while task.resume().await.is_err() {
-        sleep(SAVE).await;
+        jobs::tick_after(SAVE).await;
     }
     let (mut next_look, mut next_save) = (Instant::now(), Instant::now());
     loop {
@@ -85,6 +86,7 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
             next_save = Instant::now() + SAVE;
         }
         let has_started = task.start_requests().await;
+        jobs::end_step().await;
         task.collect(if has_started { Instant::now() } else { next_look }).await;
     }
 }

@@ -1,0 +1,163 @@
+//! What a running job calls. Outside a job, as in a request that shares its code, these functions only wait.
+
+use std::fmt::Display;
+use std::future::{pending, poll_fn};
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::task::AtomicWaker;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use super::health::Health;
+use super::{Job, Jobs, until};
+use crate::host;
+
+tokio::task_local! {
+    static CURRENT: Arc<Entry>;
+}
+
+/// A fault that a test injects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Injected {
+    /// The job panics, also after each restart.
+    Panic,
+    /// The job hangs, and its time limit is over at once.
+    Hang,
+}
+
+/// A job's state.
+pub(super) struct Entry {
+    pub(super) job: Job,
+    pub(super) jobs: Jobs,
+    pub(super) health: Mutex<Health>,
+    /// Whether this run was told to end.
+    pub(super) was_dismissed: AtomicBool,
+    changes: tokio::sync::Mutex<Option<watch::Receiver<()>>>,
+    injected: Mutex<Option<Injected>>,
+    waker: AtomicWaker,
+}
+
+impl Entry {
+    pub(super) fn new(mut job: Job, limit: Duration, jobs: Jobs) -> Self {
+        let (changes, health) = (job.changes.take().into(), Health::new(limit).into());
+        let (was_dismissed, injected, waker) = Default::default();
+        Self { job, jobs, health, was_dismissed, changes, injected, waker }
+    }
+
+    /// Runs the job's loop once.
+    pub(super) async fn run(self: &Arc<Self>, body: BoxFuture<'_, ()>) {
+        self.was_dismissed.store(false, Ordering::Relaxed);
+        self.changes.lock().await.iter_mut().for_each(watch::Receiver::mark_changed);
+        self.health.lock().begin_step();
+        let run = CURRENT.scope(self.clone(), body);
+        if self.job.interval.is_some() { host::job(run).await } else { run.await }
+    }
+
+    pub(super) fn inject(&self, fault: Option<Injected>) {
+        *self.injected.lock() = fault;
+        self.waker.wake();
+    }
+
+    fn poll_injected(&self, context: &Context<'_>) -> Poll<()> {
+        self.waker.register(context.waker());
+        let injected = *self.injected.lock();
+        assert!(injected != Some(Injected::Panic), "an injected panic");
+        self.health.lock().is_held = injected.is_some();
+        if injected.is_some() { Poll::Pending } else { Poll::Ready(()) }
+    }
+
+    async fn changed(&self) {
+        if let Some(changes) = &mut *self.changes.lock().await
+            && changes.changed().await.is_ok()
+        {
+            return;
+        }
+        pending::<()>().await;
+    }
+}
+
+/// Ends a step, and waits for the next one's work. No time limit applies meanwhile.
+pub async fn idle<T>(wait: impl Future<Output = T>) -> T {
+    /// Begins the next step, also if the wait is cancelled.
+    struct Waiting(Arc<Entry>);
+
+    impl Drop for Waiting {
+        fn drop(&mut self) {
+            self.0.health.lock().begin_step();
+        }
+    }
+
+    let waiting = CURRENT.try_with(|entry| {
+        entry.health.lock().end_step();
+        Waiting(entry.clone())
+    });
+    let mut wait = pin!(wait);
+    poll_fn(|context| {
+        if let Ok(Waiting(entry)) = &waiting {
+            ready!(entry.poll_injected(context));
+        }
+        wait.as_mut().poll(context)
+    })
+    .await
+}
+
+/// Ends a step that the next one follows at once.
+pub async fn end_step() {
+    idle(async {}).await;
+}
+
+/// Ends a step, and waits for the job's trigger. On `false` the job must clean up and return.
+pub fn tick() -> BoxFuture<'static, bool> {
+    let interval = CURRENT.try_with(|entry| entry.job.interval).ok().flatten();
+    tick_after(interval.unwrap_or(Duration::MAX))
+}
+
+/// Like [`tick`], with another interval for this once.
+pub fn tick_after(interval: Duration) -> BoxFuture<'static, bool> {
+    Box::pin(async move {
+        let Ok(entry) = CURRENT.try_with(Arc::clone) else {
+            sleep(interval).await;
+            return true;
+        };
+        idle(async {
+            tokio::select! {
+                biased;
+                () = entry.jobs.stopped(), if entry.job.finishes_step => {}
+                () = until(&entry.jobs.shared.leads, false), if entry.job.needs_leader => {}
+                () = entry.changed() => {}
+                () = sleep(interval) => {}
+            }
+        })
+        .await;
+        is_wanted()
+    })
+}
+
+/// Whether the job is to go on: its group has not stopped, and this node leads if it must. Once `false`, it stays so for this run.
+pub fn is_wanted() -> bool {
+    let is_wanted = |entry: &Arc<Entry>| {
+        let ends =
+            entry.jobs.is_stopped() || entry.job.needs_leader && !*entry.jobs.shared.leads.borrow();
+        !(entry.was_dismissed.fetch_or(ends, Ordering::Relaxed) || ends)
+    };
+    CURRENT.try_with(is_wanted).unwrap_or(true)
+}
+
+/// Records the outcome of a step that the job retries by itself. Each new error is logged once.
+pub fn report<T>(outcome: Result<T, impl Display>) -> Option<T> {
+    let error = outcome.as_ref().err().map(|why| format!("{why:#}"));
+    let _ = CURRENT.try_with(|entry| entry.health.lock().report(&entry.job.name, error));
+    outcome.ok()
+}
+
+/// Restarts the running step's time limit. Returns whether the caller is a job.
+pub(crate) fn note_progress() -> bool {
+    CURRENT.try_with(|entry| entry.health.lock().note_progress()).is_ok()
+}

@@ -1,0 +1,91 @@
+//! Background jobs and a stalled disk, as metrics.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use roost_cluster::{Cluster, Unfit};
+
+type Seconds = Gauge<f64, AtomicU64>;
+
+/// Prometheus reserves the label `job`.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct Labels {
+    name: String,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct JobMetrics {
+    unhealthy: Family<Labels, Gauge>,
+    failures: Family<Labels, Counter>,
+    since_success: Family<Labels, Seconds>,
+    erasure_overdue: Gauge,
+    disk_stall: Seconds,
+    disk_hung: Gauge,
+}
+
+impl JobMetrics {
+    pub(super) fn register(&self, registry: &mut Registry) {
+        registry.register(
+            "job_unhealthy",
+            "1 while the background job keeps failing or is overdue",
+            self.unhealthy.clone(),
+        );
+        registry.register(
+            "job_failures",
+            "Panics and errors of the background job",
+            self.failures.clone(),
+        );
+        registry.register(
+            "job_last_success_age_seconds",
+            "Time since the background job last finished a step without an error, in seconds",
+            self.since_success.clone(),
+        );
+        registry.register(
+            "erasure_overdue",
+            "1 while deleted text may have stayed in this node's files past the erasure deadline",
+            self.erasure_overdue.clone(),
+        );
+        registry.register(
+            "disk_stall_seconds",
+            "How long this node's disk has completed none of the waiting writes, in seconds",
+            self.disk_stall.clone(),
+        );
+        registry.register(
+            "disk_hung",
+            "1 while this node does not serve because its disk completes no write",
+            self.disk_hung.clone(),
+        );
+    }
+
+    pub(super) fn refresh(&self, cluster: &Cluster) {
+        self.unhealthy.clear();
+        self.failures.clear();
+        self.since_success.clear();
+        for job in cluster.jobs().status() {
+            let since_success = job.since_success.map(|time| time.as_secs_f64());
+            self.set(&job.name, job.problem.is_some(), job.failures, since_success);
+        }
+        self.erasure_overdue.set(cluster.erasure().is_overdue.into());
+        self.disk_stall.set(cluster.disk_stall().as_secs_f64());
+        self.disk_hung.set((cluster.unfit() == Some(Unfit::DiskHung)).into());
+    }
+
+    pub(super) fn set(
+        &self,
+        name: &str,
+        is_unhealthy: bool,
+        failures: u64,
+        since_success: Option<f64>,
+    ) {
+        let labels = Labels { name: name.to_owned() };
+        self.unhealthy.get_or_create(&labels).set(is_unhealthy.into());
+        self.failures.get_or_create(&labels).inner().store(failures, Ordering::Relaxed);
+        if let Some(seconds) = since_success {
+            self.since_success.get_or_create(&labels).set(seconds);
+        }
+    }
+}

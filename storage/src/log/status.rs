@@ -1,0 +1,32 @@
+//! What the log reports about itself.
+
+use super::{Log, LogStats};
+use crate::activity::Activity;
+use crate::timings::Timings;
+
+impl Log {
+    /// The fault that ended all writing, if there was one.
+    pub fn fault(&self) -> Option<String> {
+        self.shared.inner.lock().stopped.clone()
+    }
+
+    /// Figures for metrics.
+    pub fn stats(&self) -> LogStats {
+        self.shared.inner.lock().stats(self.segments.usual_bytes())
+    }
+
+    /// How long the disk took to make frames durable.
+    pub fn syncs(&self) -> &Timings {
+        &self.shared.syncs
+    }
+
+    /// Whether a write would block its thread until the disk has taken earlier ones.
+    pub fn is_congested(&self) -> bool {
+        self.shared.queue.is_full()
+    }
+
+    /// The steps of the thread that prepares segment files.
+    pub fn preallocation(&self) -> Activity {
+        self.shared.preallocation.clone()
+    }
+}
